@@ -22,14 +22,15 @@ const (
 
 // adopter is the task that recovers erasure coding after a restore. Files that were coded after the backup was taken
 // may have one replica or none, and the restored state does not know their parity. The adopter finds that parity
-// among the unknown chunks that the restore has retained, has a DataNode verify it, and records the stripes.
+// among the unknown chunks that the restore has retained ("kept"), has a DataNode verify it, and records the stripes
+// in the state. That is to adopt them.
 type adopter struct {
 	*group
 	repair  *Repair
 	stripes *Stripes
 
-	next     time.Time
-	examined map[dfs.ChunkID]bool
+	next     time.Time                    // no round begins before then; see adoptShare
+	examined map[dfs.ChunkID]bool         // the kept chunks that a DataNode has described
 	found    map[dfs.ChunkID]*foundStripe // by its ID
 }
 
@@ -37,7 +38,7 @@ type adopter struct {
 type foundStripe struct {
 	layout *protocol.Stripe
 	stored map[dfs.ChunkID]dfs.Checksum // of the parity chunks that were found
-	pause  time.Duration
+	pause  time.Duration                // between tries; it doubles
 	retry  time.Time
 	done   bool // adopted, or found to be useless
 }
@@ -45,7 +46,7 @@ type foundStripe struct {
 func (d *adopter) round() {
 	began := time.Now()
 	var kept bool
-	d.Read(func(s *fsm.State) { kept = s.LastKept() != 0 })
+	d.Read(func(s *fsm.State) { kept = s.LastKept() != 0 }) // some chunks are kept
 	if !kept {
 		d.examined, d.found = nil, nil
 	}
@@ -106,6 +107,7 @@ func (d *adopter) describe(node protocol.Target, ids []dfs.ChunkID) {
 		}
 		for i, c := range reply.Chunks {
 			d.examined[batch[i]] = c.Error == nil
+			// No parity, or an impossible description.
 			if c.Stripe == nil || c.Stripe.Data < 1 || c.Stripe.Data >= len(c.Stripe.Shards) {
 				continue
 			}
@@ -122,7 +124,7 @@ func (d *adopter) due(s *fsm.State) []*foundStripe {
 	unreadable := func(shard protocol.Shard) bool { return len(upHolders(s, shard.ID)) == 0 }
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(d.found))) {
 		switch f := d.found[id]; {
-		case time.Now().Before(f.retry):
+		case time.Now().Before(f.retry): // not yet
 		case slices.ContainsFunc(f.layout.Shards[:f.layout.Data], unreadable):
 			urgent = append(urgent, f)
 		default:

@@ -36,11 +36,11 @@ func (a *assembler) assemble(ranges []dfs.Extent, replication int, compress bool
 	}
 	request := plan.PlaceRequest{Chunks: 1, ChunkSize: stored.Size, Replication: replication}
 	a.Read(func(s *fsm.State) {
-		if s.Solitary() {
+		if s.Solitary() { // a cluster of one server
 			request.Replication = 1
 		}
 	})
-	plan, err := a.flights.Place(request, true)
+	plan, err := a.flights.Place(request, true) // true: reserve space as for an upload that is storing
 	if err != nil {
 		return 0, stored, err
 	}
@@ -53,7 +53,7 @@ func (a *assembler) assemble(ranges []dfs.Extent, replication int, compress bool
 	if err != nil {
 		return 0, stored, dfs.Errorf(dfs.Unavailable, "DataNode %s could not assemble a chunk: %w", at[targets[0]].ID, err)
 	}
-	if info.Size < stored.Size && compress {
+	if info.Size < stored.Size && compress { // it was compressed
 		if err := a.recordContent(pool, at[targets[0]], info, stored.Size); err != nil {
 			return 0, stored, err
 		}
@@ -114,14 +114,14 @@ func (a *assembler) locate(ranges []dfs.Extent, self fsm.NodeNum, at addressBook
 	a.Read(func(s *fsm.State) {
 		rank := func(num fsm.NodeNum) int {
 			if num == self {
-				return -1
+				return -1 // before any liveness
 			}
 			node, _ := s.NodeByNum(num)
 			return int(node.Liveness)
 		}
 		offset := int64(0)
 		for _, r := range ranges {
-			if r.Chunk != 0 {
+			if r.Chunk != 0 { // 0 stands for zeros, which need no source
 				c, _ := s.Chunk(r.Chunk) // the DataNode refuses one that is gone
 				slices.SortStableFunc(c.Replicas, func(a, b fsm.NodeNum) int { return rank(a) - rank(b) })
 				if decoders := s.ParityHolders(r.Chunk); len(decoders) > 0 { // they reconstruct it when its one replica fails

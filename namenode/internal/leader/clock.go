@@ -111,7 +111,7 @@ func (c *Clock) Compare(vote func() (result ClockVote, skews []time.Duration)) {
 		return
 	}
 	now := c.moment()
-	if c.stepped(now) {
+	if c.stepped(now) { // the skews were measured against another time
 		return
 	}
 	c.catchUp(now.wall, skews)
@@ -190,13 +190,14 @@ func (c *Clock) advance() ClockReading {
 	confirmed := c.vote == ClockConfirmed && !c.stepped(now)
 	follows := confirmed || c.vote == ClockAlone
 	switch {
-	case confirmed && now.wall.Sub(expected) >= -ClockTolerance:
+	case confirmed && now.wall.Sub(expected) >= -ClockTolerance: // a majority confirms the clock, which ends a jump
 		c.setJump(time.Time{})
+	// A lone clock has jumped. It is followed only once the jump is stored.
 	case c.vote == ClockAlone && c.jumpedFrom.IsZero() && now.wall.Sub(expected) > MaxClockJump:
 		follows = c.setJump(expected) // or else a restart would find the new time in the state, and trust it
 	}
 	if follows {
-		c.time = later(now.wall, c.time.Add(elapsed/2))
+		c.time = later(now.wall, c.time.Add(elapsed/2)) // half speed while it is ahead
 	} else {
 		c.time = expected
 	}

@@ -45,7 +45,7 @@ func (l *Leader) compareClocks(look func()) {
 // WatchClocks compares the clocks regularly, and at once when the members have changed. It is
 // the only receiver of such changes, so it tells membersChanged of each.
 func (l *Leader) WatchClocks(membersChanged func()) error {
-	ticker := time.NewTicker(l.config.ReachInterval / 2)
+	ticker := time.NewTicker(l.config.ReachInterval / 2) // twice as often as the DataNodes are probed
 	defer ticker.Stop()
 	for look := l.NameNodes.LookAround; ; {
 		l.compareClocks(look)

@@ -79,7 +79,7 @@ type response struct {
 
 // build turns a queued command into its wire form. ok is false if the command must not be sent in this response.
 func (r *response) build(c *commands.Command) (command protocol.Command, ok bool) {
-	if command.Kind = c.Kind; r.onlyAdds && !command.Additive() {
+	if command.Kind = c.Kind; r.onlyAdds && !command.Additive() { // Additive: it removes nothing
 		return command, false
 	}
 	switch work := c.Work.(type) {
@@ -107,6 +107,7 @@ func (r *response) build(c *commands.Command) (command protocol.Command, ok bool
 	return command, ok
 }
 
+// takeOne uses up one of the places that are left, and tells whether there was one.
 func takeOne(left *int) bool {
 	*left--
 	return *left >= 0
@@ -128,6 +129,7 @@ func logFailures[W any](g *group, failures []commands.Failure[W]) {
 
 // largestCommand bounds the JSON of a command to copy or to trim, in bytes.
 func largestCommand(nodes []fsm.Node) int {
+	// head is the bytes of JSON that each command has, and target those for each DataNode that it names.
 	const head, target = 152, 100 // without the ID and the URL of a target, but with its access token
 	longest := 0
 	for i := range nodes {

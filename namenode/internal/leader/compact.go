@@ -26,11 +26,11 @@ const (
 // chooses, becomes one new chunk.
 type compactor struct {
 	*assembler
-	idleAfter time.Duration
-	plain     *PlainCopies
+	idleAfter time.Duration // without a change, a file counts as idle
+	plain     *PlainCopies  // whose files are compacted only if that is urgent
 
 	seen map[uint64]*fileSighting // by inode
-	next time.Time
+	next time.Time                // no round begins before then; see compactShare
 }
 
 // fileSighting is what this leader has seen of a fragmented file.
@@ -38,7 +38,7 @@ type fileSighting struct {
 	version uint64
 	changed time.Time // when that version was seen first
 	look    time.Time // before which nothing is to be done for that version
-	failed  time.Time
+	failed  time.Time // when its compaction last failed
 }
 
 func (d *compactor) round() {
@@ -53,7 +53,7 @@ func (d *compactor) round() {
 		return
 	}
 	frozen, seen := d.Freeze(), make(map[uint64]*fileSighting, len(d.seen))
-	spared, waited := d.spared(frozen), time.Duration(0)
+	spared, waited := d.spared(frozen), time.Duration(0) // waited is the time of rewrites, which does not count as planning
 	for e := range frozen.AllFragmented {
 		known := cmp.Or(d.seen[e.Inode], new(fileSighting))
 		if seen[e.Inode] = known; known.version != e.Version {
@@ -68,7 +68,7 @@ func (d *compactor) round() {
 		}
 		file.Extents = frozen.Fragments(e.Inode)
 		file.Noncurrent = frozen.FragmentedIsNoncurrent(e.Inode)
-		surplus := frozen.SurplusRefs(e.Inode)
+		surplus := frozen.SurplusRefs(e.Inode) // references that do not mean sharing
 		windows := plan.Compact(file, func(id dfs.ChunkID) plan.CompactedChunk {
 			c, _ := frozen.Chunk(id)
 			return plan.CompactedChunk{Size: c.Length(), Reduced: c.Content != nil, Refs: c.Refs - surplus[id], Lost: len(c.Replicas) == 0}
@@ -108,12 +108,13 @@ func layoutOf(e *fsm.Entry) uint64 { return cmp.Or(e.Layout, e.Version) }
 // compact rewrites the windows of a file, or notes when to look again if there is none.
 func (d *compactor) compact(e *fsm.Entry, known *fileSighting, idle bool, windows [][]dfs.Extent) {
 	switch {
-	case len(windows) > 0:
-	case !idle:
+	case len(windows) > 0: // rewritten below
+	case !idle: // more may be worth rewriting once it is idle
 		known.look = known.changed.Add(d.idleAfter)
 	default:
 		known.look = time.Now().Add(6 * d.idleAfter) // snapshots that share its chunks may be gone by then
 		var plain bool
+		// A Compact without a chunk turns extents that are all whole chunks into a plain list of chunks.
 		if d.Read(func(s *fsm.State) { plain = s.CouldBePlain(e.Inode) }); plain {
 			d.Try("compaction", &fsm.Compact{Inode: e.Inode})
 		}

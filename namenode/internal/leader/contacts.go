@@ -48,6 +48,7 @@ type Prober struct {
 	maxWaiting       int             // see Options.MaxWaiting
 }
 
+// running returns the leader's running time, or the plain time before its tasks are prepared.
 func (p *Prober) running() time.Time {
 	if p.runningTime == nil {
 		return time.Now()
@@ -122,7 +123,7 @@ func (p *Prober) askWitnesses(ctx context.Context, s Subject, enough int) (reach
 	}
 	for range witnesses {
 		switch said := <-heard; {
-		case !said.ok:
+		case !said.ok: // it could not be asked, or is not credible
 		case said.reached:
 			reachedBy = append(reachedBy, said.by)
 		default:
@@ -207,7 +208,7 @@ func (p *Prober) MustReach(ctx context.Context, s Subject) (probe.Response, erro
 		why = fmt.Sprintf("another daemon (%s) responds there", response.ID)
 	case seen.own == protocol.ReachAnother && response.ID == s.Want.ID:
 		why = fmt.Sprintf("the daemon there identifies as %s, but has another directory, another cluster or another role", response.ID)
-	case seen.own == "":
+	case seen.own == "": // the leader has reached it, but no witness has
 		why = listed(seen.deniedBy) + " cannot reach it there"
 	}
 	return response, dfs.Errorf(dfs.Unreachable, "%s could not be verified at %s: %s; nothing was changed", s.Want.ID, where, why)

@@ -99,7 +99,7 @@ func (f *NameNodeContacts) hasRestarted(id dfs.NodeID) bool {
 	if id == f.self.ID {
 		nonce = f.Itself().Want.Nonce
 	}
-	return nonce != f.seated[id]
+	return nonce != f.seated[id] // each process has a random nonce of its own
 }
 
 // skewOf returns how far a member's clock is ahead of this one, if it was reached.
@@ -108,7 +108,8 @@ func (f *NameNodeContacts) skewOf(id dfs.NodeID) (skew time.Duration, known bool
 	return seen.skew, seen.reached || id == f.self.ID
 }
 
-// majorityHas tells whether the clocks of most voters are about skew ahead of this one.
+// majorityHas tells whether the clocks of most voters are about skew ahead of this one. With 0, it tells whether they
+// confirm this clock.
 func (f *NameNodeContacts) majorityHas(skew time.Duration, members []cluster.Member) bool {
 	voters, agreeing := 0, 0
 	for _, m := range members {

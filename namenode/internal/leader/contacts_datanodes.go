@@ -69,11 +69,11 @@ type contact struct {
 	stranger bool // its ID was not registered when it was last heard
 	outdated bool // its heartbeats are refused for its version
 
-	problem    string
+	problem    string        // what the last probe has found wrong; "" for nothing
 	reason     string        // why it takes no chunks, as it said last; "" while it takes some
 	vitals     health.Vitals // as it said last
 	version    string
-	skew       time.Duration
+	skew       time.Duration        // how far its clock is ahead of the leader's
 	complaints map[string]time.Time // who complained, and when
 }
 
@@ -157,7 +157,7 @@ func (c *DataNodeContacts) look(who Claim, known, settled bool) (dialing <-chan 
 	now := time.Now()
 	k := c.nodes[who.ID]
 	if k == nil || k.claim != who {
-		if k == nil && !c.hasCapacity() && !known {
+		if k == nil && !c.hasCapacity() && !known { // a registered DataNode always gets a contact
 			return nil, dfs.Errorf(dfs.OverLimit, "too many new DataNodes are being probed; try again")
 		}
 		k = &contact{claim: who, counts: settled, reached: c.running()}
@@ -173,7 +173,7 @@ func (c *DataNodeContacts) look(who Claim, known, settled bool) (dialing <-chan 
 	switch {
 	case k.rejection != nil:
 		return nil, k.rejection
-	case k.dialing == nil || c.waiting >= c.maxWaiting:
+	case k.dialing == nil || c.waiting >= c.maxWaiting: // too many probes, or too many waiting heartbeats
 		return nil, beingDialled(who)
 	}
 	c.waiting++
@@ -311,19 +311,19 @@ func (c *DataNodeContacts) Round() {
 	due := c.due()
 	dialling := new(errgroup.Group)
 	dialling.SetLimit(maxDials / 2)
-	lacking := make(map[*contact]Sightings)
+	unreached := make(map[*contact]Sightings)
 	for _, k := range due {
 		dialling.Go(func() error {
 			if seen := c.dialOwn(k); seen.own != "" {
 				c.mu.Lock()
-				lacking[k] = seen
+				unreached[k] = seen
 				c.mu.Unlock()
 			}
 			return nil
 		})
 	}
 	_ = dialling.Wait() // always nil
-	for k, seen := range lacking {
+	for k, seen := range unreached {
 		dialling.Go(func() error { c.askAbout(k, seen); return nil })
 	}
 	_ = dialling.Wait() // always nil
@@ -383,6 +383,7 @@ func (c *DataNodeContacts) dialOwn(k *contact) Sightings {
 // reached it for unreachableAfter.
 func (c *DataNodeContacts) askAbout(k *contact, seen Sightings) {
 	begun := c.running()
+	// One witness that reaches it is enough.
 	seen.confirm(c.askWitnesses(c.ctx, k.claim.Subject(c.self.ClusterID()), 1))
 	if c.ctx.Err() != nil {
 		return
@@ -394,7 +395,7 @@ func (c *DataNodeContacts) askAbout(k *contact, seen Sightings) {
 	}
 	k.problem = seen.Problem(k.claim.URL)
 	switch seen.evaluate(c.cutOff()) {
-	case isReached, notEvaluated:
+	case isReached, notEvaluated: // in doubt, the time does not count against it
 		k.reached = c.running()
 	case notReached:
 		if begun.Sub(k.reached) > c.unreachableAfter {

@@ -24,9 +24,9 @@ type nameNodeContact struct {
 	reached     bool
 	problem     string
 	incarnation uint64
-	nonce       uint64
+	nonce       uint64 // the random ID of its process
 	version     string
-	skew        time.Duration
+	skew        time.Duration // how far its clock is ahead of the leader's
 }
 
 // Peers is this NameNode's view of the Raft group, itself included: a *member.Self.
@@ -170,7 +170,7 @@ func (f *NameNodeContacts) handOverIfUnreachable(members []cluster.Member) {
 		return
 	}
 	f.self.Logger.Error("no other NameNode reaches this one, so leadership is being transferred; check this machine's firewall, or set -advertise to a URL that all NameNodes, DataNodes and clients reach (on a server, --advertise to such a host)", "url", self.URL)
-	f.handOverToOneOf(append(successors, ""))
+	f.handOverToOneOf(append(successors, "")) // "": at last, any voter
 }
 
 // handOverToOneOf tries the successors in turn.

@@ -97,7 +97,7 @@ func (c *Current) MakeWay(command fsm.Command, request fsm.RequestInfo) {
 // were rolled back, user data cannot be changed: the recovery continues from that member's log, and would lose every
 // change that this leader acknowledges. See also checkTime.
 func (c *Current) CheckCommand(command fsm.Command) error {
-	conflicts, changes := c.self.Conflicts(), false
+	conflicts, changes := c.self.Conflicts(), false // conflicts are the members whose logs prove a rollback
 	if len(conflicts) > 0 {
 		c.self.Machine.Read(func(s *fsm.State) { changes = s.ChangesUserData(command) })
 	}

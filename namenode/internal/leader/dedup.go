@@ -41,15 +41,15 @@ type dedupReader interface {
 
 // DedupEntry is where a file had a chunk.
 type DedupEntry struct {
-	Position int64
-	Witness  *fsm.Witness
+	Position int64        // of the chunk in the file
+	Witness  *fsm.Witness // the file
 }
 
 // DedupIndex maps the digests of chunks to files that have them. It is safe for concurrent use. Run must be running.
 type DedupIndex struct {
 	state  dedupReader
-	limit  int
-	builds chan *dedupScope
+	limit  int              // of entries
+	builds chan *dedupScope // the scopes that wait for Run to build them
 
 	mu      sync.Mutex // never held while the state is read
 	scopes  map[uint64]*dedupScope
@@ -62,8 +62,8 @@ type dedupScope struct {
 	built       chan struct{}         // closed when the walk is over
 	begun       time.Time
 	rested      time.Time // from when it may be built anew; zero during the walk
-	requestedAt time.Time
-	full        bool // some digest found no room
+	requestedAt time.Time // the last lookup
+	full        bool      // some digest found no room
 }
 
 // newDedupIndex returns an empty index for at most limit digests.
@@ -115,6 +115,7 @@ func (ix *DedupIndex) current(id uint64, stale *dedupScope) *dedupScope {
 	return s
 }
 
+// lookUp waits until the scope is built, or until buildTimeout after its start, and then looks the digest up.
 func (ix *DedupIndex) lookUp(ctx context.Context, s *dedupScope, digest dfs.SHA256) (DedupEntry, bool) {
 	timeout := time.NewTimer(time.Until(s.begun.Add(buildTimeout)))
 	defer timeout.Stop()
@@ -206,7 +207,7 @@ func (ix *DedupIndex) inUse() (ids []uint64) {
 func (ix *DedupIndex) Run(ctx context.Context) error {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
-	var giveBack <-chan time.Time
+	var giveBack <-chan time.Time // fires when freed memory is to return to the system
 	for {
 		select {
 		case <-ctx.Done():
@@ -223,6 +224,7 @@ func (ix *DedupIndex) Run(ctx context.Context) error {
 	}
 }
 
+// build fills a scope from its files. It stops when the scope is dropped or replaced, or the index is full.
 func (ix *DedupIndex) build(ctx context.Context, s *dedupScope) {
 	defer close(s.built)
 	began, state := time.Now(), ix.state.Freeze()
@@ -241,7 +243,8 @@ func (ix *DedupIndex) build(ctx context.Context, s *dedupScope) {
 	s.rested = time.Now().Add(rebuildFactor * time.Since(began))
 }
 
-// dropUnused returns how many entries it has dropped.
+// dropUnused drops the scopes that are idle, or whose directory is no scope any more. It returns how many entries
+// they had.
 func (ix *DedupIndex) dropUnused() (dropped int) {
 	for _, id := range ix.inUse() {
 		var scopeID uint64

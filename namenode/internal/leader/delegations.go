@@ -42,13 +42,13 @@ type Delegations struct {
 
 	mu       sync.Mutex
 	holders  map[uint64]*holder     // by token
-	cooling  map[dfs.Path]time.Time // until when
-	waiting  int
-	lastWait time.Time
+	cooling  map[dfs.Path]time.Time // recalled subtrees, and until when they are not delegated again
+	waiting  int                    // requests that wait for a recall
+	lastWait time.Time              // when the last of those ended
 }
 
 type holder struct {
-	heard    time.Time
+	heard    time.Time     // its last sign of life
 	stored   time.Time     // when it has last stored a part of its queue
 	recalled time.Time     // zero until it is
 	notice   chan struct{} // closed then
@@ -117,6 +117,7 @@ func (d *Delegations) Recall(ctx context.Context, tokens []uint64) error {
 		return err
 	}
 	defer d.endRecall(recalled, began)
+	// Poll the state, less and less often, but at least four times for each round of revocations.
 	for pause := time.Millisecond; slices.ContainsFunc(d.all(), wanted); pause = min(2*pause, delegationInterval/4) {
 		select {
 		case <-time.After(pause):
@@ -180,6 +181,7 @@ func (h *holder) overdue(now time.Time, write bool) bool {
 	return unresponsive || stuck || now.Sub(h.recalled) > longestReturn
 }
 
+// round revokes the delegations whose holders have not returned them in time.
 func (d *Delegations) round() {
 	if d.anyRecalled() && d.ReadIndex(d.ctx) != nil { // renewals wait for the same
 		return
@@ -203,7 +205,8 @@ func (d *Delegations) anyRecalled() bool {
 	return false
 }
 
-// overdue returns the delegations to revoke. All are recalled, so none can be renewed meanwhile.
+// overdue returns the delegations to revoke. All are recalled, so none can be renewed meanwhile. It also recalls
+// abandoned delegations, and forgets the holders and pauses that have ended.
 func (d *Delegations) overdue(now time.Time) (over []fsm.Delegation) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

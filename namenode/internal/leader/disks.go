@@ -30,7 +30,7 @@ type diskReport struct {
 	onFailing, onFailingBefore int64
 }
 
-// diskFailures are the reasons for being unwritable that deleting files does not end.
+// diskFailures are the reasons for being unwritable that deleting files does not end. A "silent" disk hangs.
 var diskFailures = []string{"broken", "silent", "read_only"}
 
 // Record takes in a heartbeat.
@@ -38,7 +38,7 @@ func (d *Disks) Record(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, no
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	report := diskReport{reserve: max(0, heartbeat.Reserve)}
-	if free := heartbeat.FreeByFileSystem(); len(free) > 1 {
+	if free := heartbeat.FreeByFileSystem(); len(free) > 1 { // with a single file system it stays 0
 		report.emptiest = slices.Max(free)
 	}
 	if heartbeat.Unwritable && slices.Contains(diskFailures, heartbeat.Reason) {

@@ -23,6 +23,9 @@
 //   - A survey is a scan of all chunks for missing or surplus replicas. A trim deletes a surplus replica.
 //   - A DataNode is healed if it is down and all its chunks have their replicas elsewhere.
 //   - A pool is a range of chunk IDs that one log entry reserves. The stock is the IDs not yet handed out.
+//   - Repair.Unsettle asks for a survey soon. A round is one periodic call of a task.
+//   - Garbage is chunks that nothing uses. Some is held back for backups and downloads (heldback.go).
+//   - Undo snapshots are periodic snapshots of the root, which are deleted early when space is short (undo.go).
 //   - A pair is two shards of one erasure-coded stripe on the same DataNode.
 //   - A server is a 'dfs server' process. A spare is a server that is not in the Raft group.
 //

@@ -34,7 +34,7 @@ type Downloader struct {
 type Downloads struct {
 	seed      maphash.Seed
 	created   time.Time
-	inherited dfs.ChunkID
+	inherited dfs.ChunkID // the chunks below this ID are older than this leader
 
 	mu                sync.Mutex // guards the rest
 	period            int64      // the number of the current one, from 0 on
@@ -57,6 +57,7 @@ func newLocated() located {
 	return located{chunks: make(map[dfs.ChunkID]uint64), readers: make(map[readerBlock]uint64)}
 }
 
+// bitOf returns the block of 64 IDs that a chunk lies in, and its bit there.
 func bitOf(id dfs.ChunkID) (block dfs.ChunkID, bit uint64) { return id / 64, 1 << (id % 64) }
 
 // newDownloads returns the table of a new leader. For one DownloadPeriod, every chunk below nextChunk counts
@@ -76,7 +77,7 @@ func (t *Downloads) advance() {
 
 // Record takes in that the chunks of a file, or of a part of it, were located for a key.
 func (t *Downloads) Record(key dfs.KeyID, file *fsm.File) {
-	if file.Size <= readAtOnce {
+	if file.Size <= readAtOnce { // its download is over at once
 		return
 	}
 	reader := maphash.Comparable(t.seed, Downloader{key, file.Path})

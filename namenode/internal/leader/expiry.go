@@ -47,6 +47,8 @@ func (d *trash) round() {
 	}
 	settings := d.settings()
 	expiry, spared := settings.Duration(clusterconfig.TrashExpiry), sparedTrash(settings)
+	// First the items that are old by both the present and the earlier setting. Then, in a grace period, those that
+	// are old by the present one and not covered.
 	d.expire(&d.after, now.Add(-max(expiry, spared.Earlier)).UnixMilli(), sparing{})
 	if spared.Earlier > expiry {
 		d.expire(&d.afterSpared, now.Add(-expiry).UnixMilli(), spared)
@@ -68,7 +70,7 @@ func (d *trash) expire(after *string, cutoff int64, spared sparing) {
 			}
 			s.TrashAfter(*after, func(item *fsm.Trashed) bool {
 				deleted := time.UnixMilli(item.Deleted)
-				if deleted.After(s.Clock()) {
+				if deleted.After(s.Clock()) { // dated before the time was set back
 					deleted = s.ClockSetAt()
 				}
 				if deleted.UnixMilli() > cutoff {

@@ -66,6 +66,7 @@ func (f *Flights) Place(request plan.PlaceRequest, moving bool) ([][]fsm.NodeNum
 		f.refresh() // what has arrived counts twice until then
 		targets, err = f.place(request, moving)
 	}
+	// Nothing is freed for a request that has excluded some DataNodes.
 	if dfs.CodeOf(err) != dfs.NoSpace || len(request.Exclude) > 0 {
 		return targets, err
 	}
@@ -73,7 +74,7 @@ func (f *Flights) Place(request plan.PlaceRequest, moving bool) ([][]fsm.NodeNum
 		return nil, f.unlessCoding(err)
 	}
 	garbage := f.held.counted()
-	if !f.fitsWithout(garbage.freeable, nil, request) {
+	if !f.fitsWithout(garbage.freeable, nil, request) { // deleting all garbage is not enough: try the undo snapshots
 		if request.FileSize > 0 && f.fitsWithout(f.undo.freeable(), nil, request) { // undo too gives way only when the upload gets that far
 			request.FileSize = 0
 			return f.Place(request, moving)
@@ -90,6 +91,7 @@ func (f *Flights) Place(request plan.PlaceRequest, moving bool) ([][]fsm.NodeNum
 		request.FileSize = 0
 		return f.Place(request, moving)
 	}
+	// The garbage suffices. Release what is held back only if the rest does not.
 	if total(garbage.held) > 0 && !f.fitsWithout(garbage.freeable, garbage.held, request) {
 		bytes := f.held.Release()
 		f.logger.Warn("garbage that was held back is released, because an upload needs the space", "bytes", bytes)
@@ -153,6 +155,7 @@ func (f *Flights) fitsWithout(garbage, kept map[fsm.NodeNum]int64, request plan.
 	return gained > 0 && err == nil
 }
 
+// place is one try of Place, without freeing anything. It reserves space for the first idleWindow chunks.
 func (f *Flights) place(request plan.PlaceRequest, moving bool) ([][]fsm.NodeNum, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -188,6 +191,7 @@ func (f *Flights) nodesIn(s *fsm.State, withShards bool) []plan.Node {
 	return f.measure(s, nil)
 }
 
+// setShards takes in the bytes of shards that are on their way, and whether a stripe is being encoded.
 func (f *Flights) setShards(incoming map[fsm.NodeNum]int64, coding bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -220,7 +224,7 @@ func (f *Flights) measure(s *fsm.State, shards map[fsm.NodeNum]int64) []plan.Nod
 
 // shareFreedByCoding returns how much of what the DataNodes hold may go when all is coded that is to be.
 func (f *Flights) shareFreedByCoding(nodes []plan.Node) float64 {
-	used := 1.0
+	used := 1.0 // not 0, which it divides by
 	for i := range nodes {
 		used += float64(nodes[i].Used)
 	}
@@ -286,7 +290,7 @@ func (f flight) with(moving bool, size int64) flight {
 // are subtracted only if the DataNode could otherwise seem full.
 func stillToCopy(pending *commands.Pending, node *fsm.Node, chunkOf func(dfs.ChunkID) (fsm.Chunk, bool)) int64 {
 	bytes := pending.Incoming[node.Num]
-	if 2*bytes <= node.Free {
+	if 2*bytes <= node.Free { // far from full, so the exact number does not matter
 		return bytes
 	}
 	for c := range commands.WorkOf[*repair.Copy](pending.Open) {

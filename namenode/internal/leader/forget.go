@@ -24,7 +24,7 @@ func (v *Services) Forget(ctx context.Context, id dfs.NodeID, lose *int64, reque
 		return err
 	}
 	defer v.lock.release()
-	if err, responded := v.remembered(request, new(fsm.ForgetNode)); responded {
+	if err, responded := v.remembered(request, new(fsm.ForgetNode)); responded { // a retry
 		return err
 	}
 	node, err := v.dataNode(ctx, id)
@@ -104,7 +104,7 @@ func (v *Services) forgetNodes() func() {
 			}
 			if err := v.Forget(v.ctx, node.ID, nil, fsm.RequestInfo{}); err != nil && v.ctx.Err() == nil {
 				v.logger.Warn("a DataNode cannot be forgotten and will be tried again", "id", node.ID, "error", err)
-				delete(down, node.ID) // later
+				delete(down, node.ID) // its wait begins anew
 			}
 		}
 		absences = down

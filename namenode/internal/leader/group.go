@@ -121,7 +121,7 @@ func (g *group) nodeID(num fsm.NodeNum) (id dfs.NodeID) {
 	return id
 }
 
-// clock returns the time that the state would have after an entry now. Its own lags while the cluster is idle.
+// clock returns the time that the state would have after an entry now. The state's own time lags in an idle cluster.
 func (g *group) clock() (clock time.Time) {
 	now := time.UnixMilli(g.now().UnixMilli())
 	g.Read(func(s *fsm.State) { clock = s.Clock() })

@@ -38,10 +38,10 @@ type HeldBack struct {
 // heldCount is bytes by DataNode.
 type heldCount struct {
 	census   *gc.Census
-	held     map[fsm.NodeNum]int64
+	held     map[fsm.NodeNum]int64 // the garbage that is held back
 	freeable map[fsm.NodeNum]int64 // also the garbage that is about to be deleted anyway
-	released uint64
-	until    time.Time
+	released uint64                // HeldBack.released at the time of the count
+	until    time.Time             // when the count becomes too old
 }
 
 func newHeldBack(g *group) *HeldBack {
@@ -55,7 +55,7 @@ func newHeldBack(g *group) *HeldBack {
 func (h *HeldBack) hold(s *fsm.State, released uint64) gc.Hold {
 	memoryShare := h.memoryShare(s.Weight())
 	if memoryShare > newestMemoryShare {
-		return gc.Hold{}
+		return gc.Hold{} // nothing is held back
 	}
 	hold := gc.Hold{Since: released + 1, Disks: h.disks}
 	if !h.self.SettingsComplete() { // a NameNode that has not reported may have promised a longer grace period
@@ -102,6 +102,7 @@ func (h *HeldBack) counted() heldCount {
 	census := h.hold(state, released).Count(state)
 	held, freeable := census.Bytes(state)
 	if h.settings().Duration(clusterconfig.ReclaimGrace) > defaultGrace { // no upload waits for that long
+		// Only what the hold keeps counts, released or not.
 		freeable = h.hold(state, 0).Bytes(state)
 	}
 	h.count = heldCount{census, held, freeable, released, time.Now().Add(heldCountShare * time.Since(began))}

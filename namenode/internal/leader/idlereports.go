@@ -46,7 +46,7 @@ func (r *idleReports) mayWait(report *Report, node *fsm.Node, now time.Time) boo
 		return false
 	}
 	// Other programs on the same file system change these all the time.
-	tolerance := min(node.Free, report.Free) / 25
+	tolerance := min(node.Free, report.Free) / 25 // 4%
 	if distance(node.Free, report.Free) > tolerance || distance(node.Capacity, report.Capacity) > tolerance {
 		return false
 	}
@@ -55,6 +55,7 @@ func (r *idleReports) mayWait(report *Report, node *fsm.Node, now time.Time) boo
 
 func distance(a, b int64) int64 { return max(a, b) - min(a, b) }
 
+// keep remembers a report that stays out of the log, in place of the node's earlier one.
 func (r *idleReports) keep(report Report, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

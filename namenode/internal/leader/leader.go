@@ -35,41 +35,41 @@ type Leader struct {
 	Term    uint64 // commands for DataNodes are fenced with it
 
 	// New sets these.
-	Contacts  *DataNodeContacts
-	NameNodes *NameNodeContacts
-	Histories *Histories
-	Votes     *Votes
-	Upgrade   *Upgrade
+	Contacts  *DataNodeContacts // which DataNodes can be reached
+	NameNodes *NameNodeContacts // which NameNodes can, and their clocks
+	Histories *Histories        // DataNodes that have followed a newer leader
+	Votes     *Votes            // which servers are in the Raft group
+	Upgrade   *Upgrade          // raises the feature level
 
 	// PrepareTasks sets the rest.
-	Reports  *Reports
-	Liveness *Liveness
-	Stock    *Stock
-	Flights  *Flights
-	Repair   *Repair
-	Stripes  *Stripes
-	Policies *Policies
-	adopter  *adopter
-	Disks    *Disks
-	salvager *salvager
-	comparer *comparer
-	Digests  *DedupIndex
-	Tally    DedupTally
-	Services *Services
-	uploads  *uploads
-	healed   *healed
-	HeldBack *HeldBack
-	reclaim  *reclaimer
-	progress *progress
-	leases   *leases
+	Reports  *Reports    // puts chunk reports into the log
+	Liveness *Liveness   // finds unresponsive DataNodes
+	Stock    *Stock      // chunk IDs for small files
+	Flights  *Flights    // places new chunks
+	Repair   *Repair     // copies, trims and balances replicas
+	Stripes  *Stripes    // erasure coding
+	Policies *Policies   // gives files the replication of their policy
+	adopter  *adopter    // finds parity again after a restore
+	Disks    *Disks      // what heartbeats say of disks
+	salvager *salvager   // rebuilds lost chunks from what is left
+	comparer *comparer   // finds replicas with reused IDs
+	Digests  *DedupIndex // finds duplicates of new chunks
+	Tally    DedupTally  // what dedup and compression save
+	Services *Services   // drains and forgets DataNodes
+	uploads  *uploads    // ends abandoned uploads
+	healed   *healed     // down DataNodes that nothing depends on
+	HeldBack *HeldBack   // garbage that is not deleted yet
+	reclaim  *reclaimer  // deletes garbage
+	progress *progress   // records how much log each member has
+	leases   *leases     // ends leases that are not renewed
 
 	SnapshotSizes *SnapshotSizes
-	Undo          *Undo
+	Undo          *Undo // periodic snapshots of the root
 
-	Delegations *Delegations
-	Downloads   *Downloads
-	PlainCopies *PlainCopies
-	compactor   *compactor
+	Delegations *Delegations // recalls what mounts cache
+	Downloads   *Downloads   // chunks that readers may still need
+	PlainCopies *PlainCopies // for callers that know no extents
+	compactor   *compactor   // rewrites fragmented files
 }
 
 // New returns the Leader of a term that lasts until ctx ends. It has no background tasks yet: see PrepareTasks.
@@ -136,6 +136,7 @@ func (d *Leader) RunTasks(tasks *errgroup.Group) {
 	tasks.Go(d.Stock.keep)
 	tasks.Go(func() error { return d.Digests.Run(d.ctx) })
 	every(tickInterval, d.tick)
+	// The fractions here make a task look several times within the timeout that it enforces.
 	every(d.config.HeartbeatInterval/4, d.Liveness.evaluate)
 	life := uploadLife{current: d.settings().Duration(clusterconfig.UploadExpiry)}
 	every(min(life.current/10, expiryTick), func() {

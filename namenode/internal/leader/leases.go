@@ -29,7 +29,7 @@ const (
 //     goes first.
 type leases struct {
 	*group
-	seen map[fsm.ExpireLease]time.Time
+	seen map[fsm.ExpireLease]time.Time // when each lease was first seen with its number of renewals
 
 	mu           sync.Mutex
 	unresponsive map[uint64]fsm.ExpireLease // by token; it is replaced, never changed
@@ -47,13 +47,15 @@ func (d *leases) expire(clock func() time.Time) {
 			if l.IsDelegation() { // Delegations ends those
 				continue
 			}
+			// The command that would end it; a renewal changes it.
 			sign := fsm.ExpireLease{Token: l.Token, Renewals: l.Renewals}
 			seen[sign] = cmp.Or(d.seen[sign], now)
 			switch unresponsiveFor := now.Sub(seen[sign]); {
-			case unresponsiveFor <= time.Duration(l.Seconds)*time.Second:
+			case unresponsiveFor <= time.Duration(l.Seconds)*time.Second: // still in time
 			case staysWhileUnresponsive(s, l, unresponsiveFor):
 				unresponsive[l.Token] = sign
 				if !l.Silent && s.Level() >= dfs.Level012 { // the state then takes the files from it that others edit
+					// With File pointing to 0, the command ends nothing, but marks the session as silent.
 					over = append(over, fsm.ExpireLease{Token: l.Token, Renewals: l.Renewals, File: new(uint64)})
 				}
 				if _, known := d.unresponsiveSessions()[l.Token]; !known {
@@ -78,8 +80,9 @@ func (d *leases) expire(clock func() time.Time) {
 	}
 }
 
+// staysWhileUnresponsive applies the first three rules in the comment of leases. Pins are open files.
 func staysWhileUnresponsive(s *fsm.State, l *lease.Lease, unresponsiveFor time.Duration) bool {
-	if l.Root != 0 {
+	if l.Root != 0 { // exclusive
 		return s.HasRoot(l)
 	}
 	pins, locks, deleted := s.OpenFilesOf(l)

@@ -48,7 +48,7 @@ func (d *lifecycle) inBatches(pass *expiryPass, next func(*fsm.State) (more bool
 			})
 		}
 		all.Wait()
-		d.rest(2 * time.Since(began))
+		d.rest(2 * time.Since(began)) // so that it works a third of the time at most
 	}
 }
 
@@ -65,20 +65,20 @@ type expiryPass struct {
 	dir    dfs.Path
 	now    time.Time
 	day    time.Duration
-	timely bool
+	timely bool // the cluster's time is confirmed, so a retention may end
 
 	rules []dfs.LifecycleRule
 	inode uint64   // of dir
 	due   []expiry // of this batch
 
-	afterUpload string
-	after       fsm.ObjectCursor
-	key         string      // of the last version
-	newer       int         // noncurrent versions of that key that came before
-	marker      *fsm.Object // the delete marker of that key, while no other version of it has been seen
+	afterUpload string           // where the next batch of uploads begins
+	after       fsm.ObjectCursor // where the next batch of versions begins
+	key         string           // of the last version
+	newer       int              // noncurrent versions of that key that came before
+	marker      *fsm.Object      // the delete marker of that key, while no other version of it has been seen
 }
 
-// begin tells whether the directory still has rules.
+// begin starts a batch: it reads the rules again, and tells whether the directory still has any.
 func (p *expiryPass) begin(s *fsm.State) bool {
 	entry, _ := s.Stat(p.dir) // one that is gone has no rules
 	text, _ := entry.Attributes.Get(dfs.AttrLifecycle)
@@ -88,10 +88,12 @@ func (p *expiryPass) begin(s *fsm.State) bool {
 	return len(p.rules) > 0
 }
 
+// older tells whether a time lies more than so many days back. 0 days means that the rule sets no such age.
 func (p *expiryPass) older(since time.Time, days uint16) bool {
 	return days > 0 && p.now.Sub(since) > time.Duration(days)*p.day
 }
 
+// uploads adds the expired multipart uploads of the next batch to p.due, and tells whether there are more.
 func (p *expiryPass) uploads(s *fsm.State) bool {
 	dir, _ := p.dir.Join(dfs.MultipartDir)
 	if dir.IsZero() {
@@ -111,6 +113,7 @@ func (p *expiryPass) uploads(s *fsm.State) bool {
 	return more
 }
 
+// objects does the same for the versions of objects.
 func (p *expiryPass) objects(s *fsm.State) bool {
 	seen := 0
 	next, err := s.ListObjects(p.dir, fsm.ObjectQuery{Versions: true, After: p.after}, func(o fsm.Object) bool {
@@ -137,6 +140,7 @@ func (p *expiryPass) expiring(o *fsm.Object, due func(*dfs.LifecycleRule) bool) 
 	return nil
 }
 
+// aged tells whether a current version has reached the age or the date of a rule.
 func (p *expiryPass) aged(arrival time.Time, r *dfs.LifecycleRule) bool {
 	return p.older(arrival, r.Days) || r.Date > 0 && p.now.Unix() >= r.Date
 }
@@ -148,7 +152,7 @@ func (p *expiryPass) evaluate(s *fsm.State, o *fsm.Object) {
 	}
 	p.key, p.marker = o.Name, nil
 	switch {
-	case o.Latest && o.Marker:
+	case o.Latest && o.Marker: // endKey deletes it if no other version follows
 		p.marker = o
 	case o.Latest:
 		arrival := s.Arrival(p.inode, o)
@@ -156,6 +160,7 @@ func (p *expiryPass) evaluate(s *fsm.State, o *fsm.Object) {
 			p.deleteCurrent(o, rule)
 		}
 	default:
+		// A noncurrent version. While the time is in doubt, every retention counts as running.
 		locked := o.Lock.Hold || o.Lock.Mode != "" && (!p.timely || o.Lock.Until > p.now.UnixMilli())
 		due := func(r *dfs.LifecycleRule) bool {
 			byCountAlone := r.NoncurrentDays == 0 && r.NewerNoncurrentVersions > 0

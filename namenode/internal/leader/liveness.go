@@ -80,6 +80,7 @@ type unresponsiveNode struct {
 	unresponsiveFor time.Duration
 }
 
+// unresponsive returns the DataNodes whose liveness must be lowered. It also starts the timers of new ones.
 func (l *Liveness) unresponsive() (unresponsive []unresponsiveNode) {
 	now := l.running.Now()
 	l.mu.Lock()
@@ -99,6 +100,7 @@ func (l *Liveness) unresponsive() (unresponsive []unresponsiveNode) {
 	return unresponsive
 }
 
+// of returns the liveness of a DataNode that has sent no heartbeat for so long.
 func (l *Liveness) of(unresponsiveFor time.Duration) fsm.Liveness {
 	switch {
 	case unresponsiveFor > l.settings().Duration(clusterconfig.DownAfter):

@@ -104,7 +104,7 @@ func (p *PlainCopies) await(ctx context.Context, job *plainJob, file *fsm.File) 
 		return chunks, nil
 	}
 	switch dfs.CodeOf(err) {
-	case "":
+	case "": // no error: the job is still running, or found no place in the queue
 		return nil, dfs.Errorf(dfs.OverLimit, "this file has extents, and a plain copy of it is being made for callers without the header %s; try again", protocol.HeaderExtents)
 	case dfs.NoSpace, dfs.TooLarge:
 		return nil, dfs.Errorf(dfs.CodeOf(err), "this file has extents, and the plain copy that callers without the header %s need cannot be made: %w", protocol.HeaderExtents, err)
@@ -112,7 +112,7 @@ func (p *PlainCopies) await(ctx context.Context, job *plainJob, file *fsm.File) 
 	return nil, dfs.Errorf(dfs.Unavailable, "this file has extents, and the plain copy that callers without the header %s need could not be made; try again%w", protocol.HeaderExtents, dfs.Private(err, ""))
 }
 
-// enter returns the job for a file, nil when too many wait.
+// enter returns the job for a file, and queues one if there is none. It returns nil when too many wait.
 func (p *PlainCopies) enter(file *fsm.File) *plainJob {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -154,6 +154,8 @@ func (p *PlainCopies) work() error {
 	}
 }
 
+// complete makes the missing chunks of a file's plain copy, and records them in steps. It proposes at least one
+// command, which renews the lease. At the limit of copies, it first ends the oldest.
 func (p *PlainCopies) complete(file *fsm.File) error {
 	sizes := make(map[dfs.ChunkID]int64, len(file.Contents))
 	for _, c := range file.Contents {
@@ -220,7 +222,7 @@ func (p *PlainCopies) nextParts(parts []plan.FilePart, replication int) ([]fsm.P
 	n := 0
 	for fresh := 0; n < len(made) && fresh < plainNew; n++ {
 		part, into := parts[n], &made[n]
-		if into.Chunk.ID = part.Keep; part.Keep == 0 {
+		if into.Chunk.ID = part.Keep; part.Keep == 0 { // no existing chunk can serve
 			fresh++
 			work.Go(func() (err error) {
 				into.Pool, into.Chunk, err = p.assemble(part.Ranges, replication, false)

@@ -24,11 +24,11 @@ type reclaimer struct {
 	stock *Stock
 
 	// Only the task's goroutine uses these.
-	grace  *gc.Grace
+	grace  *gc.Grace     // tells what has been garbage for long enough
 	period time.Duration // of grace
 	cursor gc.Cursor
 	limits gc.Limits
-	next   time.Time
+	next   time.Time // no planning before then; see reclaimShare
 }
 
 func newReclaimer(g *group, held *HeldBack) *reclaimer {
@@ -65,7 +65,7 @@ func (d *reclaimer) round() {
 		return
 	}
 	cutoff := d.grace.Cutoff(now)
-	if cutoff == 0 {
+	if cutoff == 0 { // nothing is old enough yet
 		return
 	}
 	// What is issued must follow from a state that is not stale.
@@ -76,6 +76,7 @@ func (d *reclaimer) round() {
 	d.next = now.Add(reclaimShare * time.Since(now))
 }
 
+// paused tells whether deletion is suspended, because the NameNodes were rolled back.
 func (d *reclaimer) paused() bool { return d.self.RolledBack() }
 
 // recordBackups records in the state the namespace backups that members have reported, so that their chunks are held

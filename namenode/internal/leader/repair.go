@@ -36,8 +36,8 @@ type Repair struct {
 	config   Config
 	flights  *Flights
 	healed   *healed
-	replaced replaced
-	watched  watchedNodes
+	replaced replaced     // unresponsive DataNodes for which new ones have registered
+	watched  watchedNodes // restarts and flapping
 
 	unsettled    atomic.Bool                   // chunks may lack replicas since the last survey
 	outdated     atomic.Bool                   // a replication has changed since the last survey began
@@ -48,14 +48,14 @@ type Repair struct {
 	// Only the task's goroutine uses these.
 	began      time.Time
 	random     *rand.Rand // for surveys
-	last, next time.Time  // surveys
+	last, next time.Time  // the last survey, and the earliest time for the next
 	down       int        // DataNodes, in the last round
 
 	mu       sync.Mutex     // guards all that follows
 	report   *repair.Report // of the last survey, without what has been solved since
 	refills  refillBudget
 	issued   struct{ copies, moves, trims int } // since the last survey
-	dice     *rand.Rand
+	dice     *rand.Rand                         // for planning
 	backlog  repair.Backlog
 	balancer *repair.Balancer
 	seeking  bool      // the last survey looked for chunks to move, and no move has been planned since
@@ -88,9 +88,10 @@ func (d *Repair) ScanTime() time.Duration { return time.Duration(d.scanTime.Load
 // Surveyed returns the report of the last survey, or nil before the first.
 func (d *Repair) Surveyed() *repair.Report { return d.surveyed.Load() }
 
+// round checks the commands under way, surveys if that is due, and plans.
 func (d *Repair) round() {
 	now := time.Now()
-	d.watch()
+	d.watch() // notes the DataNodes that have come, gone or restarted
 	d.mu.Lock()
 	view := d.view()
 	if !slices.Equal(view.Unreported, d.report.Unreported) {
@@ -143,7 +144,7 @@ func (d *Repair) Refill() {
 		return
 	}
 	d.settleCopies(d.view())
-	d.plan(now, false)
+	d.plan(now, false) // no trims: the leadership was not just confirmed
 	d.refills.spend(now, time.Since(now))
 }
 
@@ -174,7 +175,7 @@ func (d *Repair) settleTrims(view repair.View) {
 
 // due tells whether it is time for a survey. Never during the pause after the last one; at once if replicas may be
 // missing; after SurveyCalm if replicas are only surplus, misplaced or unbalanced; and after SurveyAnyway in any
-// case. The caller holds mu.
+// case. It clears the request of Unsettle. The caller holds mu.
 func (d *Repair) due(now time.Time) bool {
 	if now.Before(d.next) {
 		return false
@@ -209,7 +210,7 @@ func (d *Repair) survey(now time.Time) {
 	report, backlog := repair.SurveyBacklog(view, surveyLimit, d.random, &d.backlog, began)
 	took := time.Since(began)
 	d.scanTime.Store(int64(took))
-	d.heal(plan.NodeRows(view.Nodes), report)
+	d.heal(plan.NodeRows(view.Nodes), report) // marks the down DataNodes that no chunk needs as healed
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.log(report)
@@ -356,6 +357,7 @@ func (d *Repair) Outlook() Outlook {
 	defer d.mu.Unlock()
 	outlook := Outlook{Report: d.surveyed.Load(), Excess: d.balancer.Excess(), NewlyDown: d.newlyDown(d.group.nodes())}
 	problems := d.report.Problems
+	// Skip the missing chunks, which come first: no DataNode could help those.
 	problems = problems[sort.Search(len(problems), func(i int) bool { return problems[i].Kind != repair.Missing }):]
 	problems = slices.DeleteFunc(slices.Clone(problems), func(p repair.Problem) bool { return p.Delayed })
 	if len(problems) == 0 {

@@ -90,6 +90,7 @@ func (r *Reports) collect() error {
 	}
 }
 
+// gather returns the first report with those that arrive within reportWindow.
 func (r *Reports) gather(first pendingReport) []pendingReport {
 	batch := []pendingReport{first}
 	window := time.NewTimer(reportWindow)

@@ -34,7 +34,7 @@ type verification struct {
 }
 
 func (d *comparer) round() {
-	waiting := make(map[fsm.NodeNum]bool)
+	waiting := make(map[fsm.NodeNum]bool) // the DataNodes with commands under way
 	if d.queue.Pending().Count(protocol.CommandVerify) > 0 {
 		state := d.Freeze()
 		settle(d.group, state.Nodes(), func(v *verification, result *protocol.CommandResult) (bool, string) {
@@ -44,6 +44,7 @@ func (d *comparer) round() {
 	}
 	var generation uint64 // a time in Unix milliseconds
 	d.Read(func(s *fsm.State) { generation = s.Generation() })
+	// Generation 0 is a cluster that was never restored or recovered.
 	if generation == 0 || d.clock().Sub(time.UnixMilli(int64(generation))) > comparePeriod {
 		return
 	}

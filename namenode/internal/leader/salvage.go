@@ -47,9 +47,9 @@ func (s *salvage) build() protocol.Command {
 }
 
 type salvageAttempt struct {
-	sources string
-	count   int
-	again   time.Time
+	sources string    // see sourcesOf
+	count   int       // tries with those sources
+	again   time.Time // the earliest time for the next
 }
 
 func (d *salvager) round() {
@@ -85,10 +85,12 @@ func (d *salvager) round() {
 		if sources := sourcesOf(s.Commands); sources != attempt.sources {
 			attempt = salvageAttempt{sources: sources}
 		}
+		// Successive tries go through all commands on one target, and then on the next.
 		target := s.Targets[attempt.count/len(s.Commands)%len(s.Targets)]
 		if !now.Before(attempt.again) && !open[id] && len(open) < salvageBatch {
 			work := &salvage{target, s.Commands[attempt.count%len(s.Commands)]}
 			d.queue.Add(d.running.Now(), commands.Command{Node: target, Kind: protocol.CommandSalvage, Work: work})
+			// The bound of 16 keeps the shift from overflowing.
 			attempt.again = now.Add(min(salvageRetry<<min(attempt.count, 16), maxSalvageRetry))
 			attempt.count++
 			open[id] = true

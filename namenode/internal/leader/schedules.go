@@ -21,11 +21,12 @@ const (
 // go by count, so a wrong clock deletes none early.
 type schedules struct {
 	*group
-	visited map[fsm.ScheduledDirectory]time.Time
+	visited map[fsm.ScheduledDirectory]time.Time // when each was last looked at
 }
 
 func (d *schedules) round() { d.follow(d.now().UTC()) }
 
+// follow visits the directories that are new, have entered a new slot, or were last visited scheduleRetry ago.
 func (d *schedules) follow(now time.Time) {
 	var all, due []fsm.ScheduledDirectory
 	d.Read(func(s *fsm.State) { all = s.Schedules() })
@@ -47,6 +48,7 @@ func (d *schedules) follow(now time.Time) {
 	}
 }
 
+// visit takes the snapshot of the present slot if it is missing, and deletes those that the schedule does not keep.
 func (d *schedules) visit(dir fsm.ScheduledDirectory, now time.Time) {
 	var taken []time.Time
 	d.Read(func(s *fsm.State) { taken = autoSnapshots(s.SnapshotNames(dir.Inode)) })

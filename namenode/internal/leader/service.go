@@ -43,12 +43,12 @@ func (v *Services) Change(ctx context.Context, id dfs.NodeID, change func(fsm.Se
 	if err != nil {
 		return node, err
 	}
-	if _, responded := v.remembered(request, new(fsm.SetService)); responded {
+	if _, responded := v.remembered(request, new(fsm.SetService)); responded { // a retry
 		return node, nil
 	}
 	to := change(node.Service)
 	if node.Service == fsm.InService && to == fsm.Draining {
-		if err := v.stripes.mayDrain(&node, false); err != nil {
+		if err := v.stripes.mayDrain(&node, false); err != nil { // lenient; it may delete the undo snapshots to make space
 			return node, err
 		}
 	}
@@ -70,7 +70,7 @@ func (v *Services) CheckDrain(ctx context.Context, id dfs.NodeID) error {
 	if err != nil || node.Service != fsm.InService {
 		return err
 	}
-	return v.stripes.mayDrain(&node, true)
+	return v.stripes.mayDrain(&node, true) // strict, and changes nothing
 }
 
 // dataNode returns a row of the node table by ID. It returns dfs.NotFound only after confirming that the state is

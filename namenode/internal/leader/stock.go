@@ -85,7 +85,7 @@ func (k *Stock) take(s *fsm.State, targets []fsm.NodeNum, chunkSize int64, ahead
 		if sp.first++; sp.first > sp.last {
 			k.spans = k.spans[1:]
 		}
-		if s.Untouched(id) {
+		if s.Untouched(id) { // otherwise the ID is skipped
 			k.out[id] = destination{targets, min(chunkSize, smallChunk), s.AppliedIndex(), now, ahead}
 			return pool, id, true
 		}
@@ -102,6 +102,7 @@ func (k *Stock) low() bool {
 	return left <= stockLow
 }
 
+// add takes in a new pool. Its IDs are handed out for at most half of upload-expiry, so that clients have the rest.
 func (k *Stock) add(pool dfs.UploadID, first dfs.ChunkID, count int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

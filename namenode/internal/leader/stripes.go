@@ -23,14 +23,14 @@ type Stripes struct {
 
 	woken        atomic.Bool // the next round scans, if the last scan's pause is over
 	outdated     atomic.Bool // a replication or a policy has changed since the last scan began
-	busy         atomic.Bool
+	busy         atomic.Bool // the planner has work
 	missingSpace atomic.Int64
 	toSplit      atomic.Int64
 	scanTime     atomic.Int64 // nanoseconds
 
 	// Only the task's goroutine uses these.
 	inUse       bool           // the last scan met codes or stripes
-	surveyed    *repair.Report // when the last scan began
+	surveyed    *repair.Report // the last survey of Repair when the last scan began
 	pause, rest time.Time      // the earliest and the latest time for the next scan
 
 	mu      sync.Mutex // guards all that follows
@@ -44,7 +44,7 @@ func newStripes(g *group, config Config, r *Repair) *Stripes {
 // Changed suspends trimming until all files have been looked at again.
 func (d *Stripes) Changed() {
 	d.outdated.Store(true)
-	d.repair.flights.afterCoding.Store(0)
+	d.repair.flights.afterCoding.Store(0) // unknown until the next scan
 	d.woken.Store(true)
 }
 
@@ -60,6 +60,7 @@ func (d *Stripes) ScanTime() time.Duration { return time.Duration(d.scanTime.Loa
 func (d *Stripes) round() {
 	now, surveyed := time.Now(), d.repair.Surveyed()
 	d.repair.watch() // its own round may be in a long survey
+	// After the pause, a scan is due when the rest is over, when it was asked for, or when Repair has surveyed again.
 	due := !now.Before(d.pause) && (!now.Before(d.rest) || d.woken.Load() || d.inUse && surveyed != d.surveyed)
 	if !due && !d.busy.Load() {
 		return
@@ -78,13 +79,14 @@ func (d *Stripes) round() {
 	d.step()
 }
 
-// needed finds out whether a cluster that had no codes and no stripes has some now.
+// needed sets inUse to whether a cluster that had no codes and no stripes has some now, and returns it. If not, it
+// schedules the next look.
 func (d *Stripes) needed(now time.Time) bool {
 	d.woken.Store(false)
 	state := d.Freeze()
 	d.inUse = state.StripeCount() > 0 || state.HasCodes()
 	if !d.inUse {
-		d.repair.flights.afterCoding.Store(math.MaxInt64)
+		d.repair.flights.afterCoding.Store(math.MaxInt64) // coding will free nothing
 		d.pause, d.rest = now.Add(d.config.surveyRest(time.Since(now))), now.Add(d.config.SurveyAnyway)
 	}
 	return d.inUse
@@ -101,6 +103,7 @@ func (d *Stripes) scan() {
 	d.scanTime.Store(int64(took))
 	d.inUse = view.State.StripeCount() > 0 || view.State.HasCodes()
 	d.pause = began.Add(max(d.config.SurveyPause, surveyShare*took))
+	// Unasked scans take at most a hundredth of the time, and others a tenth.
 	d.rest = began.Add(max(d.config.SurveyCalm, surveyShare*surveyShare*took))
 	d.missingSpace.Store(findings.MissingSpace)
 	d.repair.flights.afterCoding.Store(findings.AfterCoding)
@@ -194,7 +197,7 @@ func (d *Stripes) mayDrain(node *fsm.Node, strict bool) error {
 		}
 	}
 	switch {
-	case lenient:
+	case lenient: // nothing is refused
 	case strict && outlook.Replicas > 0:
 		return dfs.Errorf(dfs.Conflict, "%s cannot be emptied: some files need %d DataNodes, and %d would be left working: add a DataNode or lower their replication, then drain it", node.ID, outlook.Replicas, outlook.Nodes)
 	case outlook.MissingSpace > 0:

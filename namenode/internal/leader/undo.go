@@ -13,7 +13,7 @@ import (
 
 const (
 	undoTick        = time.Second
-	undoMemoryShare = 0.5
+	undoMemoryShare = 0.5 // of the namespace's memory limit; above it, memory counts as short
 	// undoTimeout is how long a shortage lasts before a snapshot goes. Heartbeats and the count of garbage
 	// take that long to show what the last one has freed.
 	undoTimeout = 5 * time.Second
@@ -31,7 +31,7 @@ type Undo struct {
 	sizes *SnapshotSizes
 
 	// Only the task's goroutine uses these.
-	last, retry, shortSince time.Time
+	last, retry, shortSince time.Time // the newest snapshot; the next try after a failure; the start of a shortage
 
 	mu         sync.Mutex // guards what follows
 	shortage   string     // see health.Status.NoUndo
@@ -40,6 +40,8 @@ type Undo struct {
 	releases   bool       // nothing is to be held back of them
 }
 
+// round takes a snapshot when one is due, and deletes those that are too many or must give way. A sweep is the
+// state's removal of what deleted snapshots have held.
 func (u *Undo) round() {
 	var names []string
 	var newest time.Time
@@ -63,13 +65,15 @@ func (u *Undo) round() {
 		u.last = newest
 	}
 	switch age := u.clock().Sub(u.last); { // it is negative after the time was set back
-	case len(names) > keep:
+	case len(names) > keep: // too many
 		_ = u.delete(names[:len(names)-keep]) // the next round tries again, as for all that follows
+	// Memory is very short: all go at once.
 	case shortage == health.LacksMemory && u.held.memoryShare(weight) > newestMemoryShare:
 		_ = u.giveWay(names, shortage)
-	case shortage != "" && began.Sub(u.shortSince) >= undoTimeout:
+	case shortage != "" && began.Sub(u.shortSince) >= undoTimeout: // a lasting shortage: the oldest goes
 		u.shortSince = began
 		_ = u.giveWay(names[:min(1, len(names))], shortage)
+	// A snapshot is due. It replaces the oldest.
 	case shortage == "" && keep > 0 && (age < 0 || age >= interval) && !began.Before(u.retry):
 		if !u.takeUndoSnapshot() {
 			u.retry = began.Add(min(interval, scheduleRetry))
@@ -115,12 +119,13 @@ func (u *Undo) lacksSpace(garbageOn func(fsm.NodeNum) int64) bool {
 		}
 		garbage := garbageOn(n.Num)
 		free, used := n.Free+garbage, n.Used-garbage-u.held.disks.BytesOnFailing(n.Num)
+		// used/9 is a tenth of free and used together. Yielding is the bytes that only undo snapshots hold.
 		if free < used/9 && u.sizes.Counted().Yielding[n.Num] > 0 {
 			return true
 		}
 		allFree, allUsed = allFree+free, allUsed+used
 	}
-	return allFree < allUsed/3
+	return allFree < allUsed/3 // a quarter of both together
 }
 
 // giveWay deletes snapshots before their time.

@@ -46,7 +46,7 @@ func (u *Upgrade) round() {
 	case founding:
 		interval = upgradeTick
 	case after != 0:
-		interval = min(interval, after/10)
+		interval = min(interval, after/10) // at least ten looks within finalize-after
 	}
 	if now.Sub(u.requestedAt) < interval {
 		return
@@ -102,6 +102,7 @@ func (u *Upgrade) RaiseFounded() {
 	if err := u.Raise(ctx); err != nil && ctx.Err() == nil {
 		u.logger.Debug("the new group is not at the highest level yet", "error", err)
 	}
+	// Undo snapshots need Level012.
 	if before < dfs.Level012 && u.level() >= dfs.Level012 && u.settings().Duration(clusterconfig.UndoInterval) > 0 {
 		u.takeUndoSnapshot() // now, so that the task's first round does not race with the first files
 	}

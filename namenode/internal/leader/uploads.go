@@ -123,6 +123,7 @@ func (o *uploads) expired(s *fsm.State, now time.Time, life time.Duration, inSto
 	return over, abandoned
 }
 
+// isOver tells whether an upload or a pool has expired; see the constants above. life is the setting upload-expiry.
 func (k *sighting) isOver(u fsm.Open, now time.Time, life time.Duration, crowded bool) bool {
 	unresponsiveFor := now.Sub(k.alive)
 	switch {
@@ -145,6 +146,7 @@ type uploadLife struct {
 	lowered time.Time // since when the setting is shorter; zero while it is not
 }
 
+// follow takes in the present setting, and returns the life that applies now.
 func (l *uploadLife) follow(setting time.Duration, now time.Time) time.Duration {
 	switch {
 	case setting >= l.current:

@@ -60,10 +60,10 @@ type Votes struct {
 	mu                sync.Mutex // guards what follows
 	observed          time.Time
 	unresponsiveSince map[string]time.Time // by the ID of a member
-	unwellSince       map[string]time.Time
-	absences          map[string]absence
-	steps             map[string]uint64 // of each member at the last status
-	wanted            int
+	unwellSince       map[string]time.Time // likewise
+	absences          map[string]absence   // likewise; finds members in a crash loop
+	steps             map[string]uint64    // each member's count of progress at the last status
+	wanted            int                  // voters
 	invitation        invitation
 	failures          map[string]joinFailure // by the name of a server
 	spares            []string               // the NameNode IDs of all servers that are no members
@@ -155,6 +155,7 @@ func (k *Votes) recordFailures(status *health.Status, servers []health.ServerSta
 		}
 		if problem := k.joinProblem(status, &s, now); problem != "" && !now.Before(k.failures[s.Name].retryAt) {
 			f = joinFailure{problem: problem, count: k.failures[s.Name].count + 1, incarnation: s.DataNode.Incarnation}
+			// The bound of 10 keeps the shift from overflowing.
 			f.retryAt = now.Add(min(firstRetry<<min(f.count-1, 10), longestRetry))
 			k.failures[s.Name] = f
 			k.logger.Warn("a spare server cannot take a vote", "server", s.Name, "problem", problem)
@@ -164,14 +165,14 @@ func (k *Votes) recordFailures(status *health.Status, servers []health.ServerSta
 
 // joinProblem says why a server that is on its way to a vote will not get there; "" while it may.
 func (k *Votes) joinProblem(status *health.Status, s *health.ServerStatus, now time.Time) string {
-	if s.NameNode != nil {
+	if s.NameNode != nil { // it has joined, and waits for its vote
 		if since, unwell := k.unwellSince[s.NameNode.ID]; !unwell || now.Sub(since) < joinTimeout {
 			return ""
 		}
 		return cmp.Or(s.Report.NameNodeProblem, s.NameNode.Problem, status.Lacks(s), "its NameNode does not catch up with the leader")
 	}
 	switch {
-	case s.Name != k.invitation.server:
+	case s.Name != k.invitation.server: // not invited
 		return ""
 	case s.Report.NameNodeProblem != "":
 		return s.Report.NameNodeProblem
@@ -204,7 +205,7 @@ func (k *Votes) describe(status *health.Status, setting *health.Setting, servers
 		if n == nil {
 			k.spares = append(k.spares, cmp.Or(s.Report.NameNode, s.Name))
 			switch lack := status.Lacks(&s); {
-			case !k.mayInvite(&s, setting, len(status.NameNodes), now):
+			case !k.mayInvite(&s, setting, len(status.NameNodes), now): // neither a spare nor worth a mention
 			case lack != "":
 				delete(k.failures, s.Name) // this says it better
 				g.ineligibleSpares = append(g.ineligibleSpares, health.JoinFailure{Server: s.Name, Problem: lack})
@@ -267,7 +268,7 @@ func wantedVoters(setting *health.Setting, status *health.Status) int {
 	if setting.Cluster != "" || voters <= value+1 {
 		return value
 	}
-	return voters - (voters+1)%2
+	return voters - (voters+1)%2 // an even number less one
 }
 
 // mayInvite tells whether a server without a vote can be asked to join a group of that size now.
@@ -277,7 +278,7 @@ func (k *Votes) mayInvite(s *health.ServerStatus, setting *health.Setting, size 
 		return false
 	}
 	stillLeaving := report.NameNode != "" && s.Name != k.invitation.server && k.group.WasRemoved(report.NameNode)
-	if stillLeaving || report.Voters == 0 {
+	if stillLeaving || report.Voters == 0 { // --voters 0 declines any vote
 		return false
 	}
 	// A flag below the default keeps a small machine out of a larger group, until the cluster has a value.

@@ -18,7 +18,7 @@ const (
 	joinTimeout = 30 * time.Second
 )
 
-// raftMember is a NameNode of the Raft group.
+// raftMember is a NameNode of the Raft group. votes.go explains how a vote moves.
 type raftMember struct {
 	id       string
 	server   string // the name of its server
@@ -103,6 +103,7 @@ func (g *raftGroup) missesOneThatStays() bool {
 
 func (m raftMember) isGone() bool { return m.unresponsiveFor >= goneAfter && !m.expected }
 
+// settled tells whether all members are well.
 func (g *raftGroup) settled() bool {
 	return !slices.ContainsFunc(g.members, func(m raftMember) bool { return !m.well })
 }
@@ -179,7 +180,7 @@ func (g *raftGroup) shrink() voteStep {
 		return voteStep{remove: *g.leaver(), why: "it was started with --voters 0"}
 	case worst.unresponsiveFor == 0 && worst.unwell >= surplusAfter:
 		return voteStep{remove: worst, why: "it is not fit to lead"}
-	case !g.settled():
+	case !g.settled(): // somebody has only just become unwell: wait
 		return voteStep{}
 	}
 	slices.Reverse(followers) // the first servers are those that clients were told of

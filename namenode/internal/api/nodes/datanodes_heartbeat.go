@@ -49,11 +49,12 @@ func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 	if err := t.checkEncryptedAtRest(&request); err != nil {
 		return api.Reply{}, err
 	}
-	if used := t.usedIncarnation(&request); used > 0 {
+	if used := t.usedIncarnation(&request); used > 0 { // its directory was rolled back: only tell it so
 		return api.OK(protocol.HeartbeatReply{
 			ClusterID: t.ClusterID(), Generation: t.Generation(), Term: l.Term, Nodes: []protocol.Target{}, UsedIncarnation: used,
 		}), nil
 	}
+	// The request is valid. From here on it may change the state.
 	num, err := t.registered(c.Context(), l, &request)
 	if err != nil {
 		return api.Reply{}, err
@@ -69,7 +70,7 @@ func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 	if c.Peer.Role == dfs.RoleDataNode {
 		response.Stamp = t.Security.Stamp(request.ID, request.Stamp)
 	}
-	if request.Starting {
+	if request.Starting { // it is still reading its disks, and has no report yet
 		l.Disks.RecordStart(num)
 		return api.OK(response), nil
 	}
@@ -83,10 +84,11 @@ func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	if len(request.Removed)+len(request.Corrupt) > 0 || request.SharedPairs > 0 || page != nil && page.Last {
-		l.Repair.Unsettle()
+		l.Repair.Unsettle() // replicas may be missing or misplaced: ask for a scan
 	}
+	// The last argument says that the DataNode knew of this leader's term when it sent the heartbeat.
 	l.RecordResults(num, &request, request.Generation == response.Generation && request.Term == l.Term)
-	l.Repair.Refill()
+	l.Repair.Refill() // plan more copies, so that this response can carry them
 	response.WantInventory = need && request.Incarnation > 0
 	t.State.Read(func(s *fsm.State) {
 		for _, node := range s.Nodes() {
@@ -105,7 +107,7 @@ func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 	for i := range response.Commands {
 		command := &response.Commands[i]
 		read := command.Chunk
-		if command.Twin != nil {
+		if command.Twin != nil { // a salvage that reads another chunk with the same content
 			read = command.Twin.ID
 		}
 		command.Sources = c.AccessTokens.Targets(command.Sources, accesstoken.Scope{Operation: accesstoken.Read, Chunk: read})
@@ -265,6 +267,7 @@ func (t *Table) usedIncarnation(request *protocol.HeartbeatRequest) uint64 {
 	if request.Incarnation == 0 || known.Instance != request.Instance || !peer.SameAddress(known.URL, request.URL) {
 		return 0
 	}
+	// The same start again, but with an earlier sequence number.
 	repeated := known.Incarnation == request.Incarnation && known.Seq > request.Seq
 	startsReadOnly := request.Starting && request.Reason == "read_only" // its disks have kept none of its last starts
 	earlier := known.Incarnation > request.Incarnation && (known.Liveness != fsm.Up || startsReadOnly)
@@ -283,7 +286,7 @@ func identityConflict(known *fsm.Node, request *protocol.HeartbeatRequest) error
 		return dfs.Errorf(dfs.Conflict, "DataNode %s is registered from %s with an incarnation; its heartbeats must carry it", known.ID, known.URL)
 	case known.Instance == request.Instance && known.Incarnation > request.Incarnation:
 		return dfs.Errorf(dfs.Conflict, "DataNode %s: a newer process has registered with this ID, at %s", known.ID, known.URL)
-	case !alive || known.Incarnation == 0:
+	case !alive || known.Incarnation == 0: // nobody holds the ID now, or its holder sends the short form
 		return nil
 	case known.Instance != request.Instance && peer.SameAddress(known.URL, request.URL):
 		return dfs.Errorf(dfs.Conflict, "DataNode %s has restarted at %s with an empty or another data directory, and is accepted by itself in a few seconds, once its earlier process counts as gone; if its disk is merely not mounted, stop it and mount the disk", known.ID, known.URL)
@@ -308,10 +311,11 @@ func reportOf(num fsm.NodeNum, request *protocol.HeartbeatRequest) (fsm.NodeRepo
 		Added: request.Added, Removed: request.Removed, Corrupt: request.Corrupt,
 	}
 	if request.Incarnation > 0 {
+		// Leave out the ends of file systems that are too small for a chunk of the usual size.
 		report.Free = max(0, report.Free-capacity.Remainders(request.FreeByFileSystem()))
 		return report, request.Inventory
 	}
-	page := &protocol.InventoryPage{Through: ^uint64(0), Last: true}
+	page := &protocol.InventoryPage{Through: ^uint64(0), Last: true} // one page for all IDs
 	listed := make(map[dfs.ChunkID]bool, len(request.Chunks))
 	for _, id := range request.Chunks {
 		if !listed[id] {
@@ -321,7 +325,7 @@ func reportOf(num fsm.NodeNum, request *protocol.HeartbeatRequest) (fsm.NodeRepo
 		}
 	}
 	report.Added, report.Removed, report.Corrupt, report.Count = nil, nil, nil, int64(len(page.Chunks))
-	if report.Free == 0 {
+	if report.Free == 0 { // the short form may not state it
 		report.Free = max(report.Capacity-report.Used, 0)
 	}
 	return report, page

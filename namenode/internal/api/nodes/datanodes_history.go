@@ -48,7 +48,7 @@ func (t *Table) checkHistory(ctx context.Context, l *leader.Leader, num fsm.Node
 	switch {
 	case alone:
 		t.Fatal(dfs.Errorf(dfs.Conflict, "%w; IDs that the newer state issued must not be reused: start the NameNode with the newer state; if it is lost, 'dfs namenode recover -id %s -meta-dir %s%s' continues from this one, under a new generation", err, t.ID, t.MetaDir, afterFlag(response.Generation, generation)))
-	case l.Histories.RecordDeserted(t.State, num):
+	case l.Histories.RecordDeserted(t.State, num): // true once most DataNodes follow the later generation
 		t.Fatal(dfs.Errorf(dfs.Conflict, "%w: the cluster was restored or recovered since, and this NameNode can only join it as a new one, with its meta-dir moved away", err))
 	}
 	return err
@@ -68,7 +68,7 @@ func afterFlag(later, own uint64) string {
 // forgotten an election.
 func (t *Table) checkLaterTerm(ctx context.Context, l *leader.Leader, num fsm.NodeNum, request *protocol.HeartbeatRequest) error {
 	h := l.Histories
-	if h.KnowsLaterTerm(num) {
+	if h.KnowsLaterTerm(num) { // reported already
 		return nil
 	}
 	response, err := t.askHistory(ctx, l, num, request)

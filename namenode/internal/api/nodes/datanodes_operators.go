@@ -14,7 +14,7 @@ import (
 // drainNode has a DataNode emptied.
 func (t *Table) drainNode(c *api.Request) (api.Reply, error) {
 	return t.changeService(c, func(s fsm.Service) fsm.Service {
-		if s == fsm.Drained {
+		if s == fsm.Drained { // it is empty already
 			return s
 		}
 		return fsm.Draining
@@ -42,7 +42,7 @@ func (t *Table) changeService(c *api.Request, change func(fsm.Service) fsm.Servi
 		return api.Reply{}, err
 	}
 	c.Subject = string(id)
-	if request.Check && change(fsm.InService) == fsm.Draining {
+	if request.Check && change(fsm.InService) == fsm.Draining { // only a drain can be checked in advance
 		if err := l.Services.CheckDrain(c.Context(), id); err != nil {
 			return api.Reply{}, err
 		}
@@ -88,6 +88,7 @@ func (t *Table) forgetNode(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	c.Subject = string(id)
+	// Lose is how many chunks the operator agrees to lose with the node; nil for none.
 	if request.Lose != nil && *request.Lose < 0 {
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "%d chunks cannot be lost", *request.Lose)
 	}

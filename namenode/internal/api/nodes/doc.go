@@ -16,6 +16,9 @@
 // Inspection has the handlers that look inside a daemon, and need no leader. A DataNode cannot check users' keys,
 // so inspection_relay.go sends it the request on the client's behalf.
 //
+// A witness is another daemon that the leader asks to dial an address. An inventory is a DataNode's full list of
+// chunks, sent in pages. The "state" is the replicated state machine.
+//
 // Three values identify a daemon and its history. The instance is a random ID of its directory. The incarnation
 // grows with each start. The cluster's generation grows with each restore or recovery, and outranks the Raft term.
 //

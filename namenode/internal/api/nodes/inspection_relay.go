@@ -40,14 +40,15 @@ func (i *Inspection) relay(route protocol.Route) api.Handler {
 		if err != nil {
 			return api.Reply{}, err
 		}
-		if err := c.Bill(int(route.ResponseLimit.Bytes)); err != nil {
+		if err := c.Bill(int(route.ResponseLimit.Bytes)); err != nil { // charge the largest response to its memory account
 			return api.Reply{}, err
 		}
-		c.Prolong(r.timeout)
+		c.Prolong(r.timeout) // extend the write deadline
 		return i.send(dfs.Traced(c.Context(), inspect.TraceOf(c.Request)), r)
 	}
 }
 
+// prepare chooses the target, the content type and the timeout for a route, and reads the caller's body.
 func prepare(c *api.Request, route protocol.Route, to protocol.Target) (*relayed, error) {
 	r := &relayed{Route: route, Role: dfs.RoleDataNode, To: to, contentType: "application/json", timeout: relayTimeout}
 	switch name := c.PathValue("name"); route {
@@ -66,7 +67,7 @@ func prepare(c *api.Request, route protocol.Route, to protocol.Target) (*relayed
 		}
 		r.Target, r.contentType, r.timeout = route.Path(name)+"?"+c.URL.RawQuery, wanted.ContentType(), relayTimeout+wanted.Time
 	}
-	if route.MaxBody > 0 {
+	if route.MaxBody > 0 { // the route takes a body
 		return r, c.Decode(&r.body)
 	}
 	return r, nil
@@ -91,6 +92,7 @@ func (i *Inspection) send(ctx context.Context, r *relayed) (api.Reply, error) {
 	switch status := response.StatusCode; {
 	case response.Header.Get(protocol.HeaderNodeID) != string(r.To.ID):
 		return api.Reply{}, r.unresponsive(dfs.Errorf(dfs.Conflict, "something else responds at %s", r.To.URL))
+	// A health check responds 503 for an unhealthy DataNode, and that is passed on.
 	case status != http.StatusOK && (status != http.StatusServiceUnavailable || r.Route != protocol.Health):
 		return api.Reply{}, r.refused(protocol.ReadError(response))
 	}

@@ -38,6 +38,7 @@ func (m *Members) announce(c *api.Request) (api.Reply, error) {
 		known, err = m.memberOrWhyNot(&request)
 		return err
 	})
+	// Forbidden and Conflict say that the sender is no member. Those errors wait until after the next check.
 	if code := dfs.CodeOf(err); err != nil && code != dfs.Forbidden && code != dfs.Conflict {
 		return api.Reply{}, err
 	}
@@ -51,9 +52,11 @@ func (m *Members) announce(c *api.Request) (api.Reply, error) {
 	}
 	request.RaftAddr = m.announcedRaftAddr(c.Context(), &request, known.RaftAddr)
 	command.RaftAddr = request.RaftAddr
+	// Refuse a copy of the meta-dir, or an old process: only one process may act as the member.
 	if err := m.checkSeat(c.Context(), &command); err != nil {
 		return api.Reply{}, err
 	}
+	// If the announced URL is refused, the member is still recorded with its earlier URL, and gets the error at the end.
 	var wrongURL error
 	if command.URL, wrongURL = m.announcedURL(c.Context(), &request); wrongURL != nil && command.URL == "" {
 		return api.Reply{}, wrongURL

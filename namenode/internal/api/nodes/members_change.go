@@ -188,7 +188,7 @@ func (m *Members) removeMember(c *api.Request) (api.Reply, error) {
 	c.Subject = string(id)
 	m.Resizing.Lock()
 	defer m.Resizing.Unlock()
-	if request.Keep > 0 {
+	if request.Keep > 0 { // the caller wants at least so many members to remain
 		if err := m.checkSurplus(c.Context(), id, request.Keep); err != nil {
 			return api.Reply{}, err
 		}
@@ -206,11 +206,13 @@ func (m *Members) removeMember(c *api.Request) (api.Reply, error) {
 	return api.OK(protocol.Empty{}), nil
 }
 
+// recorded tells whether the state has a record of a NameNode, even as removed.
 func (m *Members) recorded(id dfs.NodeID) (known bool) {
 	m.State.Read(func(s *fsm.State) { _, known = s.Member(id) })
 	return known
 }
 
+// transferLead hands the leadership to the voter that the request names, or to another one if it names none.
 func (m *Members) transferLead(c *api.Request) (api.Reply, error) {
 	var request protocol.MemberRequest
 	if err := c.Decode(&request); err != nil {
@@ -286,6 +288,7 @@ func (m *Members) readdressMember(ctx context.Context, l *leader.Leader, request
 	if err != nil {
 		return err
 	}
+	// On the operator's order, this process takes over the member's ID, even from a live process at the old address.
 	seat := cluster.Incarnation{Count: response.Incarnation, Nonce: response.Nonce}
 	if err := m.Raft.TakeSeat(ctx, command.ID, response.Instance, seat, command.RaftAddr); err != nil {
 		return err

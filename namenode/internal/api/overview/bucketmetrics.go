@@ -25,6 +25,7 @@ type bucketCensus struct {
 	shown []tree.BucketUsage
 }
 
+// countBuckets counts the buckets in s3-root, and picks those that get metrics.
 func countBuckets(state *fsm.State) (census bucketCensus) {
 	values, _ := state.Config()
 	root, err := dfs.ParsePath(clusterconfig.Table(values).Resolve(clusterconfig.S3Root).Value)
@@ -39,6 +40,7 @@ func countBuckets(state *fsm.State) (census bucketCensus) {
 	return census
 }
 
+// add counts a bucket, and keeps it if it is among the first maxShownBuckets by interest.
 func (c *bucketCensus) add(bucket tree.BucketUsage) {
 	c.count++
 	at, _ := slices.BinarySearchFunc(c.shown, bucket, byInterest)
@@ -66,6 +68,7 @@ func quotaShare(b tree.BucketUsage) float64 {
 }
 
 func bucketGauges() []gauge[bucketCensus] {
+	// each makes a gauge with one series for each shown bucket for which the value exists.
 	each := func(value func(tree.BucketUsage) (_ float64, exists bool)) func(bucketCensus, show) {
 		return func(c bucketCensus, show show) {
 			for _, b := range c.shown {

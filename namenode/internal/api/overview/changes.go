@@ -13,6 +13,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
+// This file words the events that the cluster's history records for the requests of admins.
+
 // change says in words what a route does. A # stands for the subject of the request, and is left out if it has none.
 type change struct {
 	route protocol.Route
@@ -80,6 +82,7 @@ func describeChange(route protocol.Route, c *api.Request) health.Event {
 	}
 	did = strings.Join(strings.Fields(strings.Replace(did, "#", subject, 1)), " ")
 
+	// Ordered: by an admin, unless a server turns out to have acted by itself.
 	event := health.Event{Kind: health.Ordered, Subject: c.Subject}
 	byServer := c.By.Key == "" && inspect.TraceOf(c.Request) == dfs.ServerTrace
 	switch {

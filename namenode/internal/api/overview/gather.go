@@ -47,6 +47,7 @@ func (o *Overview) Status(ctx context.Context) (*health.Status, error) {
 	}
 	var applied uint64
 	o.State.Read(func(s *fsm.State) { applied = s.AppliedIndex() })
+	// since is negative if the latest gathering began after this caller arrived.
 	if since := came.Sub(o.gathered); since < 0 || since < sharedFor && applied == o.applied {
 		return o.LatestStatus(), nil
 	}
@@ -63,6 +64,7 @@ func (o *Overview) Status(ctx context.Context) (*health.Status, error) {
 	return status, nil
 }
 
+// gather builds a new status. The caller holds o.gathering.
 func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	members, err := o.DescribeMembers()
 	if err != nil && dfs.CodeOf(err) != dfs.Unavailable { // Unavailable: this NameNode is in no Raft group yet
@@ -93,8 +95,9 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 		s.ClockJumpedFrom = l.Clock.Read().JumpedFrom.UTC()
 	}
 	s.Providers = o.Security.ProviderHealth()
-	o.Settings.Observe(s)
+	o.Settings.Observe(s) // also hands the nodes' settings to package settings
 	if l != nil {
+		// This also has the leader plan which servers vote.
 		l.Votes.Observe(s, o.Settings.Current().Setting(clusterconfig.Voters))
 	}
 	var usage []health.Usage
@@ -112,7 +115,7 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 			s.SilentMounts = append(s.SilentMounts, health.SilentMount{Lease: session.Token, Owner: session.Owner})
 		}
 	}
-	s.Judge()
+	s.Judge() // derives the findings and the overall state
 	return s, nil
 }
 
@@ -144,7 +147,7 @@ func (o *Overview) readState(s *health.Status) (replication int, policy dfs.Stor
 		s.EncryptionRequired = state.RequiresEncryption()
 		s.Totals = health.Totals{Names: int64(names), Chunks: int64(chunks), Uploads: int64(uploads), Bytes: held.Bytes}
 		s.Trash = health.TrashOf(state.TrashedBy)
-		s.Chunks.KeptAside, _ = state.KeptAside()
+		s.Chunks.KeptAside, _ = state.KeptAside() // unknown chunks that a restore has retained
 		s.BackupLoss = backupLoss(state, s.Time)
 		s.Limits = []health.Limit{{Name: health.NamespaceMemory, Used: state.Weight(), Max: stateLimit}}
 		state.Bounds(func(name string, used, limit int) {
@@ -248,7 +251,7 @@ func (o *Overview) readRepair(s *health.Status, d *leader.Leader) {
 		}
 	})
 	o.readPairs(s, d, r)
-	var toBalance int64
+	var toBalance int64 // chunks: the bytes to move, divided by the mean size of a chunk
 	if outlook.Excess > 0 && s.Totals.Chunks > 0 {
 		toBalance = max(1, outlook.Excess/max(1, s.Totals.Bytes/s.Totals.Chunks))
 	}
@@ -324,6 +327,7 @@ func (o *Overview) nameNodes(ctx context.Context, members []protocol.Member) []h
 	for i, m := range members {
 		n := &nodes[i]
 		n.ID, n.URL, n.RaftAddr, n.Role = string(m.ID), m.URL, m.RaftAddr, m.Role
+		// Lag is known only on the leader, and only of a member that has responded.
 		if n.Term > 0 && own.Follows == string(o.ID) && own.AppliedIndex > n.AppliedIndex {
 			n.Lag = own.AppliedIndex - n.AppliedIndex
 		}

@@ -78,6 +78,7 @@ func (h *history) merge(other health.History, now time.Time) {
 	for i := range other.Usage {
 		other.Usage[i].Time = other.Usage[i].Time.UTC()
 	}
+	// With half the interval, a sample that was taken a little early is still kept.
 	h.all.Traffic = thinned(h.all.Traffic, other.Traffic, trafficTime, now, trafficSpan, health.TrafficInterval/2)
 	h.addServerTraffic(other.Servers)
 	usage := thinned(h.all.Usage, other.Usage, usageTime, now, usageSpan, usageInterval)
@@ -188,6 +189,7 @@ func (h *history) after(since time.Time) health.History {
 	}
 }
 
+// later returns a copy of the elements after a time; never nil.
 func later[T any](sorted []T, at func(T) time.Time, since time.Time) []T {
 	first := len(sorted)
 	for first > 0 && at(sorted[first-1]).After(since) {
@@ -224,6 +226,7 @@ func (h *history) trends(now time.Time) (usage []health.Usage, elections int) {
 	return slices.Clone(h.all.Usage), elections
 }
 
+// load merges the saved history in. load returns nil content if there is none.
 func (h *history) load(load func() ([]byte, error), now time.Time) error {
 	content, err := load()
 	if err != nil || content == nil {

@@ -14,6 +14,7 @@ type gauge[T any] struct {
 	values func(of T, show show)
 }
 
+// show emits one series of a gauge, with the values of its labels.
 type show func(value float64, labels ...string)
 
 func describe(name, help string, labels ...string) *prometheus.Desc {

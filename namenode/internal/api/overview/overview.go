@@ -62,8 +62,8 @@ type Overview struct {
 	unresponsiveSince map[string]time.Time // by the ID of a NameNode that does not respond
 
 	// Only Run uses these.
-	term     uint64 // in which this NameNode has noted its election
-	previous *health.Status
+	term     uint64         // in which this NameNode has noted its election
+	previous *health.Status // of the last round; nil before the first
 }
 
 // New returns an Overview; Run makes it keep a history.
@@ -174,6 +174,7 @@ func (o *Overview) memberStatus(c *api.Request) (api.Reply, error) {
 	return api.OK(reply), err
 }
 
+// sinceOf returns the time in the query of a request; zero, for the whole history, if it has none.
 func sinceOf(c *api.Request) (since time.Time, err error) {
 	if text := c.Query.Get(protocol.QuerySince); text != "" {
 		if since, err = time.Parse(time.RFC3339, text); err != nil {
@@ -241,6 +242,7 @@ func (o *Overview) Run(ctx context.Context) {
 	}()
 	rounds := 0
 	_ = leader.Every(ctx, roundInterval, func() { // ends with ctx alone
+		// A leader, and a NameNode without a leader, run every round.
 		if rounds++; o.Leading() != nil || o.Vitals().Follows == "" || rounds%followerRounds == 1 {
 			o.round(ctx)
 		}
@@ -291,7 +293,7 @@ func (o *Overview) recordLeaderless(previous, status *health.Status) {
 		return s.ClusterID != ""
 	}
 	if previous != nil && leaderless(previous) && leaderless(status) {
-		o.begin(&status.Findings[0], o.history.open())
+		o.begin(&status.Findings[0], o.history.open()) // the first finding is taken for the lack of a leader
 	}
 }
 

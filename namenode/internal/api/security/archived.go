@@ -21,6 +21,7 @@ func (s *Security) exportAccess(c *api.Request) (api.Reply, error) {
 	return s.unsealAll(c)
 }
 
+// unsealAll is the export itself, for an off-site archive. What cannot be decrypted is named in Lost.
 func (s *Security) unsealAll(c *api.Request) (api.Reply, error) {
 	var keys []*access.Key
 	var credentials []*access.Credential
@@ -119,11 +120,13 @@ func adaptDetails(details *dfs.UserDetails) error {
 	return nil
 }
 
+// restoreKey recreates an archived key with its secret, so that the strings which its holder has work again.
 func (s *Security) restoreKey(c *api.Request) (api.Reply, error) {
 	var request dfs.ArchivedKey
 	if err := decodeAbout(c, &request, &request.ID); err != nil {
 		return api.Reply{}, err
 	}
+	// A key has texts or is a federated user, never both.
 	if (len(request.Texts) == 0) == (request.User == nil) || len(request.Maker) > dfs.MaxNameLength {
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "key %s has no text, or a maker that is no key", request.ID)
 	}

@@ -29,6 +29,7 @@ func (s *Security) bucketsDir() (dir string) {
 	return dir
 }
 
+// importKey gives a key its policy and S3 credentials from another system, and creates the key if that is asked for.
 func (s *Security) importKey(c *api.Request) (api.Reply, error) {
 	var request protocol.ImportRequest
 	if err := decodeAbout(c, &request, &request.ID); err != nil {
@@ -51,7 +52,7 @@ func (s *Security) importKey(c *api.Request) (api.Reply, error) {
 		}
 		added := fsm.ImportedCredential{ID: given.ID, Session: given.Session}
 		if !given.Expires.IsZero() {
-			added.Expires = max(1, given.Expires.UnixMilli())
+			added.Expires = max(1, given.Expires.UnixMilli()) // 0 would mean never
 		}
 		if added.Secret, err = s.sealCredential(k, given.ID, given.Secret); err != nil {
 			return api.Reply{}, err
@@ -109,6 +110,7 @@ func (s *Security) sealCredential(k *api.Keyring, id, secret string) (access.Sea
 	return k.SealText(credentialLabel(id), secret)
 }
 
+// credentialLabel is the label under which a credential's secret is sealed. It also names it in messages.
 func credentialLabel(id string) string { return "credential " + id }
 
 func (s *Security) getKeyPolicy(c *api.Request) (api.Reply, error) {

@@ -5,6 +5,10 @@
 // secret has its own CA. A key is a user's account. The state stores the secret of each key sealed (encrypted) under
 // the cluster's secret, and a key is "lost" if that secret is gone. A server is a 'dfs server' process.
 //
+// A NameNode "believes" the secrets in its file that were not dropped. The keyring (api.Keyring) has those secrets
+// and the policy, which is the security part of the replicated state. A federated user signs in at an identity
+// provider, and has a key without a usable string. Access tokens let clients reach chunks, and expire by epochs.
+//
 //   - security.go: what the handlers need, their routes, and the leader's task
 //   - keys.go: the keys of users; warnings.go: grants that cannot apply
 //   - credentials.go, temporary.go: imported and temporary S3 credentials; signers.go: their secrets, for gateways

@@ -14,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
+// shown returns a key as clients see it, without its secret.
 func shown(key *access.Key) protocol.Key {
 	return protocol.Key{ID: key.ID, Grants: dfs.FormatGrants(key.Grants), Root: key.Root.String(), Unix: key.Unix}
 }
@@ -63,6 +64,7 @@ func (s *Security) listKeys(c *api.Request) (api.Reply, error) {
 	now := s.Guard.Time().UnixMilli()
 	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
 		keys = slices.DeleteFunc(state.Keys(), func(key *access.Key) bool { return !v.Manages(key) })
+		// The unexpired credentials of federated users, whose grants may differ from those of their keys.
 		running := v.Temporary(func(t *access.Temporary) bool { return t.Expires > now && state.Key(t.Key).User != nil })
 		for _, key := range state.KeysOf(running) {
 			if !slices.Contains(credentials[key.ID], key) {
@@ -151,6 +153,7 @@ func (s *Security) addKey(c *api.Request) (api.Reply, error) {
 func (s *Security) textOf(id dfs.KeyID, made fsm.Result) (string, error) {
 	var known *access.Key
 	s.State.Read(func(state *fsm.State) { known = state.Key(id) })
+	// The generation of a key is the log index of the command that gave it its secret.
 	if known == nil || known.Generation != made.Index {
 		return "", dfs.Errorf(dfs.Conflict, "somebody has renewed or removed key %s meanwhile", id)
 	}
@@ -218,7 +221,7 @@ func (s *Security) endCredentials(c *api.Request, renewal *fsm.RenewKey) (ids []
 // no check: they are admins too, or have the secret of the cluster.
 func (s *Security) checkNotLastAdmin(c *api.Request, command fsm.Command) error {
 	isAdmin := func(g dfs.Grant) bool { return g.Right == dfs.RightAdmin }
-	var loser dfs.KeyID
+	var loser dfs.KeyID // the key that would cease to be a working admin
 	switch command := command.(type) {
 	case *fsm.RemoveKey:
 		loser = command.ID

@@ -67,6 +67,7 @@ func (s *Security) loginProvider(name, dashboardURL string, ttlSeconds int64) (*
 	return p, base + protocol.CallbackPath, cmp.Or(badTTL, badURL)
 }
 
+// beginLogin returns the provider's URL at which a browser signs in.
 func (s *Security) beginLogin(c *api.Request) (api.Reply, error) {
 	var request protocol.AuthorizeRequest
 	if err := c.Decode(&request); err != nil {
@@ -82,6 +83,7 @@ func (s *Security) beginLogin(c *api.Request) (api.Reply, error) {
 	return api.OK(protocol.AuthorizeReply{URL: url}), err
 }
 
+// loginWithCode redeems the authorization code that the browser has brought back, and signs the user in.
 func (s *Security) loginWithCode(c *api.Request) (api.Reply, error) {
 	var request protocol.CodeRequest
 	if err := c.Decode(&request); err != nil {
@@ -113,6 +115,7 @@ func (s *Security) loginWithCode(c *api.Request) (api.Reply, error) {
 	return s.logIn(c, p, verified, protocol.Session{TTLSeconds: request.TTLSeconds}, true)
 }
 
+// loginWithToken verifies a provider's token, and issues a credential: a full one with Login, else one for S3 only.
 func (s *Security) loginWithToken(c *api.Request) (api.Reply, error) {
 	var request protocol.JWTRequest
 	if err := c.Decode(&request); err != nil {
@@ -121,6 +124,7 @@ func (s *Security) loginWithToken(c *api.Request) (api.Reply, error) {
 	if request.Login && request.Policy != "" {
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "a session policy is for credentials that open S3 only")
 	}
+	// An S3 gateway is asking on behalf of its client.
 	if !request.Login && c.By.Key != dfs.Anonymous {
 		err := s.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 			if v.Admin() {
@@ -144,6 +148,7 @@ func (s *Security) loginWithToken(c *api.Request) (api.Reply, error) {
 	return s.logIn(c, p, verified, request.Session, request.Login)
 }
 
+// namesGroups tells whether any rule of a provider matches by group.
 func namesGroups(p *access.Provider) bool {
 	return slices.ContainsFunc(p.Rules, func(rule access.Rule) bool { return rule.Group != "" })
 }
@@ -204,7 +209,7 @@ func (s *Security) logIn(c *api.Request, p *access.Provider, claims federation.V
 	if err != nil {
 		return api.Reply{}, err
 	}
-	if made.ID == 0 {
+	if made.ID == 0 { // the claims give no grants
 		return api.Reply{}, s.noRule(p, claims)
 	}
 	c.Reason = claims.Caveat // why the credential may have fewer rights than its holder expects

@@ -12,14 +12,14 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// enroll gives a DataNode its certificate and its keys for access tokens. The handshake has
-// proved that it has its private key; the join string is needed only the first time.
+// enroll gives a DataNode its certificate and its keys for access tokens. The handshake has proved that it has its
+// private key. The join string, the credential with which DataNodes enrol, is needed only the first time.
 func (s *Security) enroll(c *api.Request) (api.Reply, error) {
 	var request protocol.EnrollRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
 	}
-	chain := c.TLS.PeerCertificates // the guard has seen to it
+	chain := c.TLS.PeerCertificates // the guard has seen to it that there is a certificate
 	who, key := credential.Claimed(chain)
 	c.Subject = string(who.ID)
 	if err := s.State.ReadIndex(c.Context()); err != nil {
@@ -78,6 +78,7 @@ func decodeNode(c *api.Request) (request protocol.NodeKeyRequest, err error) {
 	return request, err
 }
 
+// allowNode approves a key that a known DataNode has newly presented.
 func (s *Security) allowNode(c *api.Request) (api.Reply, error) {
 	request, err := decodeNode(c)
 	if err != nil {
@@ -94,6 +95,6 @@ func (s *Security) revokeNode(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	_, response, err := s.change(c, &fsm.RevokeNode{ID: request.ID}, true)
+	_, response, err := s.change(c, &fsm.RevokeNode{ID: request.ID}, true) // true: end the access tokens now
 	return api.OK(response), err
 }

@@ -20,6 +20,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
+// This file serves 'dfs admin oidc': the OpenID Connect providers, and their rules, which give grants to users.
+
 const probeRound = time.Second // federation decides which provider is due
 
 func providerLabel(name string) string { return "the client secret of provider " + name }
@@ -71,7 +73,7 @@ func (s *Security) setProvider(c *api.Request) (api.Reply, error) {
 		}
 		command.ClientSecret = sealed
 	}
-	old, missing := s.provider(request.Name)
+	old, missing := s.provider(request.Name) // missing is nil if the provider exists
 	otherIssuer := missing == nil && old.Issuer != request.Issuer
 	if otherIssuer {
 		if err := s.providers.CheckIssuer(c.Context(), request.ProviderSettings); err != nil {

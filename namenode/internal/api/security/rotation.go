@@ -31,12 +31,12 @@ const (
 // servers' reports alone, so any leader can go on from wherever a rotation was interrupted.
 type rotation struct {
 	*Security
-	known   *servers
+	known   *servers // their reports, and the secret on offer
 	request protocol.RotateRequest
-	nodes   []protocol.NodeInfo
+	nodes   []protocol.NodeInfo   // the DataNodes of the servers that take part
 	reports map[dfs.NodeID]report // as of the last look
-	began   time.Time
-	next    dfs.Fingerprint // on offer; "" for none
+	began   time.Time             // the first request of the command
+	next    dfs.Fingerprint       // on offer; "" for none
 }
 
 func (s *Security) rotateSecret(c *api.Request) (api.Reply, error) {
@@ -101,7 +101,7 @@ func (r *rotation) advance(ctx context.Context) (step string, waiting []dfs.Node
 	if waiting = r.awaitRetired(ctx, inUse); len(waiting) > 0 {
 		return protocol.RotationRetire, waiting, nil
 	}
-	if inUse != r.request.Old {
+	if inUse != r.request.Old { // it has been replaced
 		return protocol.RotationDone, nil, nil
 	}
 	o := r.makeOffer(inUse)
@@ -133,6 +133,7 @@ func (r *rotation) look() *access.Policy {
 	return policy
 }
 
+// waitingFor returns the servers whose reports do not satisfy done.
 func (r *rotation) waitingFor(done func(report) bool) (waiting []dfs.NodeID) {
 	for _, node := range r.nodes {
 		if !done(r.reports[node.ID]) {
@@ -165,13 +166,14 @@ func (r *rotation) checkServers(inUse dfs.Fingerprint) (waiting []dfs.NodeID, er
 		switch {
 		case node.State == protocol.StateDown:
 			return nil, dfs.Errorf(dfs.Conflict, "server %s is down, and would be locked out; start it, or remove it with 'dfs admin server remove %s', and repeat this", name, node.ID)
+		// A server of another version that has never reported gets only half the time.
 		case report.at.IsZero() && node.Version != "" && node.Version != dfs.Version && time.Since(r.began) > reportTimeout/2:
 			return nil, dfs.Errorf(dfs.Conflict, "%s runs version %s, which cannot fetch a new secret; upgrade it, or %s", name, node.Version, byHand)
 		case min(time.Since(report.at), time.Since(r.began)) > reportTimeout:
 			return nil, dfs.Errorf(dfs.Conflict, "%s does not report its secret file. If it is a server, see 'dfs status' and its log, and repeat this; if it is a separate DataNode or of an earlier build, make it a current server, or %s", name, byHand)
-		case report.at.Before(r.began):
+		case report.at.Before(r.began): // its report is older than the rotation
 			waiting = append(waiting, node.ID)
-		case report.Problem != "" && report.Next == r.next:
+		case report.Problem != "" && report.Next == r.next: // it has failed to follow the present offer
 			return nil, dfs.Errorf(dfs.Conflict, "server %s cannot follow the rotation: %s; correct that and repeat this, or %s", name, report.Problem, byHand)
 		case !slices.Contains(report.Held, inUse):
 			return nil, dfs.Errorf(dfs.Conflict, "server %s does not have secret %s, which is in use; copy the secret file of another server to it, and repeat this", name, inUse.Short())
@@ -212,7 +214,7 @@ func (r *rotation) use(ctx context.Context, o *offer) (waiting []dfs.NodeID, err
 	}
 	signer, has := r.Guard.Keyring().Secret(o.replaces)
 	if r.request.NewCA {
-		signer = o.next
+		signer = o.next // the new CA signs itself, so no chain leads back to the old one
 	}
 	command, err := useCommand(signer, o.next, o.replaces)
 	if err != nil {
@@ -229,7 +231,7 @@ func (r *rotation) use(ctx context.Context, o *offer) (waiting []dfs.NodeID, err
 	}
 	v.mu.Unlock()
 	if !offered {
-		return r.waitingFor(func(report) bool { return false }), nil // the next request starts anew
+		return r.waitingFor(func(report) bool { return false }), nil // all servers: the next request starts anew
 	}
 	r.Logger.Info("the secret is rotated", "old", o.replaces.Short(), "new", o.name.Short(), "new_ca", r.request.NewCA)
 	_, err = r.State.Propose(ctx, command, fsm.RequestInfo{})

@@ -19,6 +19,9 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
+// This file serves a manual rotation of the cluster's secret (useSecret, then dropSecret), and the switch from an
+// open cluster to one that requires credentials.
+
 const shortestFingerprint = 8 // digits that name a secret
 
 func (s *Security) getSecurity(c *api.Request) (api.Reply, error) {
@@ -36,7 +39,7 @@ func (s *Security) getSecurity(c *api.Request) (api.Reply, error) {
 func (s *Security) describeNodes(policy *access.Policy) []protocol.GuardedNode {
 	down := make(map[dfs.NodeID]bool)
 	for _, e := range policy.Nodes {
-		down[e.ID] = true
+		down[e.ID] = true // unless it is registered and responds; see below
 	}
 	s.State.Read(func(state *fsm.State) {
 		for _, node := range state.Nodes() {
@@ -114,6 +117,7 @@ func useCommand(signer, next credential.Secret, previous dfs.Fingerprint) (*fsm.
 	return &fsm.UseSecret{Fingerprint: next.Fingerprint(), Previous: previous, Certificate: base64.StdEncoding.EncodeToString(der)}, err
 }
 
+// useSecret puts a secret into use once all NameNodes and servers have it, and seals all keys under it.
 func (s *Security) useSecret(c *api.Request) (api.Reply, error) {
 	k := s.Guard.Keyring()
 	name, err := s.named(c, k)
@@ -136,6 +140,7 @@ func (s *Security) useSecret(c *api.Request) (api.Reply, error) {
 	return response, s.reseal(c.Context())
 }
 
+// dropSecret ends the trust in an earlier secret for good.
 func (s *Security) dropSecret(c *api.Request) (api.Reply, error) {
 	name, err := s.named(c, s.Guard.Keyring())
 	if err != nil {

@@ -24,7 +24,7 @@ const roundInterval = 250 * time.Millisecond
 type Config struct {
 	api.Backend
 	Guard *api.Guard
-	Epoch time.Duration
+	Epoch time.Duration // of access tokens; see DefaultEpoch
 
 	DashboardURL   string          // "" for none
 	AllowLinkLocal bool            // identity providers may have such addresses
@@ -127,6 +127,7 @@ func (s *Security) Establish(ctx context.Context) error {
 	if k.TLSIdentity.Mode == dfs.ModeSecured && k.Policy.InUse() == "" {
 		commands = append(commands, new(fsm.RequireCredentials))
 	}
+	// Believed begins with the secret in use, if this NameNode has it. So there is none yet, or it is missing here.
 	if inUse := k.Policy.InUse(); inUse != k.TLSIdentity.Believed[0] {
 		unused := slices.IndexFunc(k.TLSIdentity.Believed, k.Policy.NeverUsed)
 		if unused < 0 || inUse != "" && !s.Guard.AdoptSecret {

@@ -42,8 +42,8 @@ type report struct {
 // the term ends.
 type offer struct {
 	next           credential.Secret
-	name, replaces dfs.Fingerprint
-	proposed       bool
+	name, replaces dfs.Fingerprint // of next, and of the secret in use
+	proposed       bool            // the command to use it may be in the log
 }
 
 // serversOfTerm returns the servers' reports of the current term. It first waits until the state has everything that
@@ -94,6 +94,7 @@ func (s *Security) syncSecret(c *api.Request) (api.Reply, error) {
 	defer v.mu.Unlock()
 	policy := s.Guard.Keyring().Policy
 	reply := protocol.SyncSecretReply{Chain: chainOf(policy), Rotating: v.rotating(), Time: now}
+	// The chain ends at the CA that has signed its last certificate.
 	if end := len(policy.Secrets) - len(reply.Chain) - 1; len(reply.Chain) > 0 && end >= 0 {
 		reply.ChainEnd = policy.Secrets[end].Certificate
 	}

@@ -50,6 +50,7 @@ func (s *Security) getSigners(c *api.Request) (api.Reply, error) {
 		}
 	}
 	if named != nil {
+		// The key itself: no credential, and no expiry.
 		reply.Signers = append(reply.Signers, withSecrets(signerOf(named, named.Generation, "", 0), textsOf(k, named))...)
 	}
 	if err == nil && reply.Signers == nil {
@@ -58,7 +59,7 @@ func (s *Security) getSigners(c *api.Request) (api.Reply, error) {
 	return api.OK(reply), err
 }
 
-// signerOf returns a signer without its secret.
+// signerOf returns a signer without its secret. expires is in Unix milliseconds, and 0 for never.
 func signerOf(key *access.Key, generation uint64, credential string, expires int64) protocol.S3Signer {
 	behalf := protocol.Behalf{Key: key.ID, Generation: generation, Credential: credential}
 	signer := protocol.S3Signer{Key: key.ID, Behalf: behalf.String(), Credential: credential}
@@ -71,6 +72,7 @@ func signerOf(key *access.Key, generation uint64, credential string, expires int
 	return signer
 }
 
+// withSecrets returns a copy of a signer for each secret.
 func withSecrets(signer protocol.S3Signer, secrets []string) (all []protocol.S3Signer) {
 	for _, secret := range secrets {
 		signer.Secret = secret

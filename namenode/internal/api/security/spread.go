@@ -152,7 +152,7 @@ func (s *Security) awaitNodes(ctx context.Context) (behind []dfs.NodeID) {
 				}
 			}
 		})
-		if !awaited {
+		if !awaited { // none that is up is behind
 			cancel()
 		}
 	})

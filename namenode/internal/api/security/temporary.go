@@ -33,7 +33,7 @@ func shownTemporary(t *access.Temporary) protocol.TemporaryCredential {
 	}
 }
 
-// shownRights takes the key as fsm.State.KeysOf returns it.
+// shownRights describes the grants and groups of a credential. key must be as fsm.State.KeysOf returns it.
 func shownRights(t *access.Temporary, key *access.Key) *protocol.CredentialRights {
 	rights := &protocol.CredentialRights{Grants: dfs.FormatGrants(key.Grants)}
 	if key.User != nil {
@@ -112,6 +112,7 @@ func (s *Security) issued(c *api.Request, made fsm.Result) (protocol.Issued, err
 	return reply, nil
 }
 
+// assumeRole issues a temporary S3 credential for the caller's key, like AssumeRole of AWS STS.
 func (s *Security) assumeRole(c *api.Request) (api.Reply, error) {
 	var request protocol.Session
 	if err := c.Decode(&request); err != nil {
@@ -201,6 +202,7 @@ func (s *Security) deleteExpired(ctx context.Context) {
 	})
 }
 
+// removeIdleWorkloads removes, batch by batch, the idle keys of workloads: programs that have signed in with a token.
 func (s *Security) removeIdleWorkloads(ctx context.Context) error {
 	more := false
 	s.State.Read(func(state *fsm.State) { more = state.HasIdleWorkloads() })

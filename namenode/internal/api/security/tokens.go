@@ -30,7 +30,7 @@ func (s *Security) addToken(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "the hash of a token is %d lower-case hexadecimal digits", dfs.FingerprintLength)
 	case request.Seconds < 1 || request.Seconds > int64(protocol.MaxTokenLife/time.Second):
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "a token is valid for one second to 30 days")
-	case c.Peer.Role == "":
+	case c.Peer.Role == "": // the caller has not shown the cluster's secret
 		return api.Reply{}, dfs.Errorf(dfs.Forbidden, "a token gives away the secret of the cluster, so no key can make one: run this on a server, with --secret-file DIR/secret")
 	}
 	c.Subject = request.Hash.Short()

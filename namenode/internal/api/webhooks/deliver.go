@@ -37,7 +37,7 @@ func (w *Webhooks) Run(ctx context.Context) {
 	running.Go(func() { w.announceReads(ctx) })
 	_ = leader.Every(ctx, pollInterval, func() { // ends only with ctx
 		if !w.Leads() {
-			w.listeners.follow(w.bucketsDir())
+			w.listeners.follow(w.bucketsDir()) // resets the listeners, which only a leader tracks
 			return
 		}
 		w.listeners.expire()
@@ -68,7 +68,7 @@ func (w *Webhooks) drain(ctx context.Context, name string) {
 			return
 		}
 		through, err := w.deliver(ctx, &all[i])
-		if through > 0 {
+		if through > 0 { // some were accepted
 			if _, err := w.State.Propose(ctx, &fsm.AcknowledgeEvents{Name: name, Through: through}, fsm.RequestInfo{}); err != nil {
 				w.Logger.Debug("delivered events will be delivered again", "webhook", name, "error", err)
 				return
@@ -81,7 +81,7 @@ func (w *Webhooks) drain(ctx context.Context, name string) {
 			w.Logger.Warn("a webhook does not take its events; they are kept and tried again", "webhook", name, "error", err)
 		}
 		if err == nil && through < all[i].Events[len(all[i].Events)-1].Sequence {
-			continue
+			continue // the batch ran out of time, so send the rest at once
 		}
 		select { // also after a success, so that the next events share an acknowledgement
 		case <-ctx.Done():

@@ -30,7 +30,7 @@ func (w *Webhooks) bucketsDir() dfs.Path {
 	w.Machine.Read(func(s *fsm.State) {
 		values, _ := s.Config()
 		for _, v := range values {
-			if v.Node == "" && v.Key == clusterconfig.S3Root.Name {
+			if v.Node == "" && v.Key == clusterconfig.S3Root.Name { // the value for the whole cluster
 				text = v.Value
 			}
 		}
@@ -74,6 +74,7 @@ func (w *Webhooks) listen(c *api.Request) (api.Reply, error) {
 		if page.Records[i], err = json.Marshal(listenerRecordOf(&heard[i])); err != nil {
 			return api.Reply{}, err
 		}
+		// Charge the request's memory account for the record, and for its copy in the response.
 		if err := c.Account.Take(c.Context(), 2*int64(len(page.Records[i]))); err != nil {
 			return api.Reply{}, err
 		}
@@ -85,7 +86,7 @@ func (w *Webhooks) listen(c *api.Request) (api.Reply, error) {
 // dfs.TooLate if the listener resumes after its interest has expired, because files that were saved through a mount
 // in between have no events.
 func (w *Webhooks) register(c *api.Request, l *fsm.Listener, resumed bool) error {
-	if _, _, err := w.Machine.Listen(c.By, l, ""); err != nil {
+	if _, _, err := w.Machine.Listen(c.By, l, ""); err != nil { // without a position, only the rights are checked
 		return err
 	}
 	if resumed && slices.Contains(l.Events, iam.ObjectPut) && !w.listeners.want(iam.ObjectPut, l.Dir) {

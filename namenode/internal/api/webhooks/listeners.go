@@ -46,7 +46,7 @@ type readerID struct {
 // listeners is what the leader knows of those who listen. It is safe for concurrent use.
 type listeners struct {
 	mu      sync.RWMutex
-	until   map[interest]time.Time
+	until   map[interest]time.Time // when each expires
 	readers map[readerID]reader
 }
 

@@ -29,7 +29,7 @@ const (
 type Config struct {
 	api.Backend
 	Guard          *api.Guard
-	AllowLinkLocal bool
+	AllowLinkLocal bool            // webhooks may have link-local addresses
 	Network        network.Network // nil is TCP
 }
 
@@ -37,7 +37,7 @@ type Config struct {
 type Webhooks struct {
 	Config
 	client *http.Client
-	reads  chan *fsm.ObjectRead
+	reads  chan *fsm.ObjectRead // events of reads that wait for the log; see announceReads
 
 	listeners listeners
 
@@ -149,7 +149,7 @@ func (w *Webhooks) remove(c *api.Request) (api.Reply, error) {
 	return api.OK(protocol.Empty{}), err
 }
 
-// skip drops only the oldest event, so a mistyped number loses nothing.
+// skip lets an admin drop an event that blocks a webhook. It drops only the oldest, so a mistyped number loses nothing.
 func (w *Webhooks) skip(c *api.Request) (api.Reply, error) {
 	var request protocol.SkipEventRequest
 	if err := c.Decode(&request); err != nil {
@@ -159,7 +159,7 @@ func (w *Webhooks) skip(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	command := &fsm.AcknowledgeEvents{Name: request.Name, Through: request.Sequence}
-	if _, err, known := w.State.Remembered(c.RequestInfo(), command); known {
+	if _, err, known := w.State.Remembered(c.RequestInfo(), command); known { // a retry
 		return api.OK(protocol.Empty{}), err
 	}
 	all := w.all()
