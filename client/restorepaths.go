@@ -36,7 +36,7 @@ func (c *Client) RestoreParents(ctx context.Context, from, to string) error {
 	}
 	permissions := source.Attributes.packed.ClosedParent() // mode 700, and the owner of from
 	snapshot, inside, _ := strings.Cut(inside, "/")
-	// Dir contained from in the snapshot.
+	// If dir was above the source in the snapshot, it gets the permissions that it has there.
 	if below, within := strings.CutPrefix(dir, top+"/"); within && strings.HasPrefix(inside, below+"/") {
 		old, err := c.Lstat(ctx, path.Join(SnapshotPath(top, snapshot), below))
 		if err == nil {
@@ -100,7 +100,7 @@ func (c *Client) join(ctx context.Context, names []Entry, dir string) error {
 		}
 		copies = append(copies, now)
 	}
-	// Else the first copy.
+	// Link to the copy that has the original inode, or else to the first copy.
 	first := copies[max(0, slices.IndexFunc(copies, func(e Entry) bool { return e.Inode == names[0].Inode }))]
 	for _, e := range copies {
 		if e.Inode == first.Inode {

@@ -16,6 +16,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file downloads many things as one ZIP file: selected objects of a bucket, or a directory. An offer function
+// checks the request and returns a link; the matching send function streams the archive when the browser follows it.
+
 const (
 	maxSelection = 128 << 10 // bytes of its JSON
 	maxArchived  = 10_000    // objects
@@ -47,7 +50,7 @@ func (d *Dashboard) offerArchive(c *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	name := path.Base(dir)
+	name := path.Base(dir) // of the ZIP file: the bucket, or the only selected folder
 	if len(selected.Keys) == 0 && len(selected.Prefixes) == 1 {
 		name = path.Base(path.Join(dir, path.Clean("/"+selected.Prefixes[0])))
 	}
@@ -72,6 +75,7 @@ func (d *Dashboard) offerArchive(c *request) (any, error) {
 	return d.issueDownloadToken(c, func(c *request) error { return c.sendArchive(name, dir, selected) }), nil
 }
 
+// keysOf returns the keys of a selection, with its prefixes expanded.
 func (c *request) keysOf(dir string, selected selection) ([]string, error) {
 	keys := slices.Clone(selected.Keys)
 	for _, prefix := range selected.Prefixes {
@@ -144,6 +148,7 @@ func (d *Dashboard) offerDirectory(c *request) (any, error) {
 	return d.issueDownloadToken(c, func(c *request) error { return c.sendDirectory(dir, partial) }), nil
 }
 
+// entriesBelow lists a tree for an archive. private has the names of the entries that the viewer may not read.
 func (c *request) entriesBelow(dir string) (entries []entry, private []string, _ error) {
 	var names []string
 	for e, err := range c.client.Walk(c.ctx, dir, client.WalkOptions{GrantedOnly: true}) {
@@ -229,7 +234,7 @@ func archivedName(key string, size int64) string {
 func checkDistinct(keys []string) error {
 	byName := make(map[string]string)
 	for _, key := range keys {
-		name := archivedName(key, 1)
+		name := archivedName(key, 1) // any size but 0: as for a file with content
 		if other, taken := byName[name]; taken && other != key {
 			return dfs.Errorf(dfs.Conflict, "%q and %q would have the same name in a ZIP file; rename one of them", other, key)
 		}

@@ -45,6 +45,7 @@ func listBuckets(c *request) (any, error) {
 		}
 		c.query.Set("path", settings.Root())
 	}
+	// 0: the client's default page size.
 	buckets, err := collect(c.children(0), maxScannedNames, nameOf, func(e client.Entry) (bucketRow, bool) {
 		name := strings.TrimSuffix(e.Name, "/")
 		return bucketRow{Name: name}, e.IsDir() && s3meta.IsBucketName(name)
@@ -71,7 +72,7 @@ func listBuckets(c *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	mayCreate := checks.pass(checks.ChangeBucket(path.Join(c.path(), anyName), client.BucketCreate))
+	mayCreate := checks.pass(checks.ChangeBucket(path.Join(c.path(), anyName), client.BucketCreate)) // a bucket of any name
 	return struct {
 		page[bucketRow]
 		MayCreate bool   `json:"may_create"`
@@ -138,7 +139,7 @@ func bucketSettings(c *request) (any, error) {
 	settings.Blocked = block.BlockPublicPolicy || block.RestrictPublicBuckets
 	checks := c.checks()
 	settings.Owned = checks.owns(c.path())
-	settings.MayRemove = checks.pass(checks.Stage(c.path()))
+	settings.MayRemove = checks.pass(checks.Stage(c.path())) // Stage checks the right to rename the directory
 	settings.May = make(map[client.BucketChange]bool)
 	for _, change := range []client.BucketChange{
 		client.BucketEnableVersioning, client.BucketSuspendVersioning, client.BucketSetObjectLock, client.BucketSetLifecycle, client.BucketSetPolicy,
@@ -170,7 +171,7 @@ func removeBucket(c *request) (any, error) {
 // makePublic adds one statement to the policy, as 'dfs bucket policy --public' does.
 func makePublic(c *request) (any, error) {
 	return nil, c.changePolicy(func(policy string) (string, error) {
-		return s3bucket.WithPublicRead(policy, path.Base(c.path()), "", true, true)
+		return s3bucket.WithPublicRead(policy, path.Base(c.path()), "", true, true) // for all keys: the prefix is ""
 	})
 }
 
@@ -233,6 +234,7 @@ func setObjectLock(c *request) (any, error) {
 	return nil, c.bucket().SetObjectLock(c.ctx, retention)
 }
 
+// days parses a query parameter as a number of days. A missing parameter is 0.
 func (c *request) days(name string) (uint16, error) {
 	n, err := c.number(name)
 	if err == nil && n > math.MaxUint16 {

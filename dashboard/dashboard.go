@@ -29,9 +29,9 @@ import (
 // Limits for all viewers of one NameNode together. They keep the dashboard from taking the resources that the
 // NameNode needs to run the cluster.
 const (
-	maxRequests       = 32
-	maxSignIns        = 16 // separate, so that a slow provider cannot hold up other requests
-	maxStreams        = 64
+	maxRequests       = 32  // short requests at once
+	maxSignIns        = 16  // separate, so that a slow provider cannot hold up other requests
+	maxStreams        = 64  // of server-sent events
 	maxTransfers      = 6   // of transferBytes each, or of one chunk where the cluster's are larger
 	maxClients        = 64  // keys that keep their connections
 	maxDownloadTokens = 256 // each may hold a selection of maxSelection bytes
@@ -72,10 +72,10 @@ type Dashboard struct {
 
 	host           Host
 	logger         hclog.Logger
-	ctx            context.Context
-	routes         map[string]route // by method and name
-	clients        lru.Cache[[sha256.Size]byte, *client.Client]
-	downloadTokens lru.Cache[string, *downloadToken]
+	ctx            context.Context                              // ends when the NameNode stops
+	routes         map[string]route                             // by method and name
+	clients        lru.Cache[[sha256.Size]byte, *client.Client] // by the hash of the viewer's key
+	downloadTokens lru.Cache[string, *downloadToken]            // by their IDs
 
 	requests, signIns, streams, transfers *admission.Slots
 
@@ -286,11 +286,11 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if c.unread {
-		admission.TurnAway(w)
+		admission.TurnAway(w) // end the connection, and do not wait for the rest of the body
 		if r.ProtoMajor > 1 {
 			w.Header().Del("Connection") // only this stream ends: the page's other requests share the connection
 		}
-		defer admission.Linger(w, r)
+		defer admission.Linger(w, r) // read on briefly, so that closing does not destroy the response
 	}
 	c.allowWriting(time.Now().Add(pace.Idle))
 	if err == nil {
@@ -346,7 +346,7 @@ func (d *Dashboard) serve(c *request) (any, error) {
 			return nil, preflight(c)
 		case name == "GET session" && d.lacksKey(c.r):
 			return session{Login: true, SignInURL: d.signInURL()}, nil // not an error status, which browsers would log
-		case d.routes[name].slots == d.signIns:
+		case d.routes[name].slots == d.signIns: // a step of a sign-in, which has no key yet
 			err = d.admitSignIn(c)
 		default:
 			err = d.admit(c)
@@ -373,16 +373,16 @@ func (d *Dashboard) serveInSlot(c *request, route route) (any, error) {
 		return nil, err
 	}
 	defer route.slots.Give(who)
-	admission.ConnectionOf(c.ctx).Busy()
+	admission.ConnectionOf(c.ctx).Busy() // keeps the connection from being closed as idle
 	if err := d.connect(c); err != nil {
 		return nil, err
 	}
-	if route.slots == d.requests || route.slots == d.signIns {
+	if route.slots == d.requests || route.slots == d.signIns { // streams and transfers have no time limit
 		ctx, cancel := context.WithTimeout(c.ctx, requestTimeout)
 		defer cancel()
 		c.ctx = ctx
 	}
-	if err := d.vouch(c); err != nil {
+	if err := d.vouch(c); err != nil { // policies then see the viewer's address, not the dashboard's
 		return nil, err
 	}
 	return route.serve(c)
@@ -390,6 +390,8 @@ func (d *Dashboard) serveInSlot(c *request, route route) (any, error) {
 
 // serveFile answers with a part of the page, which is the same for everybody.
 func (d *Dashboard) serveFile(c *request) error {
+	// A local or a secured cluster serves the page without TLS only to this machine. A local one refuses others, and a
+	// secured one sends them to https.
 	if c.r.TLS == nil && (d.host.Mode() == dfs.ModeLocal || d.host.Mode() == dfs.ModeSecured) {
 		// A link from elsewhere may lead to the page: only its calls can do anything.
 		if err := d.host.CheckLocal(without(c.r, "Sec-Fetch-Site")); err != nil {
@@ -406,7 +408,7 @@ func (d *Dashboard) serveFile(c *request) error {
 		}
 	}
 	name := strings.TrimPrefix(c.r.URL.Path, "/ui/")
-	if name == "/" || c.r.URL.Path == protocol.CallbackPath {
+	if name == "/" || c.r.URL.Path == protocol.CallbackPath { // the page also handles the return from a sign-in provider
 		name = "index.html"
 	}
 	content, err := static.ReadFile("static/" + name)

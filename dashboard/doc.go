@@ -3,6 +3,11 @@
 // is a client that makes no access decisions itself: it sends each request with the viewer's key, and never
 // with the rights of the NameNode that it runs in. See docs/dashboard.md and decision 0032.
 //
+// A handler takes a *request, named c, reads its parameters from the query, and returns what is sent as JSON.
+// c.path() is the parameter "path". To offer only actions that will work, a handler gets c.checks(): a dry run
+// of changes, whose method pass says whether one is allowed, and whose method failure returns an outage that
+// happened meanwhile. refused(err) means that the viewer may not see something, or that it does not exist.
+//
 //   - dashboard.go: the table of routes, and the way of one request
 //   - viewer.go: who may ask, from which origin, and the client that acts for them
 //   - signin.go: the steps of a sign-in at a provider, and temporary credentials

@@ -16,7 +16,7 @@ const tokenLife = 30 * time.Second
 // downloadToken stands in for a key in the URL of one download. A browser writes to its disk only what
 // it fetches by a link, and a link has no header for a key.
 type downloadToken struct {
-	key     string
+	key     string // the viewer's, with which the download runs
 	address string // of the viewer
 	expires time.Time
 
@@ -88,7 +88,7 @@ func (d *Dashboard) download(c *request) error {
 	result := downloadResult{Done: true}
 	var failed objectError
 	switch {
-	case err == nil:
+	case err == nil: // done, without failures
 	case c.r.Context().Err() != nil:
 		result = failedWith("the download was cancelled, or its connection was lost")
 	case errors.As(err, &failed):
@@ -102,6 +102,8 @@ func (d *Dashboard) download(c *request) error {
 	return err
 }
 
+// downloadResult tells the page, which polls for it, how a download has ended. Only the key that got the token may
+// ask.
 func (d *Dashboard) downloadResult(c *request) (any, error) {
 	t, known := d.downloadTokens.Get(c.query.Get("ticket"))
 	if !known || subtle.ConstantTimeCompare([]byte(t.key), []byte(c.key)) != 1 {

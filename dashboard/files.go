@@ -78,7 +78,7 @@ type changes struct {
 
 // changesOf tells whether the viewer may rename and delete a path.
 func (c *request) changesOf(checks *checks, name string) changes {
-	if checks.pass(checks.Stage(name)) {
+	if checks.pass(checks.Stage(name)) { // the right to rename includes deleting
 		return changes{Rename: true, Delete: true}
 	}
 	// A Preflight checks its deletions one after the other, so each deletion gets a Preflight of its own.
@@ -105,6 +105,7 @@ func mayAdd(c *request) (any, error) {
 	return map[string]bool{"may_add": may}, checks.failure()
 }
 
+// entryOf converts an entry. Its second result is always true, so that it can be the pick function of collect.
 func entryOf(e client.Entry) (entry, bool) {
 	return entry{strings.TrimSuffix(e.Name, "/"), e.Type, e.Size, e.MTime, e.Target(), changes{}}, true
 }
@@ -117,8 +118,10 @@ func (c *request) children(page int) iter.Seq2[client.Entry, error] {
 	return c.client.Walk(c.ctx, c.path(), client.WalkOptions{Shallow: true, Prefix: c.query.Get("prefix"), After: c.query.Get("after"), Page: page, GrantedOnly: true})
 }
 
+// list returns a page of a directory, or with the parameter "directories" of its subdirectories alone.
 func list(c *request) (any, error) {
 	if !c.query.Has("directories") {
+		// One more shows whether a page follows.
 		return c.withChanges(collect(c.children(pageSize+1), pageSize, nameOf, entryOf))
 	}
 	return collect(c.children(0), maxScannedNames, nameOf, func(e client.Entry) (entry, bool) {
@@ -188,7 +191,7 @@ func layout(c *request) (any, error) {
 // number parses a query parameter as a non-negative integer. A missing parameter is 0.
 func (c *request) number(name string) (int64, error) {
 	text := cmp.Or(c.query.Get(name), "0")
-	n, err := strconv.ParseUint(text, 10, 62)
+	n, err := strconv.ParseUint(text, 10, 62) // 62 bits, so that sums fit an int64
 	if err != nil {
 		return 0, dfs.Errorf(dfs.Invalid, "%s must be a whole number, 0 or more, not %.40q", name, text)
 	}

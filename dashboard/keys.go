@@ -14,10 +14,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file has the handlers of the page of keys. An "expiring pair" is an S3 access key pair with an expiry, which an
+// application gets in place of the secret of its key; see addApplicationKey. The argument false of RenewKey and the
+// like means not to wait for the DataNodes.
+
 type keyRow struct {
 	admin.Key
-	AccessKey string    `json:"access_key,omitempty"` // see expiringPairs
-	Expires   time.Time `json:"expires,omitzero"`     // likewise
+	AccessKey string    `json:"access_key,omitempty"` // the ID of its expiring pair, if it has one
+	Expires   time.Time `json:"expires,omitzero"`     // of that pair
 	LastAdmin bool      `json:"last_admin,omitempty"` // the only working key with the grant admin
 }
 
@@ -98,7 +102,7 @@ func renewKey(c *request) (any, error) {
 	switch {
 	case days > 0:
 		expires = daysFromNow(days)
-	case expires.IsZero() && !c.query.Has("days"):
+	case expires.IsZero() && !c.query.Has("days"): // an ordinary key
 		return c.admin.RenewKey(c.ctx, id, false)
 	case expires.Before(time.Now()):
 		return nil, dfs.Errorf(dfs.Conflict, "the secret of %s has ended; choose when the new one expires", id)
@@ -130,6 +134,7 @@ func revoke(c *request) (any, error) {
 	return c.admin.Revoke(c.ctx, c.query.Get("id"), false, c.query["grant"]...)
 }
 
+// revealKey returns the text of a key and its S3 secret. It refuses a key with an expiring pair.
 func revealKey(c *request) (any, error) {
 	id := c.query.Get("id")
 	pairs, err := c.expiringPairs()

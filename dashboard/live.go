@@ -26,7 +26,7 @@ const (
 type session struct {
 	Login     bool           `json:"login,omitempty"` // the viewer must log in; only SignInURL is set besides
 	Identity  admin.Identity `json:"identity,omitzero"`
-	Members   []string       `json:"members,omitempty"`
+	Members   []string       `json:"members,omitempty"` // URLs to which the page can fail over
 	SignInURL string         `json:"sign_in_url,omitempty"`
 }
 
@@ -82,7 +82,7 @@ func (c *request) beginEvents() (send func(event any) error) {
 		if err != nil {
 			return err
 		}
-		w.Restart()
+		w.Restart() // the pause between events must not count as a slow viewer
 		_, err = fmt.Fprintf(w, "data: %s\n\n", data)
 		return cmp.Or(err, http.NewResponseController(c.w).Flush())
 	}
@@ -129,6 +129,7 @@ type reporter struct {
 	requestedAt time.Time    // by the leader's clock
 }
 
+// gather fills in n: with the status if the viewer may see it, and else only with whether there is a leader.
 func (r *reporter) gather(c *request, n *news) error {
 	ctx, cancel := context.WithTimeout(c.ctx, newsTimeout)
 	defer cancel()
@@ -157,7 +158,7 @@ func (r *reporter) history(ctx context.Context, cluster *admin.Client, status *h
 	switch {
 	case status.Leader == "":
 		return nil
-	case status.Leader != r.leader:
+	case status.Leader != r.leader: // since stays zero: all of it
 	case status.State == r.state && status.Time.Sub(r.requestedAt).Abs() < health.TrafficInterval:
 		return nil
 	default:

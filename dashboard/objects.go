@@ -26,9 +26,9 @@ type object struct {
 type actions struct {
 	Download bool `json:"download"`
 	Delete   bool `json:"delete"`
-	Bypass   bool `json:"bypass,omitempty"` // Delete works only by bypassing a retention
-	Restore  bool `json:"restore,omitempty"`
-	Link     bool `json:"link,omitempty"`
+	Bypass   bool `json:"bypass,omitempty"`  // Delete works only by bypassing a retention
+	Restore  bool `json:"restore,omitempty"` // an earlier version, or a deleted object, can be brought back
+	Link     bool `json:"link,omitempty"`    // a presigned URL can be made
 }
 
 func objectOf(o client.Object) object {
@@ -41,7 +41,7 @@ func keyOf(o client.Object) string { return o.Key }
 func describeFolder(c *request) (any, error) {
 	var folder struct {
 		Size       *int64  `json:"size"`
-		Versioning *string `json:"versioning"`
+		Versioning *string `json:"versioning"` // nil if the viewer may not know; "" if never enabled
 		MayUpload  bool    `json:"may_upload"`
 		MayList    bool    `json:"may_list_versions"`
 	}
@@ -108,9 +108,9 @@ func listObjects(c *request) (any, error) {
 		switch {
 		case key == "" && unversioned && row.Size != nil: // an empty directory
 			row.May.Delete = checks.pass(checks.DeleteObject(c.path(), row.Key, client.DeleteObjectOptions{}))
-		case row.DeleteMarker || key == "" && !unversioned:
+		case row.DeleteMarker || key == "" && !unversioned: // deleted, or a folder without current objects
 			return c.offerUndelete(row, checks)
-		case key != "":
+		case key != "": // an object, or a folder with one
 			row.May.Download = checks.pass(checks.GetObject(c.path(), key, ""))
 			row.May.Link = row.May.Download && !row.Prefix
 			row.May.Delete = checks.pass(checks.DeleteObject(c.path(), key, client.DeleteObjectOptions{}))

@@ -15,13 +15,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-// planUpload returns the uploadPlan of an object.
+// planUpload tells the page, before it sends an object, whether the key exists and whether the upload would be
+// refused.
 func planUpload(c *request) (any, error) {
 	key := c.query.Get("key")
 	if err := dfs.CheckKey(key); err != nil {
 		return nil, err
 	}
-	first, err := c.firstKey(key)
+	first, err := c.firstKey(key) // if the key exists, it is the first with itself as the prefix
 	if err != nil {
 		return nil, err
 	}
@@ -48,13 +49,13 @@ func uploadObject(c *request) (any, error) {
 		}
 		metadata[s3meta.AttrType] = parsed
 	}
-	body, err := pace.Body(c.w, c.r, maxUpload, nil, 0)
+	body, err := pace.Body(c.w, c.r, maxUpload, nil, 0) // limits its size, and enforces a minimum speed
 	if err != nil {
 		return nil, err
 	}
 	sum := md5.New()
 	options := client.PutObjectOptions{UploadOptions: c.uploadOptions()}
-	options.Describe = func() (client.Attributes, error) {
+	options.Describe = func() (client.Attributes, error) { // called once the body is read, so the MD5 is complete
 		metadata[dfs.AttrETag] = hex.EncodeToString(sum.Sum(nil))
 		return client.NewAttributes(metadata.Stored())
 	}
@@ -83,7 +84,7 @@ func uploadObject(c *request) (any, error) {
 	return result, cmp.Or(err, notStored)
 }
 
-// offerObject is offerFile for a version of an object.
+// offerObject returns the one-time link at which the browser downloads a version of an object.
 func (d *Dashboard) offerObject(c *request) (any, error) {
 	dir, key, version := c.path(), c.query.Get("key"), c.query.Get("version")
 	if err := c.checkObjectChunkLimit(c.bucket(), key, version); err != nil {

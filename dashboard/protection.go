@@ -30,11 +30,11 @@ type cover int
 
 // The covers, from the worst.
 const (
-	coverNone    cover = iota
-	coverLacking       // all or part of the directory is not in it
-	coverOld
-	coverUnknown
-	coverWhole
+	coverNone    cover = iota // there is no schedule, or no copy
+	coverLacking              // all or part of the directory is not in it
+	coverOld                  // it is older than two intervals
+	coverUnknown              // it is not known whether the copy has all of the directory
+	coverWhole                // recent and complete
 )
 
 func (c cover) MarshalText() ([]byte, error) {
@@ -46,7 +46,7 @@ type gap struct {
 	Path      string `json:"path"`
 	Bucket    bool   `json:"bucket"`
 	Size      *int64 `json:"size"`
-	Snapshots cover  `json:"snapshots"` // or versions
+	Snapshots cover  `json:"snapshots"` // versioning counts as snapshots
 	Copy      cover  `json:"copy"`
 	Schedule  string `json:"schedule"` // the command that sets up snapshots
 	Offsite   string `json:"offsite"`  // likewise, a copy
@@ -136,6 +136,7 @@ func (c *request) heldBySnapshots(p *protection, parent string) (map[uint64]cove
 		}
 		snapshot := client.SnapshotPath(s.Path, s.Newest.UTC().Format(dfs.ScheduledSnapshotLayout))
 		entries := c.client.Walk(c.ctx, path.Join(snapshot, strings.TrimPrefix(parent, s.Path)), client.WalkOptions{Shallow: true})
+		// Only to bound the scan; it keeps no rows.
 		_, err := collect(entries, 2*maxScannedNames, nameOf, func(e client.Entry) (none struct{}, _ bool) {
 			held[e.Inode] = max(held[e.Inode], p.coverOf(s))
 			return none, false
@@ -152,12 +153,12 @@ func (c *request) heldBySnapshots(p *protection, parent string) (map[uint64]cove
 func coverByCopies(dir string, copies []health.Offsite) (best cover) {
 	for _, c := range copies {
 		switch gaps := cmp.Or(c.Gaps, &health.OffsiteGaps{}); {
-		case !within(dir, c.Dir) || c.Point == "":
+		case !within(dir, c.Dir) || c.Point == "": // a copy of something else, or one without a restore point yet
 		case slices.Contains(gaps.Paths, dir):
 			best = max(best, coverLacking)
 		case c.IsOld():
 			best = max(best, coverOld)
-		case gaps.Unknown || len(gaps.Paths) < gaps.Count:
+		case gaps.Unknown || len(gaps.Paths) < gaps.Count: // dir may be among the gaps that are not listed
 			best = max(best, coverUnknown)
 		default:
 			return coverWhole
@@ -177,7 +178,7 @@ func (c *request) completeGap(row *gap) error {
 	}
 	row.Offsite = "dfs offsite run " + dfs.ShellQuote(row.Path) + " TARGET --every 1h"
 	row.Schedule = "dfs snapshot schedule " + dfs.ShellQuote(row.Path) + " --every 1h --keep 24 --keep-daily 7"
-	if strings.Contains(row.Path, "*") {
+	if strings.Contains(row.Path, "*") { // or dfs would take it for a wildcard
 		row.Schedule += " --no-glob"
 	}
 	row.Size, err = c.sizeOf(row.Path)

@@ -40,12 +40,13 @@ func (d *Dashboard) describeS3(c *request) (any, error) {
 		return nil, err
 	}
 	endpoint, region := settings.Endpoint(&status)
-	var ownCertificate bool
+	var ownCertificate bool // the gateway has the operator's certificate, so no CA is needed
 	if host, ok := d.host.(interface{ S3Gateway() (string, bool) }); ok {
 		var own string
 		own, ownCertificate = host.S3Gateway()
 		endpoint = cmp.Or(endpoint, settings.Shared(own))
 	}
+	// The gateway serves only buckets in s3-root.
 	if c.path() != "" && path.Dir(path.Join("/", c.path())) != settings.Root() {
 		endpoint = ""
 	}
@@ -145,6 +146,7 @@ func expiringID(key string, expires time.Time) string {
 func isExpiringPair(pair admin.Credential) bool { return pair.ID == expiringID(pair.Key, pair.Expires) }
 
 func (c *request) addExpiringPair(key string, expires time.Time) (s3Key, error) {
+	// 40 characters, as an AWS secret has.
 	pair := admin.SecretCredential{ID: expiringID(key, expires), Secret: (rand.Text() + rand.Text())[:40], Expires: expires}
 	change, err := c.admin.ImportKey(c.ctx, admin.KeyImport{ID: key, Credentials: []admin.SecretCredential{pair}})
 	return s3Key{admin.Change{ID: key, Unreached: change.Unreached}, pair.ID, pair.Secret, expires}, err

@@ -38,7 +38,7 @@ func removeServer(c *request) (any, error) {
 		defer mu.Unlock()
 		step = text
 	}}
-	if c.query.Has("lose") {
+	if c.query.Has("lose") { // how many chunks may be lost with a dead server
 		lose, err := c.number("lose")
 		if err != nil {
 			return nil, err

@@ -11,6 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
+// This file is the dashboard's part of an OpenID Connect sign-in, with the authorization code flow and PKCE. The page
+// first calls authorize and goes to the provider. It comes back with a code, and calls redeem for a credential.
+
 const maxSignInBody = 16 << 10
 
 // signInHost is a Host at which people can sign in with a provider.
@@ -46,14 +49,14 @@ func (d *Dashboard) admitSignIn(c *request) error {
 type signInStep struct {
 	Provider   string `json:"provider"`
 	Nonce      string `json:"nonce"`
-	TTLSeconds int64  `json:"ttl_seconds"`
+	TTLSeconds int64  `json:"ttl_seconds"` // of the credential; 0 for the default
 
-	State     string `json:"state"`
-	Challenge string `json:"challenge"`
+	State     string `json:"state"`     // for authorize, as is Challenge
+	Challenge string `json:"challenge"` // of PKCE
 
-	Code     string `json:"code"`
+	Code     string `json:"code"` // for redeem, as are Issuer and Verifier
 	Issuer   string `json:"issuer"`
-	Verifier string `json:"verifier"`
+	Verifier string `json:"verifier"` // of PKCE
 }
 
 // signInStep reads the step from the body. It is not sent in the query, because proxies log queries.

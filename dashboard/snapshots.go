@@ -25,6 +25,7 @@ type snapshotsPage struct {
 	Schedule *client.Schedule `json:"schedule"`
 }
 
+// listSnapshots returns a snapshotsPage for the path. Its cursor "after" is the number of rows to skip.
 func listSnapshots(c *request) (any, error) {
 	first, err := c.number("after")
 	if err != nil {
@@ -64,11 +65,14 @@ func listSnapshots(c *request) (any, error) {
 		p.Next = strconv.FormatInt(first+pageSize, 10)
 	}
 	checks := c.checks()
+	// Stage checks the right to rename, inside the path or of the path itself. Limit checks the right to set a
+	// schedule.
 	p.MayWrite = checks.pass(checks.Stage(path.Join(p.Path, anyName))) || checks.pass(checks.Stage(p.Path))
 	p.MaySchedule = checks.pass(checks.Limit(p.Path))
 	return p, checks.failure()
 }
 
+// snapshotsOf returns the snapshots that were taken of dir itself.
 func (c *request) snapshotsOf(dir string) ([]client.Snapshot, error) {
 	all := []client.Snapshot{}
 	for e, err := range c.client.List(c.ctx, client.SnapshotPath(dir, "")) {
@@ -83,6 +87,7 @@ func (c *request) snapshotsOf(dir string) ([]client.Snapshot, error) {
 	return all, nil
 }
 
+// scheduleOf returns the schedule of dir itself: the zero value for none, and nil if the viewer may not know.
 func (c *request) scheduleOf(dir string) (*client.Schedule, error) {
 	all, _, err := c.client.Schedules(c.ctx, dir)
 	if refused(err) {

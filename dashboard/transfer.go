@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	transferChunks = 2
+	transferChunks = 2 // that one upload or download has in memory
 	transferBytes  = transferChunks * dfs.DefaultChunkSize
-	maxUpload      = int64(dfs.DefaultChunkSize) * maxChunks
-	maxPreview     = 8 << 20
+	maxUpload      = int64(dfs.DefaultChunkSize) * maxChunks // bytes: the largest file that the dashboard can open again
+	maxPreview     = 8 << 20                                 // bytes
 )
 
 func (c *request) uploadOptions() client.UploadOptions {
@@ -50,7 +50,7 @@ func planFileUpload(c *request) (any, error) {
 
 // upload stores the body as a file, which appears only when all of it has come.
 func upload(c *request) (any, error) {
-	body, err := pace.Body(c.w, c.r, maxUpload, nil, 0)
+	body, err := pace.Body(c.w, c.r, maxUpload, nil, 0) // limits its size, and enforces a minimum speed
 	if err != nil {
 		return nil, err
 	}

@@ -28,17 +28,19 @@ type trashRow struct {
 	FirstID        string `json:"first_id"`         // of the oldest
 	Bucket         string `json:"bucket,omitempty"` // the versioned bucket that has its files
 
-	folder keyedPath // items that this key deleted below this path join the row
-	oldest time.Time
+	folder keyedPath       // items that this key deleted below this path join the row
+	oldest time.Time       // when its oldest item was deleted
 	paths  map[string]bool // of its items
 }
 
+// keyedPath is a path together with the ID of the access key that has deleted something there.
 type keyedPath struct{ key, path string }
 
 func within(name, dir string) bool {
 	return strings.HasPrefix(name+"/", strings.TrimSuffix(dir, "/")+"/")
 }
 
+// add joins an older item to the row, whose path becomes the common directory of its items.
 func (row *trashRow) add(item client.Trashed) {
 	for !within(item.Path, row.Path) {
 		row.Path = path.Dir(row.Path)
@@ -80,18 +82,19 @@ func (t *trashRows) add(item client.Trashed) (*trashRow, error) {
 	if item.Type == client.TypeDirectory {
 		t.known[item.Path] = true
 	}
-	way := slices.Collect(undelete.Above(item.Path))
+	way := slices.Collect(undelete.Above(item.Path)) // the directories above the item, from the top
 	slices.Reverse(way)
 	for _, dir := range append(way, item.Path) {
 		row := t.open[keyedPath{item.Key, dir}]
 		if row == nil {
 			continue
 		}
+		// again says that the item is an earlier deletion of the folder itself.
 		if again := dir == item.Path && row.paths[dir]; !again && row.oldest.Sub(item.Deleted) <= deletionGap {
 			row.add(item)
 			return nil, nil
 		}
-		row.paths = nil
+		row.paths = nil // the row is closed
 		delete(t.open, row.folder)
 	}
 	folder, err := t.folderOf(item, way)
@@ -172,16 +175,16 @@ func listTrash(c *request) (any, error) {
 		switch row, err := rows.add(item); {
 		case err != nil:
 			return nil, err
-		case row == nil || after != "" && row.ID >= after:
+		case row == nil || after != "" && row.ID >= after: // it has joined a row, or was on an earlier page
 		case len(listed.Rows) < pageSize:
 			listed.Rows = append(listed.Rows, row)
-		default:
+		default: // the page is full; go on, since older items may join its rows
 			listed.Next = listed.Rows[pageSize-1].ID
 		}
 	}
 	response := struct {
 		page[*trashRow]
-		Cut bool `json:"cut,omitempty"`
+		Cut bool `json:"cut,omitempty"` // the oldest items were left out
 	}{listed, cut}
 	return response, eachRow(listed.Rows, func(row **trashRow) error { return c.findBucket(*row) })
 }
@@ -232,7 +235,7 @@ type trashSpan struct {
 	FirstID string  `json:"first_id"`
 	ID      string  `json:"id"`
 
-	items []client.Trashed
+	items []client.Trashed // filled in by selectedTrash
 }
 
 func (s *trashSpan) has(item client.Trashed) bool {
@@ -242,7 +245,7 @@ func (s *trashSpan) has(item client.Trashed) bool {
 // selectedTrash reads spans from the body, and finds the items that are left of them. It also counts
 // the other items below their paths.
 func (c *request) selectedTrash() (spans []trashSpan, others int, _ error) {
-	body, err := c.body(pageSize * 2 * dfs.MaxPathLength)
+	body, err := c.body(pageSize * 2 * dfs.MaxPathLength) // room for two paths in each row
 	if err != nil {
 		return nil, 0, err
 	}

@@ -71,10 +71,10 @@ func (d *Dashboard) undeleteObjects(c *request) (any, error) {
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "since must be a time like 2030-01-31T12:00:00Z, not %.40q", c.query.Get("since"))
 	}
-	defer d.detachFromViewer(c)()
+	defer d.detachFromViewer(c)() // it goes on if the viewer leaves
 	result := restored{Failed: []rejection{}}
 	report := func(o undelete.Object, err error) { result.add(o.Key, err) }
-	err = undelete.Unmark(c.ctx, c.bucket(), undelete.Objects(c.versionsAt(), since), report)
+	err = undelete.Unmark(c.ctx, c.bucket(), undelete.Objects(c.versionsAt(), since), report) // removes the delete markers
 	return result, result.stopped(err)
 }
 

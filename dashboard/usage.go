@@ -20,8 +20,8 @@ type space struct {
 
 	*client.Usage // nil if the viewer has grants only further down
 
-	SnapshotBytes int64 `json:"snapshot_bytes"` // that only snapshots hold
-	MayLimit      bool  `json:"may_limit,omitempty"`
+	SnapshotBytes int64 `json:"snapshot_bytes"`      // that only snapshots hold
+	MayLimit      bool  `json:"may_limit,omitempty"` // the viewer may set its quota
 }
 
 // together returns the total bytes, by which rows are sorted. It returns -1 for an unknown usage, which sorts
@@ -33,6 +33,7 @@ func (s space) together() int64 {
 	return s.Bytes + s.Trashed + s.SnapshotBytes
 }
 
+// measure fills in the usage of s.Path, as far as the viewer may see it.
 func (c *request) measure(s *space) error {
 	used, err := c.client.Usage(c.ctx, s.Path)
 	if err == nil {
@@ -60,7 +61,7 @@ type usagePage struct {
 // at /, and descends while the viewer may not see the usage and there is only one subdirectory.
 func usage(c *request) (any, error) {
 	row, after, _ := strings.Cut(cmp.Or(c.query.Get("after"), "0"), "/")
-	first, err := strconv.ParseUint(row, 10, 16)
+	first, err := strconv.ParseUint(row, 10, 16) // 16 bits suffice for the rows of a batch
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "%.40q is not the cursor of a page", row)
 	}
@@ -78,7 +79,7 @@ func usage(c *request) (any, error) {
 		}
 		response.Total = below[0]
 	}
-	all, more, err := c.directoriesIn(response.Total.Path, after)
+	all, more, err := c.directoriesIn(response.Total.Path, after) // more: the cursor of the next batch, or ""
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +92,7 @@ func usage(c *request) (any, error) {
 	response.Rows, response.Seen, response.Grouped = all[start:end], len(all), after != "" || more != ""
 	checks := c.checks()
 	response.Total.MayLimit = checks.pass(checks.Limit(response.Total.Path))
-	owns := checks.owns(response.Total.Path)
+	owns := checks.owns(response.Total.Path) // a quota needs the grant own above its directory
 	for i := range response.Rows {
 		response.Rows[i].MayLimit = owns
 	}

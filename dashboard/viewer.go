@@ -23,8 +23,10 @@ import (
 func (d *Dashboard) checkOrigin(c *request) error {
 	origin, site := c.r.Header.Get("Origin"), c.r.Header.Get("Sec-Fetch-Site")
 	switch {
+	// This NameNode's own page, or no web page at all.
 	case origin == ownOrigin(c.r), origin == "" && (site == "" || site == "none" || site == "same-origin"):
 		return nil
+	// The page of another member.
 	case origin != "" && slices.ContainsFunc(d.host.Members(), func(member string) bool { return samePort(origin, member) }):
 		c.w.Header().Set("Access-Control-Allow-Origin", origin)
 		c.w.Header().Set("Vary", "Origin")
@@ -68,7 +70,7 @@ func preflight(c *request) error {
 	h := c.w.Header()
 	h.Set("Access-Control-Allow-Methods", "GET, POST, PUT")
 	h.Set("Access-Control-Allow-Headers", "Authorization, Content-Type")
-	h.Set("Access-Control-Max-Age", "600")
+	h.Set("Access-Control-Max-Age", "600") // seconds
 	return nil
 }
 
@@ -134,7 +136,7 @@ func (d *Dashboard) admit(c *request) error {
 		return dfs.Errorf(dfs.Unavailable, "this NameNode is behind the others, and does not know the key yet; try again")
 	}
 	authorization := c.r.Header.Get(protocol.HeaderAuthorization)
-	if err != nil || authorization == "" || !d.host.Mode().HasSecret() {
+	if err != nil || authorization == "" || !d.host.Mode().HasSecret() { // refused, or there is no key to use
 		return err
 	}
 	_, text, _ := strings.Cut(authorization, " ")
@@ -162,7 +164,7 @@ func (d *Dashboard) connect(c *request) error {
 		if err != nil {
 			return err
 		}
-		if earlier, there, _ := d.clients.PeekOrAdd(hash, own); there {
+		if earlier, there, _ := d.clients.PeekOrAdd(hash, own); there { // another request has made one meanwhile
 			own.Close()
 			own = earlier
 		}

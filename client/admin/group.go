@@ -104,7 +104,7 @@ func (c *Client) anyView(ctx context.Context) (best Group, err error) {
 		if failures[i] != nil {
 			continue
 		}
-		// The first response, or the newest leader's.
+		// Take the first response, but prefer that of the leader with the highest term.
 		if !found || view.Leads() && (!best.Leads() || view.Term > best.Term) {
 			best, found = view, true
 		}

@@ -112,7 +112,7 @@ func newMatcher(f Filter) (*matcher, error) {
 // that text is lengthened first, so that a ? in an exclude does not match it.
 func (r *rule) coveredBy(rules []*rule) *rule {
 	sample := strings.ReplaceAll(r.body, "*", "****************")
-	// Also each directory above it.
+	// Try the sample, and each directory above it.
 	for key, isDir := sample, r.dirsOnly || r.subtree; key != top; key, isDir = path.Dir(key), true {
 		for _, other := range rules {
 			if !other.Include && (other.matches(key, isDir) || r.isLiteral() && other.matches(key, true)) {

@@ -61,7 +61,7 @@ func refusesLinks(err error) bool {
 func (r *run) follow(ctx context.Context, it *item) error {
 	oldLeader, leaderKey := r.counterpart(it.leader)
 	old, key := r.counterpart(it)
-	// Led has the leaders that are up to date.
+	// r.led has the leaders that are up to date.
 	if _, done := r.led.Load(it.leader); !done || r.Existing != Overwrite && (old != nil || oldLeader != nil) {
 		return r.file(ctx, it)
 	}

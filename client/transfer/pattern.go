@@ -68,7 +68,7 @@ func (p *pattern) matches(key string, isDir bool) bool {
 // translate turns wildcards into a regular expression, whose matching takes linear time.
 func translate(glob []rune) (expression string, ok bool) {
 	text := string(glob)
-	// Else braces are literal.
+	// Braces are literal unless they are balanced and the pattern has a comma.
 	alternatives := strings.Contains(text, ",") && strings.Count(text, "{") == strings.Count(text, "}")
 	var out strings.Builder
 	for i, depth := 0, 0; i < len(glob); i++ {

@@ -72,7 +72,7 @@ func (r *run) do(ctx context.Context) (_ Summary, err error) {
 	}
 	small, large := manySmall, manyLarge
 	if r.BandwidthLimit > 0 { // what is in flight at once is a burst
-		// Four small files, and as many more as fill a second.
+		// Four small files, and as many more as the limit allows in one second.
 		small, large = int(min(manySmall, 4+r.BandwidthLimit/smallFile)), 1
 	}
 	var others sync.WaitGroup
@@ -178,7 +178,7 @@ func mayBeSame(it, old *item) bool {
 
 // forced tells whether a file is copied without comparing it.
 func (r *run) forced(it *item) bool {
-	// Parted: its counterpart is hard-linked to another file.
+	// An item is parted if its counterpart is hard-linked to another file.
 	return (r.IgnoreTimes && it.mode.IsRegular() || it.parted) && r.Existing != Refuse
 }
 

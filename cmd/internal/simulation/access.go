@@ -29,7 +29,7 @@ func (b *Bed) UseSecretOf(id string) {
 	secrets, err := credential.ReadSecrets(filepath.Join(b.Dir(id), "secret"))
 	b.must(err)
 	secret := secrets.All[0].Text()
-	b.leaks.Mark(secret)
+	b.leaks.Mark(secret) // the test fails if it shows up in a log
 	b.must(durable.Replace(b.Path(secretFile), []byte(secret)))
 }
 
@@ -130,7 +130,7 @@ func (b *Bed) WaitReady() {
 	operator := b.Client()
 	defer operator.Close()
 	for _, h := range b.hosts {
-		if h.process == nil {
+		if h.process == nil { // stopped
 			continue
 		}
 		virtual.Eventually(b.t, h.id+" is ready", func() bool {

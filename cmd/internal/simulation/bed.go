@@ -50,10 +50,10 @@ type Bed struct {
 
 	t     *testing.T
 	dir   string
-	leaks *leak.Watch
-	log   *logBook
-	hosts []*host // in the order in which they were added
-	made  int     // a counter that makes the names of disks and key files unique
+	leaks *leak.Watch // fails the test if a secret shows up in a log
+	log   *logBook    // the output of all servers
+	hosts []*host     // in the order in which they were added
+	made  int         // a counter that makes the names of disks and key files unique
 
 	unmounts []func() // of all disks
 	started  sync.Map // the last *process of each server, by its ID; for any goroutine
@@ -63,16 +63,16 @@ type Bed struct {
 type host struct {
 	Server
 	id      string
-	number  int
-	dir     string  // --dir
-	system  *disk   // the disk that holds dir
-	disks   []*disk // for chunks alone
-	hasData bool    // it keeps chunks in dir, too
-	process *process
+	number  int      // 1 for s1; determines its address and ports
+	dir     string   // --dir
+	system  *disk    // the disk that holds dir
+	disks   []*disk  // for chunks alone
+	hasData bool     // it keeps chunks in dir, too
+	process *process // nil while it is stopped
 
-	clockOffset atomic.Int64 // a time.Duration
-	syncDelay   atomic.Int64 // a time.Duration
-	loadDelay   atomic.Int64 // a time.Duration
+	clockOffset atomic.Int64 // a time.Duration; see SetClock
+	syncDelay   atomic.Int64 // a time.Duration; see SlowDisks
+	loadDelay   atomic.Int64 // a time.Duration; see SlowLoad
 }
 
 // New founds a cluster on the first server and joins the others in turn. The test's end takes it down.
@@ -101,7 +101,7 @@ func (b *Bed) must(err error) {
 func (b *Bed) NewServer(server Server) string {
 	b.t.Helper()
 	number := 1
-	for b.exists(fmt.Sprint("s", number)) {
+	for b.exists(fmt.Sprint("s", number)) { // a retired server's directory stays, so its name is not reused
 		number++
 	}
 	h := &host{Server: server, id: fmt.Sprint("s", number), number: number, hasData: len(server.Disks) == 0}
@@ -139,7 +139,7 @@ func (b *Bed) exists(name string) bool {
 // AddServer starts one more server, and returns its ID once it serves. The first one founds the cluster.
 func (b *Bed) AddServer(server Server) string {
 	b.t.Helper()
-	entry := []string{"--init"}
+	entry := []string{"--init"} // how it enters the cluster
 	founds := !b.exists(secretFile)
 	if !founds {
 		virtual.Eventually(b.t, "the cluster issues a token", func() bool {

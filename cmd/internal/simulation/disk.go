@@ -27,13 +27,13 @@ type disk struct {
 	dir      string
 	capacity int64
 
-	mu       sync.Mutex // guards what follows
-	foreign  int64      // bytes that other programs use
-	fault    error      // EIO fails all operations; any other error fails only writes
-	files    map[string]struct{}
-	used     int64     // by files, when they were measured
-	measured time.Time // zero if the list of files is to be read again
-	touched  time.Time // by the last operation that writes
+	mu       sync.Mutex          // guards what follows
+	foreign  int64               // bytes that other programs use
+	fault    error               // EIO fails all operations; any other error fails only writes
+	files    map[string]struct{} // the paths that may take space; nil while the directory is away
+	used     int64               // by files, when they were measured
+	measured time.Time           // zero if the list of files is to be read again
+	touched  time.Time           // by the last operation that writes
 }
 
 // disks has every *disk of the process by its testhook.FileSystem.
@@ -42,6 +42,7 @@ var disks sync.Map
 func (b *Bed) mountDisk(name string, free int64) *disk {
 	b.t.Helper()
 	point := b.Path(name)
+	// Other programs use three quarters of it.
 	d := &disk{dir: filepath.Join(point, "dfs"), capacity: 4 * free, foreign: 3 * free}
 	b.must(os.MkdirAll(d.dir, 0o700))
 	unmount := testhook.Mount(point, d.space)
@@ -165,9 +166,10 @@ func beforeDiskOp(op chunkdisk.Op, path string) error {
 		return d.fault
 	}
 	switch op {
+	// Reads and syncs work on a full or read-only disk.
 	case chunkdisk.OpOpen, chunkdisk.OpRead, chunkdisk.OpStat, chunkdisk.OpSyncDir, chunkdisk.OpSyncFile, chunkdisk.OpSyncData:
 		return nil
-	case chunkdisk.OpCreate, chunkdisk.OpAllocate, chunkdisk.OpMkdir:
+	case chunkdisk.OpCreate, chunkdisk.OpAllocate, chunkdisk.OpMkdir: // these need free space
 		if d.fault == nil && d.capacity-d.foreign-d.used < roomy && d.available() == 0 {
 			return syscall.ENOSPC
 		}
@@ -222,7 +224,7 @@ func (d *disk) measure() {
 				delete(d.files, path)
 			}
 		} else if info.Mode&syscall.S_IFMT == syscall.S_IFREG {
-			d.used += info.Blocks * 512
+			d.used += info.Blocks * 512 // stat counts blocks of 512 bytes
 		}
 	}
 }

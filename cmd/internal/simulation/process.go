@@ -31,10 +31,10 @@ type process struct {
 	stateBytes int64           // Server.StateBytes at its start
 	lifetime   context.Context // ends with SIGTERM or a crash
 
-	plug  *plug
+	plug  *plug              // its network connection; pulling it simulates the death of the process
 	stop  context.CancelFunc // is SIGTERM
 	ended chan struct{}
-	code  int    // set before ended is closed
+	code  int    // the exit code; set before ended is closed
 	image string // the copy of --dir from the instant of its crash; "" until then
 }
 
@@ -120,6 +120,8 @@ func (h *host) loadHook() func(ctx context.Context, address string) error {
 	}
 }
 
+// machineOf returns what a process sees of its machine: the network, the clock, and disks with their delays and
+// faults.
 func (b *Bed) machineOf(h *host, p *process) *machine.Machine {
 	sync := func() { time.Sleep(syncTime + time.Duration(h.syncDelay.Load())) }
 	return &machine.Machine{
@@ -160,7 +162,7 @@ func (b *Bed) Crash(ids ...string) {
 	var dying []*process
 	for _, h := range b.some(ids) {
 		p := h.process
-		if p == nil || p.image != "" || p.hasEnded() {
+		if p == nil || p.image != "" || p.hasEnded() { // not running, or crashed already
 			continue
 		}
 		p.image = h.dir + ".crashed"

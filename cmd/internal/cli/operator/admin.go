@@ -66,7 +66,7 @@ waits for them up to --timeout.`,
 			if err != nil {
 				return err
 			}
-			done := id + " is removed; leader: "
+			done := id + " is removed; leader: " // changeMember appends the leader's ID
 			if isSpare(ctx, c, id) {
 				done = id + " has no vote; leader: "
 				run.Notice(id + " is a spare, and still takes the next vacant vote; to keep it from voting, restart it with --voters 0")
@@ -118,7 +118,7 @@ to a voter that is fit to lead; a refusal says what the others lack.`,
 			if err := c.Transfer(ctx, id); err != nil {
 				return err
 			}
-			moved := func(group admin.Group) bool {
+			moved := func(group admin.Group) bool { // to the named voter, or else to any other
 				if id != "" {
 					return group.Leader.ID == id
 				}
@@ -129,6 +129,7 @@ to a voter that is fit to lead; a refusal says what the others lack.`,
 	}
 }
 
+// awaitLeader waits until there is a leader, and returns the Raft group as that leader describes it.
 func awaitLeader(ctx context.Context, run *subcommand.Run, c *admin.Client) (admin.Group, error) {
 	return awaitGroup(ctx, run, c, func(admin.Group) bool { return true }, "there is no leader")
 }

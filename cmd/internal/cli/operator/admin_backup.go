@@ -26,11 +26,11 @@ import (
 type backupRow struct {
 	Path       string        `json:"path"`
 	ClusterID  dfs.ClusterID `json:"cluster_id"`
-	Generation uint64        `json:"generation"`
-	Index      uint64        `json:"index"`
+	Generation uint64        `json:"generation"` // raised by each restore or recovery of the cluster
+	Index      uint64        `json:"index"`      // of the last Raft log entry that it includes
 	Files      int           `json:"files"`
 	Chunks     int           `json:"chunks"`
-	Bytes      int64         `json:"bytes"`
+	Bytes      int64         `json:"bytes"` // of the backup, before encryption
 }
 
 func adminBackup(run *subcommand.Run) *cobra.Command {
@@ -99,7 +99,7 @@ func backupKey(file, path string) (*agekey.Key, error) {
 	switch {
 	case file == "" && named:
 		return nil, arguments.Errorf("a backup whose name ends in %s is encrypted; give --master-key FILE", backup.EncryptedSuffix)
-	case file == "":
+	case file == "": // a plain backup
 		return nil, nil
 	case !named && path != "-":
 		return nil, arguments.Errorf("the name of an encrypted backup ends in %s", backup.EncryptedSuffix)
@@ -138,7 +138,7 @@ func takeBackup(ctx context.Context, run *subcommand.Run, fetch func(read func(i
 	if key != nil {
 		take = backup.Encrypting(take, key)
 	}
-	if number, open := client.Descriptor(path); path == "-" || open && number == syscall.Stdout {
+	if number, open := client.Descriptor(path); path == "-" || open && number == syscall.Stdout { // also /dev/stdout
 		if err := take(run.Stdout); err != nil {
 			return err
 		}

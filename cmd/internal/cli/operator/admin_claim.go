@@ -115,7 +115,7 @@ func (v *stopVerdict) contend(ctx context.Context, c *admin.Client, period time.
 			return until, err
 		}
 	}
-	last := v.DataNodes[len(v.DataNodes)-1]
+	last := v.DataNodes[len(v.DataNodes)-1] // was marked last, so its mark implies the others
 	hasMark := func(n health.DataNode) bool {
 		return n.ID == last && !until.IsZero() && !n.MaintenanceUntil.Before(until)
 	}
@@ -124,14 +124,16 @@ func (v *stopVerdict) contend(ctx context.Context, c *admin.Client, period time.
 		if err != nil {
 			return until, err
 		}
+		// The status includes this claim's mark.
 		current := status.Leader != "" && slices.ContainsFunc(status.DataNodes, hasMark)
 		others := v.markedOthers(&status)
+		// A rival's name sorts first.
 		outranked := slices.ContainsFunc(others, func(n health.DataNode) bool { return n.ID < v.DataNodes[0] })
 		late := time.Since(began) > rivalTimeout
 		switch {
-		case current && len(others) == 0:
+		case current && len(others) == 0: // the turn is won: step 5
 			return until, v.check(ctx, c, &status)
-		case outranked, late && len(others) > 0:
+		case outranked, late && len(others) > 0: // a rival comes first, or has kept its mark and so has the turn
 			v.refuse(describeRivals(others))
 			return until, nil
 		case late:

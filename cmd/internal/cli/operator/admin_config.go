@@ -65,7 +65,7 @@ stand in its config file.`,
 func inEffect(s *health.Setting) string {
 	value := s.Value
 	if s.PerServer && s.Differs {
-		own := health.Setting{Local: s.Local}
+		own := health.Setting{Local: s.Local} // only the values in the config files
 		value = own.Difference() + "; else " + cmp.Or(s.Cluster, s.Default)
 	}
 	if s.Earlier != "" {

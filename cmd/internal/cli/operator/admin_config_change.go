@@ -25,16 +25,17 @@ type settingChange struct {
 	client        *client.Client
 	key           string
 	value         string // "" to unset the key
-	override, yes bool
+	override, yes bool   // the flags --override-files and --yes
 }
 
 // changedSetting is the result of a settingChange, as JSON.
 type changedSetting struct {
 	*health.Setting
-	Meaning string `json:"meaning"`
+	Meaning string `json:"meaning"`        // a sentence on what the new value does
 	Loss    string `json:"loss,omitempty"` // what the change deletes or cuts off
 }
 
+// apply reads the setting, asks for a confirmation if needed, changes the setting, and prints the result.
 func (s *settingChange) apply(ctx context.Context) error {
 	key, err := clusterconfig.Lookup(s.key)
 	if err != nil {
@@ -46,7 +47,7 @@ func (s *settingChange) apply(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	requested, err := s.ask(ctx, key, before)
+	asked, err := s.ask(ctx, key, before)
 	if err != nil {
 		return err
 	}
@@ -60,7 +61,7 @@ func (s *settingChange) apply(ctx context.Context) error {
 		return err
 	}
 	result := changedSetting{Setting: after}
-	if !requested {
+	if !asked {
 		result.Meaning = key.Meaning(after.Value)
 		result.Loss = s.loss(ctx, key, before.Value, after.Value)
 	}
@@ -71,8 +72,8 @@ func (s *settingChange) apply(ctx context.Context) error {
 // ask lets a person confirm a change that deletes or cuts off something. It reports whether it has asked, in which
 // case the meaning and the loss have been printed already. It assumes that no config file keeps the present value
 // in force.
-func (s *settingChange) ask(ctx context.Context, key *clusterconfig.Key, before *health.Setting) (requested bool, err error) {
-	if s.yes || !s.run.Interactive() || s.value == "" && before.Cluster == "" {
+func (s *settingChange) ask(ctx context.Context, key *clusterconfig.Key, before *health.Setting) (asked bool, err error) {
+	if s.yes || !s.run.Interactive() || s.value == "" && before.Cluster == "" { // the last case unsets what is not set
 		return false, nil
 	}
 	value := key.Default
@@ -94,7 +95,7 @@ func (s *settingChange) ask(ctx context.Context, key *clusterconfig.Key, before 
 func (s *settingChange) print(result changedSetting, changed bool) error {
 	setting := result.Setting
 	line := setting.Key + " is " + setting.Value
-	wanted := setting.Cluster
+	wanted := setting.Cluster // the value that the user means to apply everywhere
 	if s.value == "" {
 		wanted = setting.Value
 		if setting.Source == health.FromFile {

@@ -36,7 +36,7 @@ func keyPolicy(run *subcommand.Run) *cobra.Command {
 			case remove:
 				change, err := c.ImportKey(ctx, admin.KeyImport{ID: args[0], Policy: new("")})
 				return printChange(run, change, err, "key %s has no policy", args[0])
-			case len(args) == 1:
+			case len(args) == 1: // only show it; with a FILE, it is set below
 				return printPolicy(ctx, run, c, args[0])
 			}
 			text, err := run.ReadDecoded(ctx, args[1], iam.MaxKeyPolicy)

@@ -83,6 +83,7 @@ func listDisks(ctx context.Context, run *subcommand.Run, c *admin.Client) error 
 	return run.PrintLines(notes)
 }
 
+// diskState returns the STATE cell of a disk: down, loading, draining, why it takes no chunks, or ok.
 func diskState(n *health.DataNode, d health.Disk) string {
 	switch {
 	case n.State == admin.StateDown:
@@ -182,13 +183,13 @@ the command refuses, because this disk may hold the last one; --force removes it
 // awaitRemoved polls until the disk is removed, and prints the progress of its drain. It gives up when an obstacle
 // has been reported for --timeout and no chunk has moved in that time.
 func awaitRemoved(ctx context.Context, run *subcommand.Run, c *admin.Client, disk admin.Disk, force bool) (admin.Disk, error) {
-	var told time.Time
+	var told time.Time // when the progress was last printed
 	for lastProgress := time.Now(); disk.State != admin.DiskRemoved; {
 		if err := dfs.Sleep(ctx, drainPoll); err != nil {
 			return disk, err
 		}
 		now, err := c.DiskState(ctx, disk.Server, disk.Dir)
-		if err == nil && now.State == admin.DiskFailed {
+		if err == nil && now.State == admin.DiskFailed { // a failed disk is removed only by a repeated request
 			now, err = c.RemoveDisk(ctx, disk.Server, disk.Dir, force)
 		}
 		obstacle := now.Problem

@@ -150,10 +150,12 @@ func (w *drainWatch) look(ctx context.Context) (node admin.Node, done string, er
 	if moved {
 		w.left, w.since = node.Chunks, now
 	}
+	// Progress, and a notice is due.
 	if moved && node.Chunks > 0 && now.Sub(w.told) >= drainNoticeInterval && node.State != admin.StateDown {
 		w.tell(now, fmt.Sprintf("%s left", chunks(node.Chunks)))
 		return node, "", nil
 	}
+	// Too soon to ask, or not stalled yet.
 	if now.Sub(w.told) < drainNoticeInterval || now.Sub(w.since) < drainStalled && node.State != admin.StateDown {
 		return node, "", nil
 	}
@@ -195,7 +197,7 @@ func needs(report *admin.Report, id string) bool {
 // whyStalled says why a node does not get emptier.
 func whyStalled(report *admin.Report, node *admin.Node) string {
 	const abandoned = "; an abandoned upload ends after upload-expiry, by default an hour"
-	stuck, action := int64(0), ""
+	stuck, action := int64(0), "" // chunks that no DataNode can take; what is done about the others
 	for i := range report.Problems {
 		p := &report.Problems[i]
 		if !slices.Contains(p.Live, node.ID) && !slices.Contains(p.Lost, node.ID) {

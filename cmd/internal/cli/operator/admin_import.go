@@ -45,13 +45,13 @@ func bucketsDir(ctx context.Context, c *admin.Client, flag string) (string, erro
 // key ID; for pairs, Own is "".
 type keyImporter struct {
 	run     *subcommand.Run
-	grants  []string
-	buckets string
+	grants  []string // --grant: for the keys that are created
+	buckets string   // --buckets, or the cluster's s3-root
 	root    string   // MinIO's root user, if it is known
 	keep    []string // access key IDs that may work although an archive lacks them
 	replace []string // users of MinIO who may replace the secret that their name has here
 	dryRun  bool
-	failed  bool
+	failed  bool // something needs the admin's attention: exit code 1
 
 	keys        map[string]admin.Key        // of the cluster, by ID
 	credentials map[string]admin.Credential // likewise
@@ -82,10 +82,11 @@ the archive lacks: MinIO may have removed it. A user whose name has another secr
 		Example: "  dfs admin key import --grant write:/s3/photos < pairs.txt\n  dfs admin key import --dry-run myminio-iam-info.zip",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
+			// "any" is a dummy name: only the grants are checked.
 			if err := cmp.Or(checkKey(append([]string{"any"}, m.grants...)), checkSeparate(m.grants)); err != nil {
 				return err
 			}
-			data, err := run.ReadInput(ctx, append(args, "-")[0], keyimport.MaxInput)
+			data, err := run.ReadInput(ctx, append(args, "-")[0], keyimport.MaxInput) // FILE, or else standard input
 			if err != nil {
 				return err
 			}
@@ -208,8 +209,8 @@ func (m *keyImporter) report(action, name, reason string, changed bool) error {
 func (m *keyImporter) skip(ctx context.Context, c *admin.Client, s keyimport.Skipped) (err error) {
 	m.listed[s.Name] = true
 	action, key := "skip", m.credentials[s.Name].Key
-	imported := false
-	if s.Disabled != 0 && s.Key == key {
+	imported := false                    // the credential here is the one that MinIO has disabled
+	if s.Disabled != 0 && s.Key == key { // disabled at MinIO, and it stands for the same key here
 		if imported, err = hasSecret(ctx, c, s.Name, s.Secret); err != nil {
 			return err
 		}
@@ -223,14 +224,14 @@ func (m *keyImporter) skip(ctx context.Context, c *admin.Client, s keyimport.Ski
 		if !m.dryRun {
 			_, err = c.RemoveCredential(ctx, s.Name)
 		}
-	case !m.works(s.Name):
+	case !m.works(s.Name): // it gives no access here, so it is only reported
 	case s.Disabled == keyimport.DisabledUser && imported:
 		action = "disable"
 		m.keys[key] = admin.Key{ID: key, Disabled: true}
 		if !m.dryRun {
 			_, err = c.DisableKey(ctx, key, false)
 		}
-	default:
+	default: // it still works here, and the admin has to decide
 		s.Fault = true
 		s.Reason = fmt.Sprintf("it still works here, with the rights of key %s, until you run 'dfs admin credential rm'; %s", key, s.Reason)
 	}
@@ -274,11 +275,12 @@ func (m *keyImporter) keyObstacle(user keyimport.User) string {
 			}
 		}
 		return ""
+	// An import makes this key with a policy and no grants.
 	case user.Root && exists && (len(key.Grants) > 0 || !key.Policy):
 		return fmt.Sprintf("the key %s has grants, or was not made by an import; remove that key", user.Key)
 	case user.Root:
 		return ""
-	case exists && m.credentials[user.Own].Key != user.Key:
+	case exists && m.credentials[user.Own].Key != user.Key: // the key of that name is somebody else's
 		return fmt.Sprintf("there is a key %s that was not imported for it; remove that key, or import the user's pair for it first", user.Key)
 	}
 	return m.credentialObstacle(user, user.Own)
@@ -309,12 +311,12 @@ func (m *keyImporter) importUser(ctx context.Context, c *admin.Client, user keyi
 		m.failed = true
 		return m.report("skip", user.Key, obstacle, false)
 	}
-	var free []admin.SecretCredential
+	var importable []admin.SecretCredential
 	for _, credential := range user.Credentials {
 		m.listed[credential.ID] = true
 		reason := cmp.Or(obstacle, m.credentialObstacle(user, credential.ID))
 		if reason == "" {
-			free = append(free, credential)
+			importable = append(importable, credential)
 			continue
 		}
 		if credential.ID != user.Own {
@@ -324,10 +326,10 @@ func (m *keyImporter) importUser(ctx context.Context, c *admin.Client, user keyi
 			return err
 		}
 	}
-	if len(free) == 0 {
+	if len(importable) == 0 {
 		return nil
 	}
-	user.Credentials = free
+	user.Credentials = importable
 	return m.store(ctx, c, user)
 }
 

@@ -43,6 +43,7 @@ vote is vacant, the command returns when that is taken.`,
 				return err
 			}
 			// A leader that gives no status may still add a separate NameNode.
+			// KeptOut: it was put out of the Raft group.
 			if server := serverNamed(&status, member.ID); len(args) == 1 || server != nil && server.Report.KeptOut {
 				return joinServer(ctx, run, c, member.ID)
 			}
@@ -65,7 +66,7 @@ func parseJoin(args []string) (admin.Address, error) {
 }
 
 func joinNameNode(ctx context.Context, run *subcommand.Run, c *admin.Client, member admin.Address) error {
-	lacking := ""
+	lacking := "" // what the new member lacked when it was last seen
 	votes := func(group admin.Group) bool {
 		lacking = lacks(group, member.ID)
 		return lacking == ""
@@ -128,7 +129,7 @@ func joinServer(ctx context.Context, run *subcommand.Run, c *admin.Client, name 
 		case server.Votes():
 			result = "is a voting member"
 		case server.DataNode.Server == nil: // this leader has not heard of it yet
-		case server.Report.KeptOut:
+		case server.Report.KeptOut: // put out by a removal, a recovery or a restore: let it in again
 			changed = true
 			// The error Invalid means that the server has just become a spare.
 			if err := c.Join(waiting, admin.Address{ID: name}); err != nil && dfs.CodeOf(err) != dfs.Invalid && !dfs.Unanswered(err) {
@@ -136,6 +137,7 @@ func joinServer(ctx context.Context, run *subcommand.Run, c *admin.Client, name 
 			}
 		case server.Report.Voters == 0 && server.NameNode == nil:
 			return takesNoVote(server)
+		// There are enough voters, and it is not invited.
 		case server.NameNode == nil && status.Votes != nil && len(status.NameNodes) >= status.Votes.Wanted && status.Votes.Invited != name:
 			result = "is a spare, and takes a vote when one is vacant"
 		}

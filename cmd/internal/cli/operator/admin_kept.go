@@ -56,8 +56,8 @@ automatically.
 
 // listKept prints all retained chunks, a page at a time. It fails if the pages do not advance or do not end.
 func listKept(ctx context.Context, run *subcommand.Run, c *admin.Client) error {
-	whole := admin.Kept{Chunks: []admin.KeptChunk{}}
-	last, count := "", 0
+	whole := admin.Kept{Chunks: []admin.KeptChunk{}} // the totals, and with --json all chunks
+	last, count := "", 0                             // the last chunk ID; they must ascend
 	for cursor := ""; ; cursor = whole.Cursor {
 		page, err := c.Kept(ctx, cursor)
 		if err != nil {

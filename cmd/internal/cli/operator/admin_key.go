@@ -122,6 +122,7 @@ func s3Secret(text string, short bool) (string, error) {
 	return key.S3Secret(), nil
 }
 
+// printKeys prints a table of keys, with only the optional columns that some key needs, and notes below it.
 func printKeys(run *subcommand.Run, keys ...admin.Key) error {
 	var notes []string
 	withPolicy, withAllUsers := 0, 0
@@ -174,6 +175,7 @@ func printKeys(run *subcommand.Run, keys ...admin.Key) error {
 	return cmp.Or(t.Flush(), run.PrintLines(notes))
 }
 
+// credentialGrants returns the grants that the unexpired credentials of a user have beyond those of the key.
 func credentialGrants(k admin.Key) string {
 	grants := strings.Join(k.CredentialGrants, " ")
 	if k.MoreCredentialGrants {
@@ -282,7 +284,7 @@ func keyRenew(run *subcommand.Run) *cobra.Command {
 		Example: "  dfs admin key renew alice > alice.key\n  dfs admin key renew --all > keys.txt",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-			if all == (len(args) == 1) {
+			if all == (len(args) == 1) { // both, or neither
 				return arguments.Errorf("name one key, or use --all")
 			}
 			if err := run.MakeOutputPrivate(); err != nil {
@@ -295,7 +297,7 @@ func keyRenew(run *subcommand.Run) *cobra.Command {
 				return err
 			}
 			change, err := c.RenewKey(ctx, args[0], now)
-			if err == nil && change.Key == "" {
+			if err == nil && change.Key == "" { // the key of a user who signs in has no text
 				return printChange(run, change, nil, "the credentials of user %s are ended", args[0])
 			}
 			return printChange(run, change, err, "%s", change.Key)
@@ -321,7 +323,7 @@ func renewAll(ctx context.Context, run *subcommand.Run, c *admin.Client, now boo
 		keys = slices.Concat(keys[:i], keys[i+1:], keys[i:i+1])
 	}
 	for i, key := range keys {
-		change, err := c.RenewKey(ctx, key.ID, now && i == len(keys)-1)
+		change, err := c.RenewKey(ctx, key.ID, now && i == len(keys)-1) // wait for the DataNodes only once, at the end
 		if err == nil && key.User != nil {
 			run.Notice("the credentials of user " + key.ID + " are ended")
 			continue

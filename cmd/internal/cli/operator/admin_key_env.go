@@ -18,11 +18,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file implements 'dfs admin key show --env', which prints a shell script with all that a user needs for dfs and
+// for S3 tools.
+
 // userAccess is all that the holder of a key needs on another machine.
 type userAccess struct {
 	NameNodes []string `json:"namenodes"`
-	Name      string   `json:"access_key_id"`
-	Key       string   `json:"-"`
+	Name      string   `json:"access_key_id"`     // of the key
+	Key       string   `json:"-"`                 // its text
 	Secret    string   `json:"secret_access_key"` // the key, unless the short secret is asked for
 	Endpoint  string   `json:"endpoint,omitempty"`
 	Region    string   `json:"region"`
@@ -70,6 +73,7 @@ func findAccess(ctx context.Context, c *admin.Client, name string) (userAccess, 
 	}
 	server, gateway := s3bucket.WorkingGateway(&status)
 	access.Endpoint, access.Region = gateway.URL, cmp.Or(gateway.Region, access.Region)
+	// No gateway, or the operator's own certificate: no CA is needed.
 	if server == nil || slices.ContainsFunc(server.Certificates, func(c health.Certificate) bool { return !c.Managed }) {
 		return access, nil
 	}
@@ -82,6 +86,7 @@ func findAccess(ctx context.Context, c *admin.Client, name string) (userAccess, 
 // have reported. A new leader learns of the gateways only from the next heartbeats.
 func statusWithGateways(ctx context.Context, c *admin.Client) (health.Status, error) {
 	const pause, timeout = 250 * time.Millisecond, 30 * time.Second
+	// Up, but this leader has no heartbeat of it yet.
 	unheard := func(n health.DataNode) bool { return n.State == admin.StateUp && n.Version == "" }
 	for deadline := time.Now().Add(timeout); time.Now().Before(deadline); {
 		status, err := c.Status(ctx)

@@ -90,7 +90,7 @@ func printChunk(run *subcommand.Run, chunk admin.Chunk) error {
 	t := display.NewTable(run.Stdout)
 	t.Row("  NODE", "RACK", "STATE", "REPLICA", "WHERE")
 	for _, r := range chunk.Replicas {
-		where := r.File + r.Problem
+		where := r.File + r.Problem // at most one of them is set
 		if r.Packed {
 			where = fmt.Sprintf("%s at byte %d", r.File, r.Offset)
 		}

@@ -41,8 +41,8 @@ The exit code is 1 when a daemon does not respond; the others are still changed.
 	}
 	command.Flags().DurationVar(&while, "for", 0, "revert after this `DURATION`, even if the daemon is unreachable by then")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-		ask := c.LogLevel
-		sets := len(args) > 0 && dfs.CheckLogLevel(args[0]) == nil
+		ask := c.LogLevel                                          // replaced below if a level is to be set
+		sets := len(args) > 0 && dfs.CheckLogLevel(args[0]) == nil // else all arguments are IDs
 		if command.Flags().Changed("for") && (!sets || while <= 0 || while > dfs.MaxLogLevelTime) {
 			return arguments.Errorf("--for needs a LEVEL, and a time above zero and up to %s", dfs.MaxLogLevelTime)
 		}
@@ -67,7 +67,7 @@ The exit code is 1 when a daemon does not respond; the others are still changed.
 		}
 		rows := make([]levelRow, len(daemons))
 		var asking errgroup.Group
-		asking.SetLimit(16)
+		asking.SetLimit(16) // daemons at once
 		for i, d := range daemons {
 			asking.Go(func() (err error) {
 				rows[i].ID = d.ID

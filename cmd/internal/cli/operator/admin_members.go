@@ -96,6 +96,7 @@ func askMembers(ctx context.Context, run *subcommand.Run, c *admin.Client) (admi
 	}
 }
 
+// describe makes a row for each member from its own view, and computes its lag behind the leader.
 func describe(group admin.Group, views []admin.MemberView) membersReply {
 	reply := membersReply{Group: group, Members: []memberRow{}, Problems: []string{}}
 	for _, v := range views {
@@ -131,6 +132,7 @@ func (r *membersReply) findStuck(ctx context.Context, c *admin.Client) {
 	looking.Wait()
 }
 
+// moves tells whether the member applies another log entry before ctx ends.
 func moves(ctx context.Context, c *admin.Client, row *memberRow) bool {
 	for {
 		v := c.ViewOf(ctx, row.Member)
@@ -163,7 +165,7 @@ func (r *membersReply) evaluate() {
 			r.Well++
 		}
 	}
-	r.MayFail = max(-1, r.Well-(r.Voters/2+1))
+	r.MayFail = max(-1, r.Well-(r.Voters/2+1)) // healthy voters beyond a majority
 	r.Agree = len(r.Problems) == 0
 }
 

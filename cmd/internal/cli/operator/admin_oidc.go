@@ -53,7 +53,7 @@ See docs/sign-in.md.`,
 	f.DurationVar(&p.MaxTTL, "max-ttl", 12*time.Hour, "the longest life of a credential, up to 90 days")
 	f.BoolVar(&p.TrustEmail, "trust-email", false, "let the claim email count without email_verified; only if users cannot choose their address")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) (err error) {
-		if p.Issuer == "" || (p.ClientID == "") == (p.Audience == "") {
+		if p.Issuer == "" || (p.ClientID == "") == (p.Audience == "") { // exactly one of the two is needed
 			return arguments.Errorf("give --issuer, and either --client-id for people or --audience for workloads")
 		}
 		if p.MaxTTL <= 0 {
@@ -101,6 +101,7 @@ func ruleCommand(run *subcommand.Run, command *cobra.Command, change func(ctx co
 	return command
 }
 
+// whom names the group or the subjects of a rule, for a message.
 func whom(rule admin.Rule) string {
 	if rule.Group != "" {
 		return "group " + rule.Group

@@ -68,6 +68,7 @@ was damaged or could not be checked.`,
 	return command
 }
 
+// beginScrub starts the scrub that the argument names. One without a slash is tried as a DataNode, then as a path.
 func beginScrub(ctx context.Context, c *admin.Client, args []string) (*admin.Scrub, error) {
 	if len(args) == 0 {
 		return c.ScrubNodes(ctx)

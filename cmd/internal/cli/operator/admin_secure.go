@@ -135,6 +135,7 @@ func adminSecure(run *subcommand.Run) *cobra.Command {
 
 func printSecurity(run *subcommand.Run, security admin.Security) error {
 	short := func(fingerprint string) string { return dfs.Fingerprint(fingerprint).Short() }
+	// The last line; each later assignment overrides it.
 	verdict := "This cluster has no secret, and serves only its own machine."
 	if security.Secret != "" {
 		verdict = "The NameNodes require credentials; 'dfs admin secure require' makes that permanent."
@@ -144,7 +145,7 @@ func printSecurity(run *subcommand.Run, security admin.Security) error {
 	t.Row("ID", "STATE", "SECRETS OR KEY")
 	for _, m := range security.NameNodes {
 		var secrets []string
-		for _, f := range m.Believed {
+		for _, f := range m.Believed { // the secrets that it accepts
 			secrets = append(secrets, short(f))
 		}
 		t.Row(m.ID, cmp.Or(m.Mode, "unknown"), strings.Join(secrets, " "))

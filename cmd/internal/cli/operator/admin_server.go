@@ -126,7 +126,7 @@ func printServers(run *subcommand.Run, rows []serverRow) error {
 	for _, row := range rows {
 		disks, free := disksCells(row.Disks)
 		cells := []any{row.Name, row.Address, row.State, row.Vote, disks, free, gatewaysCell(row.Gateways), certificatesCell(row.Certificates), row.Version, row.Rack}
-		t.Row(cells[:len(header)]...)
+		t.Row(cells[:len(header)]...) // drops the rack if no server has one
 		problems = append(problems, row.Problems...)
 	}
 	if err := t.Flush(); err != nil {
@@ -135,6 +135,8 @@ func printServers(run *subcommand.Run, rows []serverRow) error {
 	return run.PrintLines(problems)
 }
 
+// disksCells returns the cells DISKS, like "3", or "2/3" if only two take chunks, and FREE. Disks that share a file
+// system count its free space once.
 func disksCells(disks []health.Disk) (count, free string) {
 	if len(disks) == 0 {
 		return "", ""
@@ -177,9 +179,9 @@ func certificatesCell(certificates []health.Certificate) string {
 	switch day := first.NotAfter.Format(time.DateOnly); {
 	case first.NotAfter.Before(time.Now()):
 		return "expired " + day
-	case first.Managed:
+	case first.Managed: // issued by the cluster itself
 		return "managed, until " + day
-	default:
+	default: // provided by the operator
 		return "own, until " + day
 	}
 }

@@ -50,7 +50,7 @@ If the command is interrupted, run it again. Until the drain has ended,
 			Tell:        func(step string) { run.Notice(string(name) + ": " + step) },
 			WaitDrained: func(ctx context.Context) error { return watchDrain(ctx, run, c, string(name)) },
 		}
-		if command.Flags().Changed(loseFlag) {
+		if command.Flags().Changed(loseFlag) { // else Lose stays nil, which accepts no loss
 			r.Lose = lose
 		}
 		var voters []string
@@ -86,7 +86,7 @@ func currentVoters(ctx context.Context, c *admin.Client) (names []string, _ erro
 
 // watchDrain tells how a drain goes, until it has ended or its DataNode is down.
 func watchDrain(ctx context.Context, run *subcommand.Run, c *admin.Client, id string) error {
-	watch := &drainWatch{Run: run, client: c, id: id, left: -1}
+	watch := &drainWatch{Run: run, client: c, id: id, left: -1} // -1: not polled yet
 	for {
 		node, done, err := watch.look(ctx)
 		if err != nil || done != "" || node.State == admin.StateDown {

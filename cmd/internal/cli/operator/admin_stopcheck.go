@@ -24,11 +24,11 @@ const probeTimeout = 3 * time.Second // of one DataNode, and of one name lookup
 // admin_claim.go explains the turn to reboot, which --claim takes, and the marks that record it.
 type stopVerdict struct {
 	Safe      bool     `json:"safe"`
-	NameNodes []string `json:"namenodes"`
-	DataNodes []string `json:"datanodes"`
-	Reasons   []string `json:"reasons"`  // why it is not safe
-	Warnings  []string `json:"warnings"` // these do not make it unsafe
-	Outage    bool     `json:"outage"`   // waiting cannot help: the cluster has too few machines
+	NameNodes []string `json:"namenodes"` // the IDs of those that are to stop
+	DataNodes []string `json:"datanodes"` // likewise
+	Reasons   []string `json:"reasons"`   // why it is not safe
+	Warnings  []string `json:"warnings"`  // these do not make it unsafe
+	Outage    bool     `json:"outage"`    // waiting cannot help: the cluster has too few machines
 
 	ClaimedUntil time.Time `json:"claimed_until,omitzero"` // when the turn ends, unless the daemons restart earlier
 
@@ -102,6 +102,7 @@ The exit code is 0 if that is safe or accepted, 1 if not, and 3 if no NameNode r
 // chooseDaemons returns a verdict that so far only names the daemons that are meant.
 func chooseDaemons(ctx context.Context, status *health.Status, names []string) (*stopVerdict, error) {
 	v := &stopVerdict{NameNodes: []string{}, DataNodes: []string{}, Reasons: []string{}, Warnings: []string{}}
+	// Adds the matching daemons to v, and tells whether there were any.
 	add := func(meant func(id, host string) bool) (found bool) {
 		for _, n := range status.NameNodes {
 			if meant(n.ID, dfs.HostOf(n.URL)) {
@@ -115,7 +116,7 @@ func chooseDaemons(ctx context.Context, status *health.Status, names []string) (
 		}
 		return found
 	}
-	own := arguments.SplitList(arguments.EnvOr(arguments.ServerIDVariable, ""))
+	own := arguments.SplitList(arguments.EnvOr(arguments.ServerIDVariable, "")) // the IDs of this server, from its env file
 	switch {
 	case len(names) > 0:
 		for _, name := range names {
@@ -165,7 +166,7 @@ func (v *stopVerdict) who() string {
 func (v *stopVerdict) check(ctx context.Context, c *admin.Client, status *health.Status) error {
 	v.Reasons = []string{}
 	v.Warnings = []string{}
-	obstacle, lasting := status.QuorumWithout(v.NameNodes)
+	obstacle, lasting := status.QuorumWithout(v.NameNodes) // lasting: too few members would remain even if all were healthy
 	if obstacle != "" {
 		v.Reasons = append(v.Reasons, obstacle)
 	}
@@ -177,7 +178,7 @@ func (v *stopVerdict) check(ctx context.Context, c *admin.Client, status *health
 		v.refuse("a rolling upgrade is not possible: " + obstacle) // the Ansible role stops waiting at these words
 		return nil
 	}
-	others := v.markedOthers(status)
+	others := v.markedOthers(status) // those that have the turn to reboot, or are in maintenance
 	if v.claiming && len(others) > 0 {
 		v.giveWay(others)
 		return nil
@@ -187,7 +188,7 @@ func (v *stopVerdict) check(ctx context.Context, c *admin.Client, status *health
 			v.Warnings = append(v.Warnings, describeMark(n)+", so it may stop at any moment; --claim waits for that")
 		}
 	}
-	if status.Leader == "" || len(v.DataNodes) == 0 {
+	if status.Leader == "" || len(v.DataNodes) == 0 { // the chunks cannot be checked, or need not be
 		return nil
 	}
 	return v.checkChunks(ctx, c, status)
@@ -207,7 +208,7 @@ func belowFloor(status *health.Status) string {
 		note(n.ID, n.Version)
 	}
 	for _, n := range status.DataNodes {
-		if n.State != admin.StateDown || n.Refused {
+		if n.State != admin.StateDown || n.Refused { // Refused: it runs, but the leader ignores it
 			note(n.ID, n.Version)
 		}
 	}
@@ -240,7 +241,7 @@ func (v *stopVerdict) checkChunks(ctx context.Context, c *admin.Client, status *
 		v.noteWritesFail(status)
 	}
 	for _, n := range others {
-		if n.Unreported && !slices.Contains(down, n.ID) { // it may lack replicas that the leader counts
+		if n.Unreported && !slices.Contains(down, n.ID) { // it has not confirmed its replicas since a restore or a recovery
 			down = append(down, n.ID)
 		}
 	}
@@ -281,6 +282,7 @@ func unresponsive(ctx context.Context, c *admin.Client, nodes []health.DataNode)
 	}
 	asking.Wait()
 	for i, n := range nodes {
+		// "reading": it is loading its disks.
 		if failures[i] != nil || n.State == admin.StateSuspect || n.Reason == "reading" {
 			ids = append(ids, n.ID)
 		}

@@ -16,7 +16,7 @@ import (
 
 const (
 	maxTokenLife  = 30 * 24 * time.Hour
-	tokenIDLength = 16
+	tokenIDLength = 16 // characters; an argument of another length is a whole token
 )
 
 func adminToken(run *subcommand.Run) *cobra.Command {
@@ -101,7 +101,7 @@ func tokenRevoke(run *subcommand.Run) *cobra.Command {
 			if err != nil {
 				return arguments.Errorf("the argument is neither an ID from 'dfs admin token ls' nor a token: %s", err)
 			}
-			id = token.Secret.Hash().Short()
+			id = token.Secret.Hash().Short() // the ID of a token is a hash of its secret
 		}
 		changed, err := subcommand.Removed(c.RevokeToken(ctx, id), *ifExists)
 		if err != nil {

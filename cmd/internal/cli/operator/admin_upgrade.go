@@ -50,6 +50,7 @@ func adminUpgrade(run *subcommand.Run) *cobra.Command {
 
 func showUpgrade(ctx context.Context, run *subcommand.Run, c *admin.Client, finalize bool) error {
 	var changed bool
+	// Gives up early if there is no leader.
 	reply, err := subcommand.WhileLed(ctx, c, func(ctx context.Context) (reply admin.Upgrade, err error) {
 		if !finalize {
 			return c.Upgrade(ctx)
@@ -104,6 +105,7 @@ func obstacle(reply admin.Upgrade) string {
 // upgraded tells whether the operator has nothing left to do: all daemons are upgraded, and the feature level is
 // raised or the leader will raise it by itself.
 func upgraded(reply admin.Upgrade) bool {
+	// FinalizeIn < 0: the leader will not raise the level by itself.
 	if reply.Obstacle != "" || reply.Next > reply.Level && reply.FinalizeIn < 0 {
 		return false
 	}
@@ -149,9 +151,9 @@ func upgradeLines(reply admin.Upgrade) []string {
 	switch {
 	case reply.Obstacle != "":
 		lines = append(lines, fmt.Sprintf("The cluster is at feature level %d and stays there: %s.", reply.Level, reply.Obstacle))
-	case reply.Next <= reply.Level:
+	case reply.Next <= reply.Level: // Next is the highest level that all members support
 		lines = append(lines, fmt.Sprintf("The cluster is at feature level %d, the highest; NameNodes that do not support it cannot join.", reply.Level))
-	case reply.FinalizeIn < 0:
+	case reply.FinalizeIn < 0: // it is not raised automatically
 		lines = append(lines, fmt.Sprintf("The cluster is at feature level %d and all NameNodes support level %d: you can downgrade until 'dfs admin upgrade finalize'.", reply.Level, reply.Next))
 	default:
 		left := (time.Duration(reply.FinalizeIn) * time.Millisecond).Round(time.Second)

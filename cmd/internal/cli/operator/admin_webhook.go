@@ -40,7 +40,7 @@ func adminWebhook(run *subcommand.Run) *cobra.Command {
 				if w.Problem != "" {
 					notes = append(notes, "the last delivery to "+w.Name+" failed: "+w.Problem)
 				}
-				if e := w.Blocking; e.Sequence != 0 {
+				if e := w.Blocking; e.Sequence != 0 { // 0: no event blocks the queue
 					notes = append(notes, fmt.Sprintf("it is blocked by %s of %q at %s; to drop that event: dfs admin webhook skip %s %d", e.Name, e.Bucket+"/"+e.Key, e.Time.Format(time.RFC3339), w.Name, e.Sequence))
 				}
 			}

@@ -102,6 +102,7 @@ func WriteBundle(ctx context.Context, client *admin.Client, w io.Writer, options
 	return c.index, errors.Join(c.archive.Close(), zipped.Close())
 }
 
+// clusterParts returns the files that describe the whole cluster. Without a leader they come from any NameNode.
 func (c *bundleCollector) clusterParts(group admin.Group, views []admin.MemberView) []bundlePart {
 	fresh := admin.Stale
 	if group.Leads() {
@@ -161,7 +162,7 @@ func (c *bundleCollector) collectDaemon(ctx context.Context, d admin.Server) err
 	dir += d.ID + "/"
 	for i, p := range c.daemonParts(d) {
 		content, err := c.get(ctx, p)
-		if i == 0 {
+		if i == 0 { // the first request shows whether the daemon responds
 			code := dfs.CodeOf(err)
 			if code == dfs.Forbidden || code == dfs.Unauthenticated {
 				return err // an empty bundle would hide that the caller lacks the rights
@@ -178,6 +179,7 @@ func (c *bundleCollector) collectDaemon(ctx context.Context, d admin.Server) err
 	return nil
 }
 
+// note records in the index whether a daemon has responded.
 func (c *bundleCollector) note(id string, silent bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

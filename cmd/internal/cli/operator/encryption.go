@@ -19,6 +19,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
 )
 
+// This file has the commands for encryption at rest. 'dfs encryption' works on directories of this machine, and 'dfs
+// admin encryption' on the cluster. Each directory has an fscrypt key, which is stored encrypted with the master key.
+
 func encryptionCommand(run *subcommand.Run) *cobra.Command {
 	return subcommand.Family("encryption", "Encrypt and unlock the directories of this machine", encryptionKeygen(run), onDirectories(run, &cobra.Command{
 		Use:   "init DIR...",

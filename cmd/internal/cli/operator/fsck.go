@@ -31,6 +31,7 @@ and abandoned uploads) are counted, but are harmless.
   dfs fsck --json | jq .under_replicated`,
 		Args: cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
+			// old says that there was no leader, so the report may be stale.
 			report, old, err := subcommand.AskStatus(ctx, run, c, stale, c.FsckAs)
 			if err != nil {
 				return err
@@ -72,10 +73,10 @@ func printFsck(run *subcommand.Run, report admin.Report) error {
 	} {
 		t.Row(total.name, total.count)
 	}
-	if report.Margin != nil {
+	if report.Margin != nil { // how many more DataNodes may be lost; nil without chunks
 		t.Row("margin", *report.Margin)
 	}
-	if report.DiskMargin != nil {
+	if report.DiskMargin != nil { // only where a server may hold two shards of a stripe
 		t.Row("margin in disks", *report.DiskMargin)
 		t.Row("pairs on one disk", report.SharedPairs)
 	}

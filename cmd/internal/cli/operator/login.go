@@ -29,9 +29,9 @@ const (
 
 // loginFlags say where the credential of a login comes from; by default, from standard input.
 type loginFlags struct {
-	oidc      bool
-	tokenFile string
-	ttl       time.Duration
+	oidc      bool          // --oidc: sign in with a browser, and paste the credential
+	tokenFile string        // --token-file: exchange this JWT for a credential
+	ttl       time.Duration // --ttl; 0 for the default
 }
 
 func loginCommand(run *subcommand.Run) *cobra.Command {
@@ -71,6 +71,7 @@ Scripts need no login: they set DFS_KEY_FILE or DFS_KEY, and DFS_NAMENODES.`,
 	return command
 }
 
+// logIn gets a credential, tries it on the cluster, and saves it as the current login.
 func (f *loginFlags) logIn(ctx context.Context, run *subcommand.Run, urls []string) error {
 	file, err := subcommand.ReadLogins()
 	if err != nil {
@@ -118,6 +119,8 @@ func (f *loginFlags) logIn(ctx context.Context, run *subcommand.Run, urls []stri
 	return run.Say("logged in to cluster %q as %s%s", file.Current, who.Key.ID, until)
 }
 
+// obtain gets the credential as the flags say. saved is an earlier login at these NameNodes, which may tell which CA
+// to trust.
 func (f *loginFlags) obtain(ctx context.Context, run *subcommand.Run, urls []string, saved subcommand.Login) (credential.Key, error) {
 	if f.tokenFile != "" {
 		return exchangeToken(ctx, run, urls, saved, f.tokenFile, f.ttl)
@@ -211,7 +214,7 @@ func logoutCommand(run *subcommand.Run) *cobra.Command {
 
 func whoamiCommand(run *subcommand.Run) *cobra.Command {
 	var forS3 bool
-	var proof string
+	var proof string // the text of the credential in use
 	command := &cobra.Command{
 		Use:     "whoami",
 		Short:   "Show your identity and grants",

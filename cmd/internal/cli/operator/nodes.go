@@ -40,6 +40,7 @@ the exit code while its DataNode has another that works, but 'dfs status' then e
 			if disks {
 				return listDisks(ctx, run, c)
 			}
+			// old says that there was no leader, so the list may be stale.
 			nodes, old, err := subcommand.AskStatus(ctx, run, c, stale, c.NodesAs)
 			if err != nil {
 				return err

@@ -39,7 +39,7 @@ func printRemoval(run *subcommand.Run, change admin.Change, err error, ifExists 
 // revokeHeld revokes grants in one step. The cluster refuses that if one of them is not held; with
 // ifExists, those that are held are then revoked one by one. The error is dfs.NotFound if none is.
 func revokeHeld(grants []string, ifExists bool, revoke func(grants []string) (admin.Change, error)) (admin.Change, error) {
-	change, result := revoke(grants)
+	change, result := revoke(grants) // result stays NotFound until one grant is revoked
 	if !ifExists || dfs.CodeOf(result) != dfs.NotFound || len(grants) == 1 {
 		return change, result
 	}

@@ -14,6 +14,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file implements 'dfs secret', for clusters of separate daemons. The secret file holds the cluster's secrets,
+// from which its CAs derive. The DataNode token (a "join") lets a DataNode enroll without the rights of the secret.
+
 func secretCommand(run *subcommand.Run) *cobra.Command {
 	return subcommand.Family("secret", "Create the secret of a cluster and its DataNode token", &cobra.Command{
 		Use:   "new",
@@ -89,7 +92,7 @@ func printCAs(run *subcommand.Run, secrets []credential.Secret) error {
 		return dfs.Errorf(dfs.Invalid, "a DataNode token has no CA; run this on a NameNode")
 	}
 	for _, secret := range secrets {
-		der, err := secret.Endorse(secret)
+		der, err := secret.Endorse(secret) // a secret that endorses itself gives its root certificate
 		if err != nil {
 			return err
 		}

@@ -21,7 +21,7 @@ import (
 // logoutTimeout bounds how long a logout waits for a cluster that may be gone.
 const logoutTimeout = 10 * time.Second
 
-// connect makes a client for exactly these NameNodes and this credential.
+// connect makes a client for exactly these NameNodes. proof is its client.Config.Credential, and may be "".
 func connect(run *subcommand.Run, urls []string, proof string) (*client.Client, error) {
 	c, err := client.New(client.Config{NameNodes: urls, Credential: proof, Timeout: run.Timeout, Notice: run.Notice, Network: run.Network})
 	if err != nil {
@@ -203,7 +203,7 @@ func removeCredential(ctx context.Context, c *admin.Client, id string) (admin.Ch
 	if err == nil {
 		return change, nil
 	}
-	if dfs.CodeOf(err) == dfs.NotFound {
+	if dfs.CodeOf(err) == dfs.NotFound { // it may be an imported one that looks temporary
 		if change, other := c.RemoveCredential(ctx, id); other == nil {
 			return change, nil
 		}

@@ -116,6 +116,7 @@ is not a terminal, frames are appended; --json prints one status per line.`,
 		if *interval < pollInterval || *count < 0 {
 			return arguments.Errorf("--interval must be at least %s, and --count cannot be negative", pollInterval)
 		}
+		// Redraw the screen, in place of appending frames.
 		live := subcommand.IsTerminal(run.Stdout) && !run.JSON && *count == 0
 		if live {
 			fmt.Fprint(run.Stdout, display.EnterFullScreen)
@@ -140,7 +141,7 @@ func showFrame(ctx context.Context, run *subcommand.Run, c *admin.Client, histor
 	status, err := c.Status(ctx)
 	var text string
 	switch {
-	case ctx.Err() != nil:
+	case ctx.Err() != nil: // Ctrl-C
 		return nil
 	case err != nil && (!dfs.Unanswered(err) || fallbackSecret(run) != ""):
 		return err
@@ -151,7 +152,7 @@ func showFrame(ctx context.Context, run *subcommand.Run, c *admin.Client, histor
 		text = fmt.Sprintf("NO RESPONSE at %s: %s\n", display.Time(time.Now()), display.Sentence(err.Error()))
 	case run.JSON:
 		return run.PrintLine(status)
-	default:
+	default: // a frame for people
 		asking, cancel := context.WithTimeout(ctx, subcommand.StatusTimeout)
 		defer cancel()
 		if fresh, err := c.History(asking, time.Time{}); err == nil {
@@ -200,13 +201,13 @@ For changes of files use 'dfs watch'; the audit log shows who made them.`,
 			from = time.Now().Add(-*since)
 		}
 		// An event may reach a NameNode after later ones, so all are fetched each time.
-		var told []health.Event
+		var told []health.Event // the events that have been printed
 		for {
 			history, err := c.History(ctx, from)
 			switch {
 			case *follow && ctx.Err() != nil:
 				return nil
-			case *follow && dfs.Unanswered(err):
+			case *follow && dfs.Unanswered(err): // keep following through an outage
 				run.Notice(err.Error())
 				history.Events = told
 			case err != nil:

@@ -9,6 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file implements --env-file, which gives a command by hand the same AWS_ variables that the systemd unit of the
+// scheduled off-site copy reads.
+
 // useEnvFile replaces the AWS_ variables of the process by those of a file. On a server, the shell's variables
 // point at the cluster itself, so they are removed even where the file does not set them.
 func useEnvFile(name string) error {
@@ -46,13 +49,14 @@ func useEnvFile(name string) error {
 // parseEnvFile refuses mistakes that would make systemd drop a credential. Its errors quote nothing of the file.
 func parseEnvFile(text string) (map[string]string, error) {
 	whole := text
+	// The number of the line at which text begins.
 	line := func() int { return 1 + strings.Count(whole[:len(whole)-len(text)], "\n") }
 	variables := make(map[string]string)
 	for text != "" {
 		text = strings.TrimLeft(text, " \t\r\n")
 		end := strings.IndexAny(text+"\n", "\r\n")
 		key, _, assigns := strings.Cut(text[:end], "=")
-		if !assigns || strings.HasPrefix(key, "#") || strings.HasPrefix(key, ";") {
+		if !assigns || strings.HasPrefix(key, "#") || strings.HasPrefix(key, ";") { // no assignment, or a comment
 			text = text[end:]
 			continue
 		}
@@ -93,15 +97,15 @@ func cutValue(text string) (value, rest string, closed bool) {
 		}
 		text = text[1:]
 	}
-	kept := len(read) // without the blanks at the end
+	kept := len(read) // the length of the value without the blanks at its end
 	for ; text != "" && text[0] != '\n' && text[0] != '\r'; text = text[1:] {
 		switch c := text[0]; {
-		case c == ' ' || c == '\t':
+		case c == ' ' || c == '\t': // counts only if more follows
 			read = append(read, c)
 			continue
 		case c != '\\':
 			read = append(read, c)
-		case len(text) > 1:
+		case len(text) > 1: // a backslash: take the next character, unless it ends the line
 			if text = text[1:]; text[0] != '\n' && text[0] != '\r' {
 				read = append(read, text[0])
 			}

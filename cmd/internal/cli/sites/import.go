@@ -46,6 +46,7 @@ up. What was written here since is named and kept, unless --overwrite is given. 
 	addLinkLocalFlag(command, &options.Source.AllowLinkLocal)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		rest, isS3 := strings.CutPrefix(args[0], "s3://")
+		// Refuse a URL with a port, a password or a query, and a prefix without a bucket.
 		if options.Bucket, options.Prefix, _ = strings.Cut(rest, "/"); !isS3 || strings.ContainsAny(options.Bucket, ":@?#") || options.Bucket == "" && rest != "" {
 			return arguments.Errorf("the source is s3://, s3://BUCKET or s3://BUCKET/PREFIX; its endpoint and key go into the AWS_ variables")
 		}

@@ -41,7 +41,7 @@ type percent float64
 
 func (p *percent) Set(text string) error {
 	value, err := strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64)
-	if *p = percent(value); err != nil || !(value >= 0 && value <= 100) {
+	if *p = percent(value); err != nil || !(value >= 0 && value <= 100) { // written so that NaN fails too
 		return errors.New("that is not a percentage from 0 to 100")
 	}
 	return nil
@@ -52,7 +52,7 @@ func (p *percent) String() string { return fmt.Sprint(float64(*p)) }
 func (p *percent) Type() string { return "percent" }
 
 func addMaxDelete(command *cobra.Command, value *float64) {
-	*value = 20
+	*value = 20 // the default, in percent
 	command.Flags().Var((*percent)(value), "max-delete", "refuse if more than this share of the files is gone since the previous point; renames do not count")
 }
 
@@ -63,9 +63,9 @@ type shownPoint struct {
 	Files int64     `json:"files"`
 	Bytes int64     `json:"bytes"`
 
-	Versions int64 `json:"versions,omitempty"`
-	Omitted  int64 `json:"omitted,omitempty"`
-	Keys     bool  `json:"with_keys,omitempty"`
+	Versions int64 `json:"versions,omitempty"`  // noncurrent versions and delete markers
+	Omitted  int64 `json:"omitted,omitempty"`   // items that its run could not read
+	Keys     bool  `json:"with_keys,omitempty"` // it was taken with --with-keys
 }
 
 func show(p *archive.Point) shownPoint {
@@ -139,7 +139,7 @@ one that is not thawed gives exit code 1.`,
 			switch {
 			case r.JSON:
 				found = append(found, d)
-			case d.Path == "":
+			case d.Path == "": // about an object of the archive, not a file
 				_ = r.Say("%s", d.Problem) // Run.Execute reports a failure to print
 			default:
 				_ = r.Say("%s of point %s has data in %s", display.Quoted(d.Path), d.Point, d.Object) // likewise
@@ -163,6 +163,7 @@ one that is not thawed gives exit code 1.`,
 	return command
 }
 
+// andCold returns the end of verify's summary, about packs in cold storage, or "".
 func andCold(result offsite.Verified) string {
 	switch {
 	case result.Unread > 0:

@@ -50,11 +50,11 @@ A file that cannot get one of those, or a hard link, is restored and counts as f
 	command.Flags().BoolVar(&options.Force, "force", false, "replace files and settings that are in the way")
 	command.Flags().BoolVar(&options.MendOnly, "mend-only", false, "only repair the files that have lost chunks; needs the grant admin")
 	command.Flags().BoolVarP(&options.DryRun, "dry-run", "n", false, "only print which files would be repaired, restored or replaced")
-	cluster := new(site.Destination)
+	cluster := new(site.Destination) // the options for a DST in a cluster
 	command.Flags().BoolVar(&cluster.FilesOnly, "files-only", false, "leave out keys, bucket settings, versions, locks and schedules, as for a trial")
 	command.Flags().BoolVar(&cluster.AllowWeaker, "allow-weaker", false, "restore storage policies even if their redundancy is lower than that of DST")
 	command.Flags().BoolVar(&cluster.Unencrypted, "unencrypted", false, "restore the copy of a cluster that required encryption at rest into one that does not")
-	local := new(offsite.Local)
+	local := new(offsite.Local) // the options for a local DST
 	command.Flags().BoolVar(&local.Scope.NoOwner, "no-owner", false, "in a local directory, leave out owners and groups")
 	command.Flags().BoolVar(&local.Scope.NoXattrs, "no-xattrs", false, "in a local directory, leave out extended attributes, but not ACLs")
 	addReplicationFlag(command, &cluster.Replication, "in a cluster, give all files `N` replicas (default: what they had)")
@@ -111,7 +111,7 @@ type shownRestore struct {
 }
 
 func showRestored(r *subcommand.Run, options *offsite.RestoreOptions, result shownRestore) (err error) {
-	mend, be, stay := "mended", "", "is still"
+	mend, be, stay := "mended", "", "is still" // words that differ in a dry run
 	if options.DryRun {
 		mend, be, stay = "would mend", "would be ", "would stay"
 	}
@@ -133,7 +133,7 @@ func showRestored(r *subcommand.Run, options *offsite.RestoreOptions, result sho
 	summary := fmt.Sprintf("%d files %smended, %d still damaged", len(result.Mended), be, len(result.Damaged))
 	restored := fmt.Sprintf("point %s: %d files %srestored (%s), %d already there, %d failed%s", result.Point, result.Files, be, health.Size(result.Bytes), result.Present, result.Failed, andVersions(result.Versions))
 	switch {
-	case options.MendOnly:
+	case options.MendOnly: // nothing was restored, so the summary stays
 	case len(result.Mended)+len(result.Damaged) > 0:
 		summary = restored + "; " + summary
 	default:
@@ -149,7 +149,7 @@ func showRestored(r *subcommand.Run, options *offsite.RestoreOptions, result sho
 // destination completes and returns cluster if the argument DST is dfs:/path, or local if it is a local path. The
 // caller must call done.
 func destination(r *subcommand.Run, text string, cluster *site.Destination, local *offsite.Local) (to offsite.Destination, done func(), err error) {
-	if first, _, _ := strings.Cut(text, "/"); !strings.Contains(first, ":") {
+	if first, _, _ := strings.Cut(text, "/"); !strings.Contains(first, ":") { // no scheme: a local path
 		local.Path, local.Warn, local.DryRun = text, warner(r), cluster.DryRun
 		return local, local.Close, nil
 	}

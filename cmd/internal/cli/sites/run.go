@@ -26,7 +26,7 @@ import (
 
 const (
 	retryAfter = time.Minute // the first pause after a failed run; it doubles with each failure
-	gcPercent  = 30
+	gcPercent  = 30          // GOGC during a run, which trades processor time for memory
 )
 
 func runCommand(r *subcommand.Run) *cobra.Command {
@@ -45,11 +45,11 @@ out, with exit code 1.`,
 		Args: cobra.ExactArgs(2),
 	}
 	var runner site.Runner
-	reach, flags := addTargetFlags(command), command.Flags()
+	targetOptions, flags := addTargetFlags(command), command.Flags()
 	flags.DurationVar(&runner.Every, "every", 0, "keep running, and add a point at this interval; 'dfs status' reports a copy that is two intervals behind")
 	flags.DurationVar(&runner.Options.LockFor, "lock-for", 0, "put all that a point uses under S3 object lock in compliance mode, for at least this long")
-	flags.Var((*arguments.Bandwidth)(&reach.bandwidth), "bwlimit", "average `RATE` per second to the target, like 500K or 1.5M; a bare number is KiB, and 0 no limit")
-	addReplicationFlag(command, &reach.replication, "in a dfs:// target, keep `N` replicas (default: its cluster's)")
+	flags.Var((*arguments.Bandwidth)(&targetOptions.bandwidth), "bwlimit", "average `RATE` per second to the target, like 500K or 1.5M; a bare number is KiB, and 0 no limit")
+	addReplicationFlag(command, &targetOptions.replication, "in a dfs:// target, keep `N` replicas (default: its cluster's)")
 	flags.StringArrayVar(&runner.Exclude, "exclude", nil, "leave out what matches `PATTERN`, as in 'dfs sync'; repeatable")
 	flags.BoolVar(&runner.WithKeys, "with-keys", false, "also keep all keys, S3 credentials, webhooks and identity providers; needs DIR /, --encryption-key and the grant backup-keys")
 	flags.BoolVar(&runner.Unencrypted, "unencrypted", false, "copy without --encryption-key although the cluster requires encryption at rest")
@@ -60,13 +60,13 @@ out, with exit code 1.`,
 		if err = cmp.Or(err, checkInterval("--every", runner.Every, flags.Changed("every"), dfs.MaxInterval*time.Second), checkInterval("--lock-for", runner.Options.LockFor, flags.Changed("lock-for"), maxLock)); err != nil {
 			return err
 		}
-		if runner.WithKeys && (!dir.IsRoot() || reach.keyFile == "") {
+		if runner.WithKeys && (!dir.IsRoot() || targetOptions.keyFile == "") {
 			return arguments.Errorf("--with-keys needs the directory / and --encryption-key")
 		}
 		if _, err := transfer.Excluder(runner.Exclude); err != nil {
 			return arguments.Errorf("--exclude: %s", err)
 		}
-		to, err := reach.open(ctx, r, args[1])
+		to, err := targetOptions.open(ctx, r, args[1])
 		if err != nil {
 			return err
 		}
@@ -104,7 +104,7 @@ func repeat(ctx context.Context, r *subcommand.Run, every time.Duration, run fun
 			return nil
 		case err == nil, errors.Is(err, subcommand.ErrReported): // a restore point that omits files counts as success
 			retry = retryAfter
-		case first && site.Permanent(err):
+		case first && site.Permanent(err): // refused for its arguments or its key
 			return err
 		default:
 			r.Complain(err)
@@ -119,6 +119,7 @@ func repeat(ctx context.Context, r *subcommand.Run, every time.Duration, run fun
 	}
 }
 
+// runOnce adds one restore point and prints it. It returns subcommand.ErrReported if the point omits something.
 func runOnce(ctx context.Context, r *subcommand.Run, runner site.Runner, dir dfs.Path, to *opened) (err error) {
 	source, err := runner.Client.Stat(ctx, dir.String())
 	runner.Dir = cmp.Or(source.Path, dir.String())
@@ -131,6 +132,7 @@ func runOnce(ctx context.Context, r *subcommand.Run, runner site.Runner, dir dfs
 		}
 		return err
 	}
+	// Prepare checks where the target lies, and creates it if the archive is new.
 	runner.Prepare = func(ctx context.Context, isNew bool) error {
 		if err := checkApart(ctx, runner, to); err != nil || !isNew {
 			return err
@@ -169,7 +171,7 @@ func andVersions(count int64) string {
 // cluster without a secret, which is for trying things out, only gets a warning. A target inside the copied
 // directory is always refused, because the archive would contain itself.
 func checkApart(ctx context.Context, runner site.Runner, to *opened) error {
-	if to.locate == nil {
+	if to.locate == nil { // a local directory
 		return nil
 	}
 	cluster, dir, err := to.locate(ctx)
@@ -207,7 +209,7 @@ The next run accepts a target that has lost restore points.`,
 			return errDir
 		}
 		target := args[1]
-		if target != health.NoOffsiteTarget {
+		if target != health.NoOffsiteTarget { // that placeholder is no location to parse
 			to, err := parseLocation(target)
 			if err != nil {
 				return err

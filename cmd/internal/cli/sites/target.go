@@ -39,6 +39,7 @@ func (p location) String() string {
 // parseLocation does not repeat a URL in its errors, since that may have a password in it.
 func parseLocation(text string) (p location, err error) {
 	scheme, rest, isURL := strings.Cut(text, "://")
+	// No scheme: a local directory.
 	if first, _, _ := strings.Cut(text, "/"); !isURL && !strings.Contains(first, ":") || strings.HasPrefix(text, "/") {
 		p.path, err = filepath.Abs(text)
 		return p, err
@@ -53,11 +54,11 @@ func parseLocation(text string) (p location, err error) {
 
 // targetFlags say how a TARGET is reached.
 type targetFlags struct {
-	keyFile        string
-	envFile        string
-	allowLinkLocal bool
-	replication    *int  // in a cluster; nil for the default
-	bandwidth      int64 // bytes a second; 0 for no limit
+	keyFile        string // --encryption-key; "" for an unencrypted archive
+	envFile        string // --env-file; "" to use the shell's AWS_ variables
+	allowLinkLocal bool   // --allow-link-local: use the metadata service's credentials
+	replication    *int   // in a cluster; nil for the default
+	bandwidth      int64  // bytes a second; 0 for no limit
 }
 
 func addTargetFlags(command *cobra.Command) *targetFlags {
@@ -84,8 +85,8 @@ func addReplicationFlag(command *cobra.Command, replication **int, usage string)
 type opened struct {
 	location
 	archive.Archive
-	create  func(context.Context) error
-	cluster *client.Client // of a dfs:// target
+	create  func(context.Context) error // makes the place of a new archive
+	cluster *client.Client              // of a dfs:// target
 	// locate returns the ID of the cluster that holds the target, if any, and its path there.
 	locate      func(context.Context) (cluster, dir string, err error)
 	sameCluster bool // --allow-same-cluster: the target may lie in the cluster being copied
@@ -180,7 +181,7 @@ func newThrottle(bytesPerSecond int64) target.Throttle {
 	if bytesPerSecond == 0 {
 		return nil
 	}
-	const burst = 64 << 10
+	const burst = 64 << 10 // bytes
 	limiter := rate.NewLimiter(rate.Limit(bytesPerSecond), burst)
 	return func(ctx context.Context, bytes int64) (err error) {
 		for ; bytes > 0 && err == nil; bytes -= burst {

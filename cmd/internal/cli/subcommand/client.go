@@ -45,7 +45,7 @@ func (r *Run) With(f func(ctx context.Context, c *client.Client, args []string) 
 			r.printError("trace ID " + trace)
 		}
 		if err = f(ctx, c, args); err == nil || errors.Is(err, ErrReported) {
-			r.remember(ctx, c)
+			r.remember(ctx, c) // caches the addresses of the NameNodes for later runs
 		}
 		return err
 	}
@@ -112,7 +112,8 @@ func (r *Run) destination() (config client.Config, err error) {
 	}
 	nameNodes := arguments.SplitList(r.NameNodes)
 	_, inEnvironment := os.LookupEnv(arguments.NameNodesVariable)
-	login := file.At(nameNodes)
+	login := file.At(nameNodes) // a saved login for these addresses, if any
+	// --cluster, or the last login if no address is given.
 	if r.Cluster != "" || file.Current != "" && !inEnvironment && !r.namesGiven() {
 		if login, err = file.Find(cmp.Or(r.Cluster, file.Current)); err != nil {
 			return config, err
@@ -121,7 +122,7 @@ func (r *Run) destination() (config client.Config, err error) {
 			nameNodes = login.NameNodes
 		}
 	}
-	proof, source, isFile, err := r.credential(login)
+	proof, source, isFile, err := r.credential(login) // proof is the text of the credential
 	if err != nil {
 		return config, err
 	}
@@ -130,7 +131,7 @@ func (r *Run) destination() (config client.Config, err error) {
 		return config, fmt.Errorf("%s cannot be used: %w", source, err)
 	}
 	config = client.Config{NameNodes: nameNodes, Credential: proof, Network: r.Network}
-	r.recall(&config, tlsIdentity)
+	r.recall(&config, tlsIdentity) // adds the NameNodes that earlier runs have cached
 	if isFile {
 		config.SecretFile, err = filepath.Abs(source) // a mount leaves its working directory
 		config.LatestLogin = loginInFile(config.SecretFile)
@@ -173,7 +174,7 @@ func (r *Run) Fingerprint(login Login) (dfs.Fingerprint, error) {
 	if err != nil {
 		return "", arguments.Errorf("%s cannot be used: %s", source, err)
 	}
-	if len(tlsIdentity.Believed) == 0 {
+	if len(tlsIdentity.Believed) == 0 { // the fingerprints of the CAs that it trusts
 		return "", nil
 	}
 	return tlsIdentity.Believed[0], nil
@@ -190,9 +191,9 @@ func (r *Run) credential(login Login) (text, source string, isFile bool, err err
 		return "", "", false, arguments.Empty("$" + variable)
 	case inEnvironment && variable == keyVariable:
 		return value, "$" + keyVariable, false, nil
-	case inEnvironment:
+	case inEnvironment: // the variable names a file
 		source = value
-	case login.NameNodes != nil || login.Key != "":
+	case login.NameNodes != nil || login.Key != "": // there is a saved login
 		if credential.Clean(login.Key) == "" {
 			return "", "", false, dfs.Errorf(dfs.Invalid, "the key in %s is empty; run 'dfs login' again", LoginsPath())
 		}

@@ -65,7 +65,7 @@ func (r *Run) ExitCode(err error) int {
 		return ExitHeld
 	case errors.As(err, &child):
 		return int(child)
-	case errors.Is(err, ErrReported):
+	case errors.Is(err, ErrReported): // printed already, as is errMisused
 		return exitFailed
 	case errors.Is(err, errMisused):
 		return exitUsage
@@ -76,7 +76,7 @@ func (r *Run) ExitCode(err error) int {
 
 // Each runs f for every argument, reports what fails, and goes on.
 func Each[T any](ctx context.Context, r *Run, args []T, f func(T) error) error {
-	if len(args) == 1 {
+	if len(args) == 1 { // ExitCode prints its error
 		return f(args[0])
 	}
 	failed, misused := false, false

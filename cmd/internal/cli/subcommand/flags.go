@@ -22,8 +22,8 @@ func AdaptFlags(command *cobra.Command) {
 
 // Annotations of a command and of a flag.
 const (
-	ownChecks   = "own-checks"
-	overridable = "overridable"
+	ownChecks   = "own-checks"  // of a command; see OwnChecks
+	overridable = "overridable" // of a flag; see Overridable
 )
 
 // Overridable lets a flag be repeated like a global one.
@@ -57,7 +57,7 @@ func (r *Run) checkArguments(command *cobra.Command, args []string) (err error) 
 		global := command.Root().PersistentFlags().Lookup(flag.Name) == flag
 		text, isText := flag.Value.(*arguments.Text)
 		switch repeated := isText && text.Repeated(); {
-		case err != nil:
+		case err != nil: // only the first error is kept
 		case (strict || global) && isEmpty(flag.Value):
 			err = arguments.Empty("--" + flag.Name)
 		case repeated && strict && !global && flag.Annotations[overridable] == nil:
@@ -85,8 +85,8 @@ func refuseUnknown(root *cobra.Command) (rejection func() error) {
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(command *cobra.Command, args []string) {
 		if rest := command.Flags().Args(); command.HasSubCommands() && len(rest) > 0 {
-			meant, _, _ := command.Find(rest) // as in "dfs --help ls"
-			if meant == command || !command.Flags().Changed("help") {
+			meant, _, _ := command.Find(rest)                         // as in "dfs --help ls"
+			if meant == command || !command.Flags().Changed("help") { // no such subcommand, or no --help was given
 				err = unknownSubcommand(command, rest)
 				return
 			}
@@ -102,7 +102,7 @@ func unknownSubcommand(command *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	command.SuggestionsMinimumDistance = 2
+	command.SuggestionsMinimumDistance = 2 // suggest names within two typing errors
 	if meant := command.SuggestionsFor(args[0]); len(meant) > 0 && args[0] != "" {
 		return arguments.Errorf("unknown command %q for %q; did you mean %s?", args[0], command.CommandPath(), strings.Join(meant, " or "))
 	}

@@ -51,7 +51,7 @@ func AddUnlisted(parent *cobra.Command, title string, commands ...*cobra.Command
 
 // SetHelp gives a program its command help, and makes every help leave out what is Unlisted.
 func SetHelp(root *cobra.Command) {
-	var all bool
+	var all bool // the flag of 'help --all'
 	plain := withPlainSwitches(root.HelpFunc())
 	root.SetHelpFunc(func(command *cobra.Command, args []string) {
 		if all {
@@ -62,7 +62,7 @@ func SetHelp(root *cobra.Command) {
 		}
 		unlisted := unlistedOf(command)
 		for _, sub := range unlisted {
-			sub.Hidden = true
+			sub.Hidden = true // only now that help is being printed
 		}
 		plain(command, args)
 		if len(unlisted) > 0 {

@@ -66,6 +66,7 @@ func (r *Run) Notice(message string) {
 // Complain prints one error on one line.
 func (r *Run) Complain(err error) {
 	code := ""
+	// --verbose adds the code, unless the error has none.
 	if _, coded := errors.AsType[*dfs.Error](err); r.Verbose && (coded || dfs.CodeOf(err) != dfs.Internal) {
 		code = fmt.Sprintf(" (%s)", display.Line(string(dfs.CodeOf(err))))
 	}

@@ -59,7 +59,7 @@ func (r *Run) AddFlags(flags *pflag.FlagSet) {
 // Execute runs the subcommand that args name, and returns the exit code.
 func (r *Run) Execute(ctx context.Context, root *cobra.Command, args []string) int {
 	r.Network = network.FromContext(ctx)
-	printed := &output{w: r.Stdout}
+	printed := &output{w: r.Stdout} // remembers a failed write, which fails the run
 	r.Stdout = printed
 	started := false // the command line was right and a subcommand has begun
 	root.PersistentPreRunE = func(command *cobra.Command, args []string) error {
@@ -78,7 +78,7 @@ func (r *Run) Execute(ctx context.Context, root *cobra.Command, args []string) i
 	}
 	if err != nil && !started {
 		mistake := arguments.PlainError(err)
-		if !strings.HasSuffix(mistake, "?") {
+		if !strings.HasSuffix(mistake, "?") { // as after "did you mean ...?"
 			mistake += ";"
 		}
 		err = arguments.Errorf("%s see `%s --help`", mistake, command.CommandPath())

@@ -38,7 +38,7 @@ func AskStatus[T any](ctx context.Context, r *Run, c *admin.Client, stale bool, 
 		if err == nil || !dfs.Unanswered(err) {
 			return response, false, err
 		}
-		if !watch.responded {
+		if !watch.responded { // no NameNode is there, so a stale response cannot be had either
 			return response, false, NoResponse(err)
 		}
 	}
@@ -115,6 +115,7 @@ func (w *groupWatch) stop() {
 func SettledStatus(ctx context.Context, c *admin.Client) (health.Status, error) {
 	for begun := time.Now(); ; {
 		status, err := c.Status(ctx)
+		// Counted, or a failure that waiting does not help.
 		if err == nil && status.Chunks.Surveyed || err != nil && !dfs.Unanswered(err) {
 			return status, err
 		}

@@ -23,6 +23,7 @@ func StandardInput(f *os.File) io.Reader {
 		return closedInput{}
 	}
 	flags, err := unix.FcntlInt(f.Fd(), unix.F_GETFL, 0)
+	// The null device, open for reading and writing.
 	if err != nil || info.Mode == null.Mode && info.Rdev == null.Rdev && flags&unix.O_ACCMODE == unix.O_RDWR {
 		return closedInput{}
 	}
