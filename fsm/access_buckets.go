@@ -16,8 +16,8 @@ import (
 type CreateBucket struct {
 	Path       dfs.Path
 	Attributes dfs.Attributes
-	Ownership  string // an iam.SettingOwnership
-	ACL        string // an iam.SettingACL
+	Ownership  string // S3's object ownership: a value of iam.SettingOwnership, or ""
+	ACL        string // a value of iam.SettingACL, or ""
 }
 
 func (c *CreateBucket) code(x *codec.Coder) {
@@ -52,11 +52,13 @@ func (c *CreateBucket) permit(v View) error {
 	if c.Attributes.HasSettings() {
 		return dfs.Errorf(dfs.Invalid, "a bucket gets its lifecycle and CORS rules after it is created")
 	}
+	// A bucket inside another bucket is also a write to the outer one, whose policy may deny that.
 	if inner := v.request(iam.PutObject, dfs.RightAdd, c.Path, ""); len(inner.Above) > 0 && inner.Above[0].Dir != c.Path && v.Denies(inner) {
 		return v.rejection(inner)
 	}
 	q := v.request(iam.CreateBucket, dfs.RightAdd, c.Path, "")
 	err := cmp.Or(v.authorize(q), v.authorizeImpliedByBucket(c))
+	// An ACL, and an ownership that allows object ACLs, need the right to set them, as if the bucket existed.
 	b := &iam.Bucket{Name: c.Path.Name(), Owner: string(v.Key()), Ownership: c.Ownership}
 	q.Right, q.Above = dfs.RightOwn, append(q.Above, access.Scope{Dir: c.Path, Bucket: b})
 	if _, q.Action = iam.SettingACL.Actions(); c.ACL != "" {
@@ -105,6 +107,7 @@ func (c *SetBucketAccess) apply(tx *transaction) (Result, error) {
 	}
 	old := tx.buckets.Get(dir.ID)
 	b := orZero(old)
+	// A policy that stays keeps the bucket name that it was written for.
 	if b.Policy == nil || c.Setting == iam.SettingPolicy {
 		b.Name = dir.Name
 	}
@@ -112,9 +115,9 @@ func (c *SetBucketAccess) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	if before := orZero(old); c.Setting != iam.SettingNotifications && b.Get(c.Setting) != before.Get(c.Setting) {
-		tx.endAccessTokens()
+		tx.endAccessTokens() // the change may have taken a right to read away
 	}
-	if b.Owner == "" && b.Bytes() == 0 {
+	if b.Owner == "" && b.Bytes() == 0 { // no owner and no setting is left
 		tx.buckets.Delete(dir.ID)
 		return Result{}, nil
 	}
@@ -170,6 +173,7 @@ func (tx *transaction) configure(b *iam.Bucket, path dfs.Path, setting iam.Setti
 	return nil
 }
 
+// checkACL refuses an ACL that a public access block forbids, or that names a grantee who is no key.
 func (s *tables) checkACL(acl iam.ACL, block iam.Block, path dfs.Path) error {
 	if block.BlockPublicAcls && acl.Public() {
 		return dfs.Errorf(dfs.Forbidden, "the ACL is public, which a public access block forbids at %s", path)

@@ -25,19 +25,19 @@ func codeSealedText(s *access.Sealed, x *codec.Coder) {
 // ImportKey changes what is attached to a key, and can make the key, all in one step.
 type ImportKey struct {
 	ID      dfs.KeyID
-	Secret  *access.Sealed // makes the key if there is none,
-	Grants  []dfs.Grant    // with these
-	Buckets dfs.Path       // the directory of the buckets that the policies name
-	Policy  *string        // replaces that of the key; "" removes it
-	Add     []ImportedCredential
+	Secret  *access.Sealed       // unless nil, a missing key is made with this secret
+	Grants  []dfs.Grant          // of a key that is made
+	Buckets dfs.Path             // the directory of the buckets that the policies name
+	Policy  *string              // replaces the key's policy; nil keeps it, and "" removes it
+	Add     []ImportedCredential // S3 credentials to attach
 }
 
 // ImportedCredential is an access.Credential in the log.
 type ImportedCredential struct {
-	ID      string
+	ID      string // the access key ID
 	Secret  access.Sealed
-	Session string // a policy, or ""
-	Expires int64
+	Session string // a session policy, or ""
+	Expires int64  // in Unix milliseconds; 0 for never
 }
 
 func (c *ImportKey) code(x *codec.Coder) {
@@ -75,14 +75,14 @@ func (c *ImportKey) apply(tx *transaction) (Result, error) {
 		}
 		credentials[i] = access.Credential{ID: given.ID, Generation: tx.applied, Secret: given.Secret, Session: session, Expires: given.Expires}
 		if old := tx.keys.Credential(given.ID); old != nil && old.Secret == given.Secret {
-			credentials[i].Generation = old.Generation
+			credentials[i].Generation = old.Generation // importing the same secret again renews nothing
 		}
 	}
 	if err := tx.keys.CheckAttach(c.ID, policy, credentials); err != nil {
 		return Result{}, err
 	}
 	if old := tx.keys.Get(c.ID); old != nil && policy != nil && (old.Policy.Policy.String() != *c.Policy || old.Policy.Root != policy.Root) {
-		tx.endAccessTokens()
+		tx.endAccessTokens() // the new policy may take a right to read away
 	} else if old == nil && c.Secret != nil {
 		if _, err := (&AddKey{ID: c.ID, Secret: *c.Secret, Root: dfs.Root, Grants: c.Grants}).apply(tx); err != nil {
 			return Result{}, err
@@ -91,6 +91,8 @@ func (c *ImportKey) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.keys.Attach(c.ID, policy, credentials)
 }
 
+// parseKeyPolicy parses the policy of a key, and refuses the features that the level does not have yet. Root is the
+// directory of the buckets.
 func (tx *transaction) parseKeyPolicy(text string, root dfs.Path) (access.KeyPolicy, error) {
 	if tx.level < dfs.ConditionsLevel && text != "" && !root.IsZero() {
 		if err := iam.CheckBasicKeyPolicy(text); err != nil {
@@ -117,9 +119,9 @@ func (c *RemoveCredential) apply(tx *transaction) (Result, error) {
 // ResealText is ResealKey for the secret of a credential or the token of a webhook. It does nothing
 // when that is not Old any more.
 type ResealText struct {
-	Webhook bool
+	Webhook bool // Name is that of a webhook, and not the ID of a credential
 	Name    string
-	Old     string
+	Old     string // the sealed text that is replaced
 	New     access.Sealed
 }
 

@@ -51,7 +51,7 @@ func codeUserDetails(x *codec.Coder, details *dfs.UserDetails) {
 			return
 		}
 		d.LastLogin = dfs.TimeOfMillis(login)
-		if *details = *d; *d == (dfs.UserDetails{}) {
+		if *details = *d; *d == (dfs.UserDetails{}) { // a writer leaves the zero value out, so such a tail is malformed
 			x.Fail()
 		}
 	})
@@ -114,7 +114,7 @@ func (c *RemoveProvider) apply(tx *transaction) (Result, error) {
 // ChangeRule gives grants to a group or to subjects of a provider, or revokes them.
 type ChangeRule struct {
 	Provider string
-	Rule     access.Rule
+	Rule     access.Rule // the group or the subjects, and the grants
 	Revoke   bool
 }
 
@@ -133,15 +133,17 @@ func (c *ChangeRule) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	if tx.level >= dfs.WorkloadsLevel && !c.Revoke {
+		// Make the new directories of users who are signed in.
 		tx.makeWritable(tx.withoutPath(tx.keys.GrantsToSignedIn(c.Provider, c.Rule)))
 	}
 	if tx.level >= dfs.ConvergenceLevel {
+		// Have the next login make a directory that was just granted, if it is missing.
 		tx.keys.PrepareRule(c.Provider, c.Rule.Grants, tx.exists) // revoked grants are in the rule no more
 	}
 	return Result{}, nil
 }
 
-// exists is also true where a file is in the way of a path.
+// exists tells whether something is at a path, or a file is in the way of it.
 func (s *tables) exists(path dfs.Path) bool {
 	_, err := s.tree.Lookup(path)
 	return dfs.CodeOf(err) != dfs.NotFound
@@ -195,6 +197,7 @@ func (n *NewTemporary) code(x *codec.Coder) {
 	x.SomePath(&n.Buckets)
 }
 
+// record validates n and converts it. It stores nothing.
 func (n *NewTemporary) record(tx *transaction) (access.Temporary, error) {
 	if n.Expires <= 0 {
 		return access.Temporary{}, dfs.Errorf(dfs.Invalid, "a temporary credential must expire")
@@ -214,7 +217,7 @@ type LogIn struct {
 	Secret     access.Sealed // taken if the key is new, or its secret is lost
 	Lost       bool          // the key is new, or the leader cannot unseal its secret
 	Credential NewTemporary
-	Login      bool // see access.Temporary
+	Login      bool // the credential is a login, and not only for S3; see access.Temporary
 }
 
 func (c *LogIn) code(x *codec.Coder) {
@@ -262,12 +265,13 @@ func (c *LogIn) apply(tx *transaction) (Result, error) {
 	if profile.GroupsOmitted && !first && len(old.User.Groups) > 0 { // only leaders of 0.8.0 say so
 		key.EarlierGroups, key.EarlierUntil = old.User.Groups, tx.applied
 	}
-	if len(key.Grants) == 0 && first {
+	if len(key.Grants) == 0 && first { // no rule matches, so no key is made
 		return Result{}, nil
 	}
-	if len(key.Grants) == 0 {
+	if len(key.Grants) == 0 { // a known user loses all grants, and gets no credential
 		return Result{}, tx.keys.LogIn(key, nil)
 	}
+	// Take the new secret for a new key, or for a lost one that nobody has replaced yet.
 	if first || c.Lost && key.Secret.By != tx.policy.InUse() {
 		if err := tx.checkSealed(c.Secret); err != nil {
 			return Result{}, err

@@ -33,7 +33,7 @@ func (tx *transaction) checkSealed(secret access.Sealed) error {
 type AddKey struct {
 	ID     dfs.KeyID
 	Secret access.Sealed
-	Root   dfs.Path
+	Root   dfs.Path // the directory that the key sees as /
 	Grants []dfs.Grant
 }
 
@@ -47,6 +47,7 @@ func (c *AddKey) code(x *codec.Coder) {
 func (c *AddKey) tailLevel() uint64 { return levelOfGrants(c.Grants) }
 
 func (c *AddKey) permit(v View) error {
+	// An owner may make keys, but only an admin gives all-users.
 	if v.Anywhere(dfs.RightOwn) && !slices.Contains(c.Grants, dfs.AllUsers) {
 		return nil // access.Keys checks which grants it can give
 	}
@@ -125,7 +126,7 @@ func (c *RenewKey) apply(tx *transaction) (Result, error) {
 // nothing when the key was renewed or removed meanwhile.
 type ResealKey struct {
 	ID         dfs.KeyID
-	Generation uint64
+	Generation uint64 // of the key when the leader read its secret
 	Secret     access.Sealed
 }
 
@@ -155,10 +156,10 @@ func (c *RemoveKey) permit(v View) error { return v.state.keys.AuthorizeKey(v.Ri
 func (c *RemoveKey) apply(tx *transaction) (Result, error) {
 	defer tx.endLeasesOfRemovedKeys()
 	defer tx.disownBuckets()
-	earlier := tx.keys.All()
+	earlier := tx.keys.All() // to find out which keys have gone
 	err := tx.keys.Remove(c.ID)
 	if err == nil && tx.level >= dfs.Level012 {
-		tx.keys.RecordRemoved(earlier, tx.buckets.Favoured())
+		tx.keys.RecordRemoved(earlier, tx.buckets.Favoured()) // for checkNamesake
 	}
 	return Result{}, err
 }
@@ -241,6 +242,9 @@ func (c *SetUnixUser) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.keys.SetUnixUser(c.ID, c.User)
 }
 
+// The remaining commands change the cluster's security policy (access.Policy): which DataNodes are enrolled, the
+// cluster's secrets, and the epoch of the access tokens that clients show to DataNodes.
+
 // setPolicy installs the security policy that a method of access.Policy has returned, unless that method failed.
 func (tx *transaction) setPolicy(next *access.Policy, err error) (Result, error) {
 	if err == nil {
@@ -272,10 +276,10 @@ func (c *EnrollNode) apply(tx *transaction) (Result, error) {
 	return tx.setPolicy(tx.policy.Enroll(c.ID, c.Key))
 }
 
-// AllowNode lets the key that waits speak for a DataNode.
+// AllowNode approves a key that has asked to enroll under the ID of a DataNode, and waits for an operator.
 type AllowNode struct {
 	ID  dfs.NodeID
-	Key dfs.Fingerprint // its first digits; "" for the only one
+	Key dfs.Fingerprint // the first digits of the key's fingerprint; "" if only one key waits
 }
 
 func (c *AllowNode) code(x *codec.Coder) {
@@ -305,7 +309,8 @@ func (c *AdvanceEpoch) apply(tx *transaction) (Result, error) {
 	return tx.setPolicy(tx.policy.Advance(c.Epoch), nil)
 }
 
-// UseSecret has a secret sign in the place of Previous, which is "" for the first.
+// UseSecret makes the cluster secret with Fingerprint the one in use, in place of Previous, which is "" for the
+// first.
 type UseSecret struct {
 	Fingerprint, Previous dfs.Fingerprint
 	Certificate           string // see access.Secret
@@ -339,6 +344,6 @@ func (*RequireCredentials) code(*codec.Coder) {}
 
 func (*RequireCredentials) apply(tx *transaction) (Result, error) {
 	tx.policy = tx.policy.Require()
-	tx.settleTraffic()
+	tx.settleTraffic() // whether traffic is encrypted depends on it
 	return Result{}, nil
 }

@@ -65,11 +65,12 @@ func (tx *transaction) authorizeSharing(settled dfs.Attributes, bucket dfs.Path,
 		return err
 	}
 	q := tx.acting.objectRequest(iam.PutObjectACL, dfs.RightWrite, bucket, key, n)
+	// Below level 13, or if the ACL shares only with the owner of the innermost bucket, no allow is needed.
 	if tx.level < dfs.Level012 || len(q.Above) > 0 && acl.OnlyFor(writer, q.Above[len(q.Above)-1].Bucket.Owner) {
 		return tx.acting.undenied(q)
 	}
 	if n == nil {
-		q.Right, q.Brings = dfs.RightAdd, iam.PutObjectACL
+		q.Right, q.Brings = dfs.RightAdd, iam.PutObjectACL // the ACL comes with a write
 	}
 	return tx.acting.authorize(q)
 }
@@ -89,7 +90,9 @@ func (tx *transaction) settleACL(attributes *dfs.Attributes, path dfs.Path, old 
 	}
 	block := access.BlockOf(scopes)
 	switch {
-	case bucket.ObjectACLs(), block.BlockPublicAcls && acl.Public():
+	// Three results: the ACL is validated below, it is dropped silently, or it is refused. A bucket without object
+	// ACLs drops a private ACL, and any ACL of a new object unless its ownership is OwnerEnforced.
+	case bucket.ObjectACLs(), block.BlockPublicAcls && acl.Public(): // checkACL refuses the blocked one
 	case err == nil && acl.OnlyFor(bucket.Owner, writer), old == nil && bucket.Ownership != iam.OwnerEnforced:
 		return nil // it is not kept, so turning ACLs on later publishes nothing
 	default:
@@ -103,7 +106,7 @@ func (tx *transaction) settleACL(attributes *dfs.Attributes, path dfs.Path, old 
 		before, _ := iam.ParseACL(text) // what is no ACL has no owner
 		acl.Owner = before.Owner
 	} else if writer == bucket.Owner || bucket.Ownership == iam.OwnerPreferred && acl.Canned == iam.BucketOwnerFullControl {
-		acl.Owner = ""
+		acl.Owner = "" // stands for the owner of the bucket
 	}
 	if old == nil && acl.Owner == "" && acl.Canned == iam.Private {
 		return nil // which is what no attribute says

@@ -71,7 +71,7 @@ func (v View) authorizeOrigin(item *tree.Trashed, n *tree.Inode, to dfs.Path) er
 		return nil
 	}
 	q := v.requestTree(iam.GetObject, dfs.RightRead, item.Path, n)
-	present := len(q.Above)
+	present := len(q.Above) // the buckets above its old path now; the loop adds those that it lay in
 	for dir := item.Path.Parent(); !dir.IsRoot(); dir = dir.Parent() {
 		if depth := len(dir.Names()); depth <= len(item.Origin()) {
 			q.Above = v.state.withFormerScope(q.Above, dir, item.Origin()[depth-1])
@@ -79,11 +79,11 @@ func (v View) authorizeOrigin(item *tree.Trashed, n *tree.Inode, to dfs.Path) er
 	}
 	key := n.KeyUnder(item.Path.Name())
 	switch bucket, _ := multipartOn(item.Path); {
-	case !bucket.IsZero():
+	case !bucket.IsZero(): // part of a multipart upload, which may be for any key
 		return v.undenied(forAnyKey(*q, bucket))
-	case key != item.Path.Name():
+	case key != item.Path.Name(): // it had an alias, so ask about its key
 		q.Name = strings.TrimSuffix(q.Name, item.Path.Name()) + key
-	case to == item.Path && len(q.Above) == present:
+	case to == item.Path && len(q.Above) == present: // it goes back under the same policies
 		return nil
 	}
 	return v.undenied(q)
@@ -91,7 +91,7 @@ func (v View) authorizeOrigin(item *tree.Trashed, n *tree.Inode, to dfs.Path) er
 
 // revival is the settings of a bucket in a snapshot, for its copy.
 type revival struct {
-	original, copied uint64
+	original, copied uint64      // the inodes of the directory and of its copy
 	access           *iam.Bucket // nil for one that sets versioning
 	versioning       dfs.BucketConfig
 }

@@ -11,7 +11,8 @@ import (
 
 // Who owns what a command makes or changes. Copies, moves and restores keep their owners, and do not come here.
 
-// ownNew returns the attributes of something that the caller makes at a path, below the directory above.
+// ownNew returns the attributes, with the owner, of something that the caller makes at a path. Above is the inode of
+// the deepest directory on the way that exists.
 func (tx *transaction) ownNew(above uint64, path string, directory bool, a dfs.Attributes) (_ dfs.Attributes, err error) {
 	if tx.level < dfs.Level012 {
 		return a, nil
@@ -26,12 +27,12 @@ func (tx *transaction) ownNew(above uint64, path string, directory bool, a dfs.A
 	}
 	at, unnamed := dfs.ParsePath(path)
 	switch {
-	case unnamed != nil || tx.acting.upTo(ignoresPrivacy).mayFinish(at):
+	case unnamed != nil || tx.acting.upTo(ignoresPrivacy).mayFinish(at): // the caller could edit it there, or it has no path
 		return tx.acting.claim(a)
-	case tx.acting.AllUsers():
+	case tx.acting.AllUsers(): // it may name any owner
 		return a, nil
 	}
-	return withoutOwnerKey(a).Without(dfs.AttrUID), nil // it is put into a drop box, for others to read
+	return withoutOwnerKey(a).Without(dfs.AttrUID), nil // the caller may only add here (a drop box), for others to read
 }
 
 func withoutOwnerKey(a dfs.Attributes) dfs.Attributes {
@@ -53,9 +54,10 @@ func withOwnerKeyOf(old, a dfs.Attributes) (dfs.Attributes, error) {
 func (v View) claim(a dfs.Attributes) (dfs.Attributes, error) {
 	user := v.UnixUser()
 	switch {
+	// Keep the owner that it names; the operator has no name to enter.
 	case v.AllUsers() && (a.Owner() != "" || v.Key() == ""):
 		return a, nil
-	case user == nil:
+	case user == nil: // without a Unix user, the key itself is the owner
 		return a.With(map[string]string{dfs.AttrOwnerKey: v.OwnerName()})
 	}
 	owner := map[string]string{dfs.AttrUID: dfs.FormatID(user.UID)}
@@ -74,23 +76,24 @@ func (tx *transaction) asUser(above uint64, directory bool, a dfs.Attributes) (d
 	gid, hasGID := a.ID(dfs.AttrGID)
 	parent, _ := tx.tree.DirectoryByID(above)
 	dirGID, dirMode := tx.groupAbove(parent)
-	shares := dirMode&fs.ModeSetgid != 0
+	setgid := dirMode&fs.ModeSetgid != 0
 
-	more := make(map[string]string)
+	added := make(map[string]string)
 	if !hasUID || !tx.acting.AllUsers() {
-		more[dfs.AttrUID] = dfs.FormatID(user.UID)
+		added[dfs.AttrUID] = dfs.FormatID(user.UID)
 	}
 	switch {
-	case hasGID && (user.InGroup(a) || tx.acting.AllUsers() || shares && gid == dirGID):
-	case shares:
-		more[dfs.AttrGID] = dfs.FormatID(dirGID)
+	// The caller may name this group, so it stays.
+	case hasGID && (user.InGroup(a) || tx.acting.AllUsers() || setgid && gid == dirGID):
+	case setgid: // inherit the directory's group
+		added[dfs.AttrGID] = dfs.FormatID(dirGID)
 	default:
-		more[dfs.AttrGID] = dfs.FormatID(user.Groups[0])
+		added[dfs.AttrGID] = dfs.FormatID(user.Groups[0])
 	}
 	_, link := a.Get(dfs.AttrTarget)
 	_, hasACL := a.Get(dfs.AttrAccessACL)
 	if hasUID || hasGID || hasACL || link {
-		return a.With(more)
+		return a.With(added)
 	}
 
 	text, _ := attributesOf(parent).Get(dfs.AttrDefaultACL)
@@ -101,19 +104,20 @@ func (tx *transaction) asUser(above uint64, directory bool, a dfs.Attributes) (d
 			mode = 0o777
 		}
 		if inherited == nil {
-			mode &^= 0o022
+			mode &^= 0o022 // the usual umask, which a default ACL replaces
 		}
-		if shares {
+		if setgid {
 			mode = dfs.SharedMode(directory, mode, dirMode)
 		}
-	} else if shares && directory {
+	} else if setgid && directory {
 		mode |= fs.ModeSetgid
 	}
-	maps.Copy(more, dfs.FirstPermissions(directory, mode, 0, inherited))
-	if _, unusual := more[dfs.AttrMode]; hasMode && !unusual && inherited != nil {
+	maps.Copy(added, dfs.FirstPermissions(directory, mode, 0, inherited))
+	// FirstPermissions leaves the usual modes out, so the given one must go too.
+	if _, unusual := added[dfs.AttrMode]; hasMode && !unusual && inherited != nil {
 		a = a.Without(dfs.AttrMode)
 	}
-	return a.With(more)
+	return a.With(added)
 }
 
 // groupAbove returns the group and the mode of the nearest directory, from dir upwards, that has a group.
@@ -132,8 +136,9 @@ func (tx *transaction) OwnParent(above uint64, name string, given dfs.Attributes
 	v, owned := tx.acting, given
 	var err error
 	switch {
-	case given == "" && v.UnixUser() != nil && name != dfs.MultipartDir:
+	case given == "" && v.UnixUser() != nil && name != dfs.MultipartDir: // a new parent
 		owned, err = tx.asUser(above, true, "")
+	// A former parent that is closed to the caller.
 	case given.Private(true) && !v.AllUsers() && !v.passes(given, dfs.MaySearch):
 		owned, err = v.claim(given)
 	}
@@ -156,6 +161,7 @@ func (tx *transaction) ownFile(d *destination, a dfs.Attributes) (dfs.Attributes
 	case d.makesDirectory(): // its attributes go to a directory that may be another's
 		return a.WithoutPermissions(), nil
 	}
+	// The permissions are those of the old file, and they either name an owner or were only inherited.
 	if d.Old != nil && a.HasPermissions() && samePermissions(d.Old.Attributes(), a) && (a.Owner() != "" || !d.Attributes.HasPermissions()) {
 		return a, nil
 	}
@@ -201,7 +207,7 @@ func (tx *transaction) ownChanged(n *tree.Inode, path string, next, set dfs.Attr
 	_, chowns := set.Get(dfs.AttrUID)
 	_, namesKey := set.Get(dfs.AttrOwnerKey)
 	switch {
-	case v.AllUsers() && chowns && !namesKey:
+	case v.AllUsers() && chowns && !namesKey: // the new user ID replaces the owning key
 		next = withoutOwnerKey(next)
 	case !v.AllUsers() && namesKey && withoutOwnerKey(set) != "": // a restore sends the owner key with other attributes; ignore it, as for a new file
 		var err error
@@ -218,7 +224,7 @@ func (tx *transaction) ownChanged(n *tree.Inode, path string, next, set dfs.Attr
 	switch {
 	case !next.ExcludesOthers(n.Directory):
 		return withoutOwnerKey(next), nil
-	case n.Private() && next.Private(n.Directory):
+	case n.Private() && next.Private(n.Directory): // it stays private, with the owner that it names
 		return next, nil
 	}
 	return v.claim(next)

@@ -77,7 +77,7 @@ func (v View) authorizeWrite(path dfs.Path, overwrite bool, conditions *dfs.Cond
 	switch {
 	case t.Object != nil:
 		return v.authorizeObjectWrite(path, overwrite, conditions)
-	case t.Inode == 0 && t.Consume.IsZero() && v.ownsMultipart(path.Parent()):
+	case t.Inode == 0 && t.Consume.IsZero() && v.ownsMultipart(path.Parent()): // a part of the caller's own multipart upload
 		return nil
 	}
 	err := v.authorizeFile(path, overwrite || t.Append)
@@ -118,7 +118,7 @@ func (v View) authorizeDeparture(path, to dfs.Path) error {
 // authorizeQuotas authorizes the quotas that leave or reach a path along with a directory.
 func (v View) authorizeQuotas(dir *tree.Inode, path dfs.Path) error {
 	switch {
-	case v.state.tree.QuotaOf(dir) != dfs.Quota{}:
+	case v.state.tree.QuotaOf(dir) != dfs.Quota{}: // the directory itself has a quota
 		return v.authorizeQuota(path) // whoever passes also owns all below
 	case v.state.level >= GrantsLevel && !v.May(dfs.RightOwn, path) && v.state.tree.HasQuotaBelow(dir):
 		return dfs.Errorf(dfs.Forbidden, "key %s may not do this: a directory in %s has a quota, or would bring one; remove that quota first, or ask for the grant own:%[2]s", v.Key(), path)
@@ -155,6 +155,7 @@ func (v View) LostToAdmin(item *tree.Trashed) bool {
 	if _, n := t.InTrash(item.ID); !v.Passes(n.Attributes(), n.Directory) {
 		return false
 	}
+	// Origin has the inodes of the directories that were above the item. Climb to the lowest that is still in place.
 	for _, id := range slices.Backward(origin) {
 		if now, err := t.Directory(dir); err == nil && now.ID == id {
 			break
@@ -183,8 +184,8 @@ func (v View) authorizeTrash(ids ...string) error {
 // authorizeLease authorizes a lock on a path or, for the zero Path, a session.
 func (v View) authorizeLease(path dfs.Path) error {
 	switch {
-	case v.mayLockOffsite(path):
-	case !path.IsZero():
+	case v.mayLockOffsite(path): // allowed: the lock of the caller's own off-site runs
+	case !path.IsZero(): // a lock; the cases below are sessions
 		return v.Authorize(dfs.RightWrite, path)
 	case v.Key() != dfs.Anonymous && v.state.level >= dfs.PolicyEditsLevel && v.state.buckets.Policies > 0: // a bucket policy may let the key read
 	case v.Key() == dfs.Anonymous || !v.Anywhere(dfs.RightRead):

@@ -24,7 +24,7 @@ type need struct {
 // refused returns the first of the needs that is not met, or nil. The needs must be such that a grant of right at
 // path meets them all: where no policy can deny anything, the grant alone decides, and needs is not called.
 func (v View) refused(right dfs.Right, path dfs.Path, needs func(dfs.Right, dfs.Path) []need) *access.Request {
-	if v.hidesUndo(path) {
+	if v.hidesUndo(path) { // the cluster's undo snapshots are for admins only
 		return &access.Request{Right: right, Path: path}
 	}
 	mayDeny := v.HasPolicy() || v.state.buckets.Denies() || v.OnlyPublished(path)
@@ -48,7 +48,7 @@ func (v View) refused(right dfs.Right, path dfs.Path, needs func(dfs.Right, dfs.
 // directory, and to add is to put. All else needs a grant or the ownership of the bucket, and that
 // neither putting nor getting is denied; but see editsByPolicy.
 func (v View) May(right dfs.Right, path dfs.Path) bool {
-	if right > dfs.RightWrite {
+	if right > dfs.RightWrite { // no policy gives such a right, like own or backup
 		return v.Rights.May(right, path) && v.authorizeOpen(path) == nil
 	}
 	return v.refused(right, path, v.needsOf) == nil
@@ -68,15 +68,15 @@ func (v View) needsOf(right dfs.Right, path dfs.Path) []need {
 	q := v.requestAt(iam.PutObject, right, path, n)
 	isDir := n != nil && n.Directory
 	switch {
-	case right == dfs.RightWrite && v.editsByPolicy(path, n):
+	case right == dfs.RightWrite && v.editsByPolicy(path, n): // a policy may allow the edit, as a get and a put
 		return []need{{Request: v.requestAt(iam.GetObject, right, path, n)}, {Request: q}}
-	case right == dfs.RightWrite:
+	case right == dfs.RightWrite: // a policy can only deny it
 		q.GrantsOnly = true
 		return []need{{Request: v.requestAt(iam.GetObject, right, path, n), denyOnly: true}, {Request: q}}
-	case right != dfs.RightRead:
+	case right != dfs.RightRead: // to add is PutObject, as q says already; the cases below are reads
 	case path.Name() == dfs.MultipartDir && v.operation().ListsUploads:
 		q = v.request(iam.ListUploads, right, path.Parent(), "/")
-	case isDir && v.operation().BucketRead != "":
+	case isDir && v.operation().BucketRead != "": // an S3 operation that reads a setting of the bucket
 		q = v.request(v.operation().BucketRead, right, path, "")
 	case isDir:
 		q.Action, q.Delimiter = iam.ListBucket, "/"
@@ -113,7 +113,7 @@ func (v View) request(action string, right dfs.Right, path dfs.Path, suffix stri
 func (v View) requestAt(action string, right dfs.Right, path dfs.Path, n *tree.Inode) *access.Request {
 	q := v.request(action, right, path, "")
 	switch q.Object = attributesOf(n); {
-	case n == nil:
+	case n == nil: // a missing object is asked about by its path
 	case n.Directory:
 		q.Name += "/"
 	case v.state.tree.KeyOf(n.Parent, n) != n.Name: // it stands under an alias
@@ -187,7 +187,7 @@ func (v View) Allows(q *access.Request) bool {
 	return q.Closed == nil
 }
 
-// Denies is access.Rights.Denies, likewise.
+// Denies is access.Rights.Denies, also for the object that a part of a multipart upload is to become.
 func (v View) Denies(q *access.Request) bool {
 	object := v.forUploadedKey(q)
 	return v.Rights.Denies(q) || object != nil && v.Rights.Denies(object)
@@ -223,11 +223,12 @@ func (v View) rejection(q *access.Request) error {
 		return q.Closed
 	case v.Key() == dfs.Anonymous:
 		return cmp.Or(err, dfs.Errorf(dfs.Unauthenticated, "a policy denies %s on %s to callers without a key; log in with 'dfs login'", q.Action, q.Path))
+	// Only the credential's session policy is in the way.
 	case v.narrowed(q) && (dfs.CodeOf(err) != dfs.NotFound || v.knowsOf(q)):
 		return sessionRejection(q.Action, q.Path)
-	case err == nil:
+	case err == nil: // the grants allow it
 		return dfs.Errorf(dfs.Forbidden, "a policy denies %s on %s to key %s, or may deny it below", cmp.Or(q.Action, "this"), q.Path, v.Key())
-	case dfs.CodeOf(err) != dfs.NotFound:
+	case dfs.CodeOf(err) != dfs.NotFound: // the grants' own rejection; below, the grants hide the path
 		return err
 	case v.knowsOf(q):
 		return dfs.Errorf(dfs.Forbidden, "key %s may not do this: neither a grant %s:%s nor a policy allows %s there", v.Key(), q.Right, q.Path, cmp.Or(q.Action, "it"))

@@ -22,10 +22,12 @@ func (v View) isFile(path dfs.Path) bool {
 
 // authorizeDelete is Authorize for taking away what is at a path.
 func (v View) authorizeDelete(path dfs.Path) error {
-	v = v.upTo(allButFile)
+	v = v.upTo(allButFile) // a private file can be deleted by others
 	return v.rejection(v.refused(dfs.RightWrite, path, v.needsOfDelete))
 }
 
+// needsOfDelete returns the S3 actions that deleting a path stands for. For a directory, no bucket in it may be
+// denied deletion. If it is a bucket itself, its deletion must be allowed, which suffices when it is empty.
 func (v View) needsOfDelete(right dfs.Right, path dfs.Path) (needs []need) {
 	n := v.at(path)
 	if n == nil && v.Rights.May(right, path) {
@@ -104,12 +106,12 @@ func (v View) authorizeSettings(path dfs.Path, set dfs.Attributes, remove ...str
 	dir := v.at(path)
 	for _, action := range attributeActionsOf(true, set, remove) {
 		switch action {
-		case "":
+		case "": // an attribute without an S3 action
 		case attributeActions[true][dfs.AttrLifecycle]: // the rules also reach the buckets below
 			err = cmp.Or(err, v.undenied(v.requestTree(action, dfs.RightWrite, path, dir)))
 		case attributeActions[true][dfs.AttrTags]:
 			if dir == nil || v.state.buckets.Get(dir.ID) == nil && !v.AboveBuckets(path.Parent()) {
-				continue // those of a new bucket, or of an object
+				continue // tags of a directory that does not exist yet, or is no bucket
 			}
 			fallthrough
 		default:
@@ -170,6 +172,7 @@ func (v View) authorizeTagsAt(attributes dfs.Attributes, path dfs.Path) error {
 	return v.authorizeTags(attributes, path.Parent(), key)
 }
 
+// operation describes the S3 operation for which a gateway makes the request; it is zero for other requests.
 func (v View) operation() iam.Meaning { return v.Context().Meaning() }
 
 // authorizeOperation refuses an S3 operation on a bucket that a policy denies, also to a caller whom the
@@ -179,7 +182,7 @@ func (v View) authorizeOperation(bucket dfs.Path) error {
 		q := v.request(action, dfs.RightRead, bucket, "")
 		return cmp.Or(v.undenied(q), v.authorizeOfSession(q))
 	}
-	if v.Strict() && v.Context().Get(iam.Operation) == "HeadBucket" {
+	if v.Strict() && v.Context().Get(iam.Operation) == "HeadBucket" { // Strict: the caller has a session policy
 		return v.authorizeOfSession(v.request(iam.ListBucket, dfs.RightRead, bucket, "/"))
 	}
 	return nil
@@ -189,6 +192,7 @@ func (v View) authorizeOperation(bucket dfs.Path) error {
 // n, which may be nil, the version that it is about.
 func (v View) authorizeObject(action string, right dfs.Right, bucket dfs.Path, key string, n *tree.Inode) error {
 	q := v.objectRequest(action, right, bucket, key, n)
+	// The operation has its own action, such as for reading tags.
 	if read := v.operation().ObjectRead; read != "" && action == iam.GetObject {
 		q.Action = read
 	} else if read != "" && action == iam.GetObjectVersion {
@@ -203,6 +207,7 @@ func (v View) authorizeObject(action string, right dfs.Right, bucket dfs.Path, k
 	return v.objectRejection(q, bucket)
 }
 
+// objectRequest asks about a key in a bucket, or with the key "" about the bucket. The version n may be nil.
 func (v View) objectRequest(action string, right dfs.Right, bucket dfs.Path, key string, n *tree.Inode) *access.Request {
 	path := dfs.KeyPath(bucket, key)
 	q := v.request(action, right, path, "")

@@ -7,6 +7,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
+// This file serves dry runs. A client describes a series of planned changes, and learns which would be refused.
+
 // Preflight refuses a change as Apply would, and changes nothing in the state. Pending is what the
 // earlier changes of a series add to directories with a quota; an accepted change is added to it.
 func (v View) Preflight(c dfs.Planned, pending map[uint64]dfs.Usage) error {
@@ -14,6 +16,8 @@ func (v View) Preflight(c dfs.Planned, pending map[uint64]dfs.Usage) error {
 	how := dfs.Placing{Replace: c.Replace}
 	switch c.Op {
 	case dfs.PlanDelete:
+		// A directory counts as empty if it has no more names than the earlier changes have removed (c.Emptied), or
+		// if those are too many to count.
 		_, more, _ := tx.page(c.Path, "", min(max(c.Emptied, 0), maxEmptied)) // check tells what is wrong with the path
 		command := &Delete{c.Path, c.Recursive || !more || c.Emptied > maxEmptied, &DeleteConditions{Trash: !c.Permanent}}
 		_, err := command.check(tx)
@@ -70,13 +74,13 @@ func (v View) authorizePlanned(c dfs.Planned) (err error) {
 		err = v.Permit(&PutFile{Path: c.Path, Overwrite: true})
 	case dfs.PlanMkdir:
 		err = v.Permit(&Mkdir{Path: c.Path})
-	case dfs.PlanEdit:
+	case dfs.PlanEdit: // a change in place
 		right = dfs.RightWrite
 		err = v.Authorize(right, c.Path)
-	case dfs.PlanStage:
+	case dfs.PlanStage: // a file is made, and then renamed or replaced
 		right = dfs.RightWrite
 		err = cmp.Or(v.Permit(&Rename{From: c.Path, To: c.Path}), v.undenied(v.requestAt(iam.DeleteObject, right, c.Path, v.at(c.Path))))
-	case dfs.PlanLimit:
+	case dfs.PlanLimit: // a quota or a snapshot schedule is set
 		return v.Permit(&SetQuota{Path: c.Path})
 	default:
 		return dfs.Errorf(dfs.Invalid, "%.40q is none of delete, rename, copy, put, mkdir, edit, stage, limit and s3", c.Op)

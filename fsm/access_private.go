@@ -24,10 +24,10 @@ import (
 type depth uint8
 
 const (
-	wholePath      depth = iota
-	allButFile           // the way, and a directory at its end: a closed file can be deleted
-	onlyWay              // a closed entry can be seen
-	ignoresPrivacy       // to ask what grants and policies alone say
+	wholePath      depth = iota // the directories on the way, and the entry itself
+	allButFile                  // the way, and a directory at its end: a closed file can be deleted
+	onlyWay                     // only the directories on the way: a closed entry can be seen
+	ignoresPrivacy              // to ask what grants and policies alone say
 )
 
 // upTo returns a view that checks privacy no further than d says.
@@ -62,7 +62,7 @@ func (v View) owns(a dfs.Attributes) bool {
 func (v View) passes(a dfs.Attributes, wanted fs.FileMode) bool {
 	user := v.UnixUser()
 	if key, _ := a.Get(dfs.AttrOwnerKey); key != "" {
-		user = nil
+		user = nil // a key owns it, so the caller's Unix user does not count
 	}
 	return v.owns(a) || user.Allowed(a, wanted)
 }
@@ -78,6 +78,7 @@ func (v View) Passes(a dfs.Attributes, directory bool) bool {
 
 // authorizeInode refuses n, which is or was at a path, if it is closed to the caller.
 func (v View) authorizeInode(n *tree.Inode, path dfs.Path) error {
+	// Nothing is refused if the view's depth leaves this kind of entry unchecked.
 	if !v.guarded() || v.checks == onlyWay || v.checks == allButFile && !n.Directory || v.Passes(n.Attributes(), n.Directory) {
 		return nil
 	}
@@ -91,12 +92,12 @@ func (v View) authorizeOpen(path dfs.Path) (err error) {
 		return nil
 	}
 	v.state.tree.PrivateOn(path, func(n *tree.Inode, length int) bool {
-		if length == lengthOf(path) {
+		if length == lengthOf(path) { // n is the entry itself; length is that of n's path
 			err = v.authorizeInode(n, path)
 		} else if !v.passes(n.Attributes(), dfs.MaySearch) {
 			err = dfs.ClosedError(cmp.Or(path.String()[:length], "/"), true, n.Attributes())
 		}
-		if err != nil && n.ID == 0 {
+		if err != nil && n.ID == 0 { // n stands for a deleted directory
 			err = dfs.Because(dfs.Closed, dfs.Errorf(dfs.Forbidden, "%s. The directory is deleted, but still guards the old versions of its files, so its owner must first run 'dfs mkdir -p %s'",
 				dfs.MessageOf(err), dfs.ShellQuote(path.String()[:length])))
 		}
@@ -116,7 +117,7 @@ func (v View) authorizeOpenFor(q *access.Request) error {
 	if q.Action == iam.DeleteObject || q.Action == iam.DeleteObjectVersion {
 		return v.upTo(allButFile).authorizeOpen(q.Path)
 	}
-	if q.Version == 0 {
+	if q.Version == 0 { // the request names no record, so the path decides
 		return v.authorizeOpen(q.Path)
 	}
 	var version tree.Inode
@@ -202,11 +203,11 @@ func (v View) Watched(top dfs.Path, e event.Event) (event.Event, bool) {
 	from := sees(e.Path, e.Private)
 	to := e.Type == event.Rename && sees(e.To, e.PrivateTo)
 	switch {
-	case from && (to || e.Type != event.Rename):
+	case from && (to || e.Type != event.Rename): // all of it is visible
 		return e, true
-	case from:
+	case from: // only the source of a rename is
 		return event.Event{Type: event.Delete, Path: e.Path}, true
-	case to && e.Tree:
+	case to && e.Tree: // only the target is, and it is a directory
 		return event.Event{Type: event.Mkdir, Path: e.To, Tree: true}, true
 	}
 	return event.Event{Type: event.Create, Path: e.To}, to

@@ -22,6 +22,7 @@ func (v View) narrowed(q *access.Request) bool {
 	return v.OutsideSession(q) && !v.Denies(q) && v.WithoutSession().Allows(q)
 }
 
+// authorizeOfSession refuses a request that the caller's session policy, if it has one, does not allow.
 func (v View) authorizeOfSession(q *access.Request) error {
 	if v.Strict() && !v.SessionPermits(q) {
 		return sessionRejection(q.Action, q.Path)

@@ -9,9 +9,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// A workload is a program, such as a CI job, that signs in through an identity provider, and gets a key at its first
+// login. This file removes such keys once they are unused.
+
 // maxRemovedWorkloads is how many one RemoveIdleWorkloads removes.
 const maxRemovedWorkloads = 1024
 
+// workloadsLevelIf is the tailLevel of a command that may use a field of dfs.WorkloadsLevel.
 func workloadsLevelIf(needed bool) uint64 {
 	if needed {
 		return dfs.WorkloadsLevel
@@ -70,7 +74,7 @@ func (s *tables) keysInUse() (named map[string]bool, personal []uint64) {
 		for _, name := range b.Policy.NamedKeys() {
 			named[name] = true
 		}
-		if len(b.Policy.PersonalPrefixes("any")) > 0 {
+		if len(b.Policy.PersonalPrefixes("any")) > 0 { // any key name will do, to see whether there are such prefixes
 			personal = append(personal, id)
 		}
 	}

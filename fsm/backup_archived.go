@@ -22,8 +22,8 @@ type RestoreVersion struct {
 	Key     string
 	Version dfs.ArchivedVersion
 	Staged  dfs.Path // the unversioned file that becomes the version; zero for a delete marker
-	ACL     string
-	Replace bool // a current file may become noncurrent
+	ACL     string   // of the object, with its owner; "" for none
+	Replace bool     // a current file may become noncurrent
 }
 
 func (c *RestoreVersion) code(x *codec.Coder) {
@@ -57,20 +57,21 @@ func (c *RestoreVersion) apply(tx *transaction) (Result, error) {
 	latest := tx.tree.Latest(&slot)
 	newest := latest == nil || latest.ArchivedVersion().Serial < version.Serial
 	switch taken := tx.tree.HasVersion(&slot, version); {
-	case version.Since == 0 && (taken || !newest):
+	case version.Since == 0 && (taken || !newest): // Since is 0 for the current version
 		version.Serial = tx.tree.NextID
 		version.Null = false
 		newest = true
 	case taken:
 		return Result{}, dfs.Errorf(dfs.Exists, "%.200q has another version with the ID %s", c.Key, version.ID())
 	}
+	// The changes begin here; insertNewest makes its own checks first.
 	if !newest {
 		tx.tree.InsertVersion(&slot, content, version)
 	} else if err := c.insertNewest(tx, &slot, content, version); err != nil {
 		return Result{}, err
 	}
 	if staged != nil {
-		tx.tree.Supersede(staged.Location(), nil, tx.supersession(c.Staged, false))
+		tx.tree.Supersede(staged.Location(), nil, tx.supersession(c.Staged, false)) // remove the staged file's name
 		tx.emit(event.Event{Type: event.Delete, Path: c.Staged})
 	}
 	return Result{Version: version.ID(), Marker: version.Marker}, nil
@@ -105,10 +106,10 @@ func (c *RestoreVersion) insertNewest(tx *transaction, slot *tree.Slot, content 
 	inserted := tx.tree.InsertVersion(slot, content, version)
 	goesBack := tx.tree.GoesBack(slot.Current, inserted)
 	switch {
-	case slot.Current == nil:
-	case slot.Current.Directory:
+	case slot.Current == nil: // nothing is in the way
+	case slot.Current.Directory: // a directory stands for the key, and stops doing so
 		tx.releaseKey(slot, true)
-	default:
+	default: // the current file becomes a noncurrent version
 		tx.emitRemoval(slot, slot.Current)
 		tx.tree.Demote(slot, tx.clock)
 	}
@@ -116,7 +117,7 @@ func (c *RestoreVersion) insertNewest(tx *transaction, slot *tree.Slot, content 
 		tx.clearSlot(slot)
 		tx.emitParents(slot.Dir, slot.Missing())
 		current := tx.tree.Promote(inserted, at, tx.clock)
-		if !goesBack {
+		if !goesBack { // the key's time of modification must not go back
 			tx.tree.ShowImportedTime(current)
 		}
 		tx.emitContent(path, nil)
@@ -142,10 +143,10 @@ func withACL(n *tree.Inode, acl string) (*tree.Inode, error) {
 // first setting: a public access block or the removal of a key may have come later.
 type RestoreSettings struct {
 	Path     dfs.Path
-	ACL      string // of an object
-	Modified int64  // of a directory, see tree.DirTimes; from Level012, any but 0 has a file show its imported time
-	Bucket   dfs.ArchivedBucket
-	Replace  bool // also the settings that the bucket has
+	ACL      string             // of an object
+	Modified int64              // of a directory, see tree.DirTimes; from Level012, any but 0 has a file show its imported time
+	Bucket   dfs.ArchivedBucket // zero for what is no bucket
+	Replace  bool               // also overwrite the settings that the bucket has now
 }
 
 func (c *RestoreSettings) code(x *codec.Coder) {
@@ -178,6 +179,7 @@ func (c *RestoreSettings) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	config, present := c.Bucket.Config, tx.tree.ConfigOf(n.ID)
+	// Without Replace, only turn on what is off: versioning, or object lock.
 	if config.Versioning != "" && (c.Replace || present.Versioning == "" || config.ObjectLock && !present.ObjectLock) {
 		if _, err := (&SetBucket{Path: c.Path, BucketConfig: config}).apply(tx); err != nil {
 			return Result{}, err
@@ -231,7 +233,7 @@ func (c *RestoreSettings) bucket(tx *transaction, dir *tree.Inode) (*iam.Bucket,
 // RestoreKey makes a key with the secret, the maker and the policy that it had in another cluster.
 type RestoreKey struct {
 	Key     AddKey
-	Maker   string
+	Maker   string // the key that has made it; "" for an admin
 	Policy  string
 	Buckets dfs.Path // the directory of those that the policy names
 	Forms   []access.KeyForm

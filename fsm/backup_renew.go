@@ -29,9 +29,9 @@ func afterJump(counter, generation uint64) uint64 {
 
 // Renewal says how a state is to be continued by one NameNode.
 type Renewal struct {
-	Generation uint64 // at least; the state's own is always exceeded
+	Generation uint64 // the least generation of the new history; it always exceeds the state's own
 	Member     Member // the one NameNode
-	FromBackup bool   // which may be restored once more
+	FromBackup bool   // the state comes from a backup, which may be restored once more
 }
 
 // Renew makes s, which came from a copy or from a NameNode that survived alone,
@@ -69,10 +69,10 @@ func (s *State) Renew(r Renewal) {
 // what the state says they hold: a backup only knows what they held once. Nodes that are down
 // are left out, because their replicas do not count anyway.
 func (s *State) Unreported() (nodes []NodeNum) {
-	if s.generation == 0 {
+	if s.generation == 0 { // the cluster was never restored or recovered
 		return nil
 	}
-	firstNew := dfs.ChunkID(afterJump(0, s.generation))
+	firstNew := dfs.ChunkID(afterJump(0, s.generation)) // the lowest chunk ID of this history
 	for _, n := range s.Nodes() {
 		if n.Liveness == Down || n.Service == Drained {
 			continue

@@ -56,12 +56,12 @@ func (c *ScheduleSnapshots) apply(tx *transaction) (Result, error) {
 // ReportOffsite records that a run of an off-site copy has begun or, if Point is set, has completed that restore
 // point.
 type ReportOffsite struct {
-	Path    dfs.Path
-	Target  string
-	Seconds int64 // between two runs; 0 leaves that as it is
-	Point   string
-	Taken   int64 // of the point's snapshot, in Unix milliseconds
-	Forget  bool  // stop watching the copy instead
+	Path    dfs.Path // the directory that is copied
+	Target  string   // where it is copied to
+	Seconds int64    // between two runs; 0 leaves that as it is
+	Point   string   // the name of the completed restore point; "" at the beginning of a run
+	Taken   int64    // of the point's snapshot, in Unix milliseconds
+	Forget  bool     // stop watching the copy instead
 
 	// Whole has the inodes of the directories that the restore point holds completely, among those that
 	// OffsiteGaps checks. Nil means that the runner does not report them. It needs dfs.Level012 (level 13).
@@ -109,7 +109,7 @@ type ReportOutcome struct {
 	Path    dfs.Path
 	Target  string
 	Problem string // "" after a success
-	Lease   uint64
+	Lease   uint64 // the token of the lease of a run that begins; 0 at its end
 }
 
 func (c *ReportOutcome) code(x *codec.Coder) {
@@ -225,7 +225,7 @@ func (s *State) OffsiteCopies() (all []OffsiteCopy) {
 // the restore point holds.
 func (s *State) OffsiteGaps(of OffsiteCopy, buckets dfs.Path) (gaps []dfs.Path, known bool) {
 	c, _ := s.backups.Get(backups.Copy{Dir: of.Dir, Target: of.Target})
-	if c == nil || !c.Surveyed {
+	if c == nil || !c.Surveyed { // Surveyed: a report has brought Whole
 		return nil, false
 	}
 	lacks := func(n *tree.Inode) bool {

@@ -14,6 +14,7 @@ import (
 type SnapshotSizes struct {
 	// Yielding is the bytes on each DataNode that only undo snapshots hold, or deleted ones until Purge.
 	// It includes their share of parity.
+	// The cluster takes undo snapshots of the root by itself, and deletes them when it needs their space.
 	Yielding map[NodeNum]int64
 
 	Total int64 // without the bytes in Yielding
@@ -32,7 +33,7 @@ func (s *State) SnapshotSizes() *SnapshotSizes {
 	sizes := &SnapshotSizes{Yielding: make(map[NodeNum]int64), bySnapshot: make(map[uint64]int64), byDirectory: make(map[uint64]int64)}
 	directlyIn := make(map[uint64]int64)
 	sizes.Work = s.rehearse(func(last *tree.Snapshot, dir uint64, id dfs.ChunkID, size int64) {
-		if last != nil {
+		if last != nil { // last is the newest snapshot that shows the chunk; nil if that was deleted
 			sizes.bySnapshot[last.ID()] += size
 		}
 		if last != nil && !last.Undo {
@@ -43,7 +44,7 @@ func (s *State) SnapshotSizes() *SnapshotSizes {
 			sizes.Yielding[num] += size
 		}
 		for _, num := range s.ParityHolders(id) {
-			sizes.Yielding[num] += size / int64(len(s.StripeOf(id).Data))
+			sizes.Yielding[num] += size / int64(len(s.StripeOf(id).Data)) // the chunk's share of a parity chunk
 		}
 	})
 	for dir, bytes := range directlyIn {
@@ -105,6 +106,7 @@ func (v View) AllSnapshots(top dfs.Path, after uint64, sizes *SnapshotSizes, fn 
 			label = "/"
 		}
 		path, err := dfs.ParsePath(label)
+		// Outside top, or below a directory that is closed to the caller.
 		if !anyWithin([]string{label}, top) && !top.IsRoot() || err == nil && !v.Sees(top, path) {
 			return fn(dir, label, nil)
 		}

@@ -70,7 +70,7 @@ func (c *SetConfig) apply(tx *transaction) (Result, error) {
 		}
 	}
 	tx.config = configTable{revision: c.Revision + 1, values: append([]dfs.ConfigValue(nil), c.Values...)}
-	tx.settleTraffic()
+	tx.settleTraffic() // the setting encrypt-traffic may have changed
 	return Result{}, nil
 }
 

@@ -15,8 +15,8 @@ type RegisterNode struct {
 	ID          dfs.NodeID
 	URL         string
 	Rack        string
-	Instance    string
-	Incarnation uint64
+	Instance    string // identifies its data; another Instance under the same ID is a new disk
+	Incarnation uint64 // counts its starts
 }
 
 func (c *RegisterNode) code(x *codec.Coder) {
@@ -82,7 +82,7 @@ func (c *SetLiveness) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
-// SetService changes the service of a DataNode.
+// SetService changes whether a DataNode is in service, is being drained, or is drained.
 type SetService struct {
 	Node    NodeNum
 	Service Service
@@ -128,8 +128,8 @@ func (c *SweepNode) apply(tx *transaction) (Result, error) {
 	return Result{More: more}, err
 }
 
-// SettleNode takes note that all chunks which a DataNode held that is down have
-// their replicas elsewhere. Its next report takes that back.
+// SettleNode records that all chunks of a DataNode that is down have their replicas elsewhere. The node's next report
+// takes that back.
 type SettleNode struct {
 	Node NodeNum
 }
@@ -159,5 +159,5 @@ func (c *DropLost) code(x *codec.Coder) {
 
 func (c *DropLost) apply(tx *transaction) (Result, error) {
 	last, more, err := tx.store.DropLost(c.After, c.Through, c.Limit)
-	return Result{First: last, More: more}, err
+	return Result{First: last, More: more}, err // here First is the last chunk that was looked at
 }

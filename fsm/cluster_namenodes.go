@@ -69,7 +69,7 @@ func (c *SeatMember) apply(tx *transaction) (Result, error) {
 type MemberProgress struct {
 	ID    dfs.NodeID
 	Nonce uint64 // of the incarnation that acknowledged it
-	Term  uint64
+	Term  uint64 // of Raft
 	Index uint64
 }
 
@@ -101,7 +101,7 @@ func (c *NoteProgress) apply(tx *transaction) (Result, error) {
 // used again by another Instance.
 type RemoveMember struct {
 	ID       dfs.NodeID
-	Replaced *struct{} // from level 10 on: the leader has removed it, and no operator
+	Replaced *struct{} // from level 10 on, not nil if the leader has removed it by itself, without an operator
 }
 
 func (c *RemoveMember) code(x *codec.Coder) {
@@ -117,7 +117,7 @@ func (c *RemoveMember) tailLevel() uint64 {
 }
 
 func (c *RemoveMember) apply(tx *transaction) (Result, error) {
-	if err := tx.mayAddMember(c.ID); err != nil {
+	if err := tx.mayAddMember(c.ID); err != nil { // a removal leaves a row too, even for an unknown ID
 		return Result{}, err
 	}
 	if c.Replaced != nil {

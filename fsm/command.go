@@ -154,9 +154,9 @@ var kinds = [...]kind{
 
 // kind is what all commands of a number have in common.
 type kind struct {
-	level    uint64
+	level    uint64         // the feature level that the command needs
 	create   func() Command // an empty one, to read into
-	foreseen bool           // see Foresight
+	foreseen bool           // it says something about NameNodes that counts before it is committed; see Foresight
 }
 
 // of is the kind of the commands of type T.

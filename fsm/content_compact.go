@@ -25,8 +25,8 @@ const CompressedCompactionLevel uint64 = dfs.CompressedCompactionLevel
 // an extent map that is whole chunks into a plain list.
 type Compact struct {
 	Inode uint64
-	Moves []dfs.Extent
-	Pool  dfs.UploadID
+	Moves []dfs.Extent // the file's ranges, in order, each with the place that it is read from now
+	Pool  dfs.UploadID // of Chunk; 0 if there is no chunk
 	Chunk StoredChunk
 }
 
@@ -69,6 +69,7 @@ func (c *Compact) apply(tx *transaction) (Result, error) {
 	if err := cmp.Or(checkExtentCount("the file", old, file.ChunkCount()), tx.tree.CheckChange(old, &file)); err != nil {
 		return Result{}, err
 	}
+	// Validation ends here, and the changes begin.
 	var sealed []dfs.ChunkID
 	if c.Pool != 0 {
 		sealed = tx.store.Put(tx.now(), c.Pool, &c.Chunk)
@@ -79,9 +80,10 @@ func (c *Compact) apply(tx *transaction) (Result, error) {
 		}
 	}
 	tx.tree.Rearrange(e, &file)
+	// The file has taken its own references to the new chunk, so drop the one that the pool held.
 	tx.store.HandOver(sealed)
 	tx.store.Release(tx.now(), sealed)
-	return Result{ID: file.Layout()}, nil
+	return Result{ID: file.Layout()}, nil // the new layout
 }
 
 func (c *Compact) check(tx *transaction, file *tree.Inode) error {
@@ -93,8 +95,10 @@ func (c *Compact) check(tx *transaction, file *tree.Inode) error {
 		size, end = size+int64(move.Length), move.End()
 	}
 	switch {
-	case c.Pool == 0 && size == 0:
+	case c.Pool == 0 && size == 0: // no chunk and no moves: only make the list plain
 		return nil
+	// The chunk's content must be as long as the moves. Its stored size may differ only from the level on at which it
+	// may be compressed.
 	case c.Pool == 0 || size != c.Chunk.Size && tx.level < CompressedCompactionLevel || size != tx.store.Length(&c.Chunk) || len(c.Moves) > MaxMoves:
 		return dfs.Errorf(dfs.Invalid, "a compaction needs a chunk as long as its ranges, of which it has at most %d", MaxMoves)
 	}
@@ -111,9 +115,9 @@ type Flatten struct {
 	Layout      uint64
 	Replication int
 	ChunkSize   int64
-	Seconds     int
+	Seconds     int // the duration of the lease
 	Position    int
-	Parts       []PlainPart
+	Parts       []PlainPart // the chunks to add, in order
 }
 
 // PlainPart is a new chunk of a pool or, without one, a chunk that a file has.

@@ -30,7 +30,7 @@ func (c *RecordContents) apply(tx *transaction) (Result, error) {
 
 // Witness is a file that is thought to have a chunk.
 type Witness struct {
-	Parent uint64
+	Parent uint64 // the inode of its directory
 	Name   string
 }
 
@@ -88,6 +88,8 @@ func (s *State) CheckClaim(c *ClaimChunk) error {
 // maxSharers keeps the reference count of a chunk far from its limit.
 const maxSharers = 1 << 30
 
+// checkClaim refuses a claim unless the witness is a file in the upload's scope and has the chunk at that position,
+// and the chunk has the digest and suits the upload.
 func (s *tables) checkClaim(c *ClaimChunk, u *upload.Upload) error {
 	witness := s.tree.Child(c.Witness.Parent, c.Witness.Name)
 	scope, scoped := s.scopeOf(u)
@@ -136,6 +138,7 @@ func (s *tables) ScopeAt(path dfs.Path) (scope Scope, ok bool) {
 
 // ScopeIn returns the ID of the scope of the files in a directory. One in the trash has none.
 func (s *tables) ScopeIn(directory uint64) (scope uint64, ok bool) {
+	// The nearest directory that sets dedup decides. The climb goes on, to see that it ends at the root.
 	settled := false
 	for dir, there := s.tree.DirectoryByID(directory); there; dir, there = s.tree.DirectoryByID(dir.Parent) {
 		own := s.ownPolicy(dir)
@@ -238,6 +241,7 @@ func (s *State) WalkScope(scope uint64, fn func(Witness) bool) {
 		s.tree.Children(dirs[0], "", func(n *tree.Inode) bool {
 			if !n.Directory {
 				more = fn(Witness{n.Parent, n.Name})
+				// A directory with its own setting is outside this scope.
 			} else if _, own := s.ownPolicy(n)[dfs.SettingDedup]; !own {
 				dirs = append(dirs, n.ID)
 			}

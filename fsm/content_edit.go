@@ -12,38 +12,41 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file has Write, the command by which a file is edited in place. An extent is a range of the file that is read
+// from a range of one chunk. An edit replaces extents, and never changes a chunk.
+
 // maxEditWork bounds how many extents may come and go in one Write.
 const maxEditWork = 3 * dfs.MaxExtents
 
-// Write edits a file in place, also one that is deleted and pinned. Its edits take effect in their
-// order and all at once. Its payload is one chunk of a pool, or the chunks of an upload, which it
-// ends as a final Commit would; or nothing.
-//
-// The Result has the size and the version. More says that the file was not at version Base before.
+// Write edits a file in place, also one that is deleted and pinned. Its edits take effect in their order and all at
+// once. Its payload, the new bytes, is one chunk of a pool, or the chunks of an upload, which it ends as a final
+// Commit would; or nothing. Result.Size is the new size, and Result.ID the new version. Result.More here means that
+// the file's version was not Base: somebody else had changed it.
 type Write struct {
 	Target
-	Session    uint64 // unless 0, a lease that the caller must still hold
-	Base       uint64
-	Writer     uint64 // see tree.Tree.SetWriter
-	If         dfs.Condition
-	Attributes dfs.Attributes
-	Source     *Target // of edits that clone
+	Session    uint64         // unless 0, a lease that the caller must still hold
+	Base       uint64         // the version that the writer last saw; compared for Result.More
+	Writer     uint64         // see tree.Tree.SetWriter
+	If         dfs.Condition  // the version and the locks that the write requires
+	Attributes dfs.Attributes // are set in the same step
+	Source     *Target        // the file that a cloning edit reads; nil without one
 	Edits      []dfs.Edit
 
-	Pool, Upload dfs.UploadID
-	Position     int
-	Chunks       []StoredChunk
+	Pool, Upload dfs.UploadID  // where the payload comes from; at most one is not 0
+	Position     int           // with Upload: how many of its chunks earlier commits have named
+	Chunks       []StoredChunk // the payload, from Position on
 
-	Unfinished *Unfinished
-	Late       *Late // only with Unfinished
+	Unfinished *Unfinished // unless nil, the file is still being saved, so no S3 event is made yet (s3_saves.go)
+	Late       *Late       // conditions for a write that is delayed; only with Unfinished
 }
 
 // Late is the conditions that a Write must meet if it is applied at or after the time From. The state machine
 // checks them, because a write can stall anywhere between its sender and the log.
+// It has nothing to do with a late upload.
 type Late struct {
 	From    int64  // on the clock of the state
 	Version uint64 // of the file; 0 for any
-	Named   bool   // the file is not deleted
+	Named   bool   // the file must not be deleted
 }
 
 func (c *Write) checkLate(tx *transaction, old *tree.Inode, path dfs.Path) error {
@@ -115,9 +118,9 @@ type editing struct {
 	*tree.Editor
 	file    tree.Inode // what it will be
 	path    dfs.Path
-	upload  *upload.Upload
-	payload []dfs.Extent
-	source  *tree.Inode
+	upload  *upload.Upload  // nil unless the payload comes from one
+	payload []dfs.Extent    // the payload's chunks, laid end to end from offset 0
+	source  *tree.Inode     // the file that Write.Source names
 	sizes   tree.ChunkSizes // also of the chunks that are not sealed yet
 }
 
@@ -134,9 +137,11 @@ func (c *Write) apply(tx *transaction) (Result, error) {
 	if err := cmp.Or(old.CheckFile(w.path), tx.checkSession(c.Session), tx.checkRevoked(c.Session, old.ID), tx.checkCondition(&c.If, old, w.path, false)); err != nil {
 		return Result{}, err
 	}
+	// A delayed write must not undo what others have done meanwhile.
 	if err := cmp.Or(c.checkLate(tx, old, path), tx.checkLateClose(c, old, path)); err != nil {
 		return Result{}, err
 	}
+	// These two checks also fill in w.
 	if err := cmp.Or(c.checkPayload(tx, w), c.checkSource(tx, w)); err != nil {
 		return Result{}, err
 	}
@@ -155,17 +160,18 @@ func (c *Write) apply(tx *transaction) (Result, error) {
 	if err := cmp.Or(err, checkExtentCount(w.path.String(), old, w.file.ChunkCount()), tx.tree.CheckRewrite(old, &w.file), tx.checkUnlinked(old, &w.file, path)); err != nil {
 		return Result{}, err
 	}
+	// Validation ends here: so far only the copy w.file has changed.
 	if w.file.MTime != tx.clock {
-		tx.stampInodesWith(w.file.MTime)
+		tx.stampInodesWith(w.file.MTime) // the write is backdated, and so is its ctime
 	}
 	c.seal(tx, w.upload, func() { tx.tree.Rewrite(w.Editor, &w.file) })
 	tx.emitChange(event.Modify, &w.file, path)
-	tx.overtakePins(old.ID, c.Session)
+	tx.overtakePins(old.ID, c.Session) // keep older writes of other sessions from overwriting this one
 	if c.Unfinished == nil {
 		tx.notifyCreated(path)
 	} else {
-		tx.tree.ReleasePlaceholder(&w.file)
-		tx.recordSaving(c.Session, old.ID, true)
+		tx.tree.ReleasePlaceholder(&w.file)      // an empty version gets no default retention until the save ends
+		tx.recordSaving(c.Session, old.ID, true) // so that the save is finished if the session dies
 	}
 	return Result{Size: w.file.Size, ID: w.file.Version(), More: c.Base != old.Version()}, nil
 }
@@ -212,7 +218,7 @@ func (c *Write) checkPayload(tx *transaction, w *editing) (err error) {
 		if c.Position > 0 {
 			earlier = w.upload.Sealed
 		}
-	case c.Pool != 0 || len(c.Chunks) > 0:
+	case c.Pool != 0 || len(c.Chunks) > 0: // any other mix, except no payload at all
 		err = dfs.Errorf(dfs.Invalid, "a write brings one chunk of a pool, or the chunks of an upload, or none")
 	}
 	var last dfs.Extent
@@ -245,6 +251,7 @@ func (tx *transaction) checkReserved(pool dfs.UploadID, stored *StoredChunk, fil
 	return tx.store.CheckStored(stored, int(file.Replication), int64(file.ChunkSize))
 }
 
+// checkSource finds and validates the source of a clone, and stores it in w.
 func (c *Write) checkSource(tx *transaction, w *editing) error {
 	if c.Source == nil {
 		return nil
@@ -263,11 +270,12 @@ func (c *Write) checkSource(tx *transaction, w *editing) error {
 	return nil
 }
 
+// edit validates the edits and applies them to the editor, which changes nothing in the state.
 func (w *editing) edit(edits []dfs.Edit) error {
 	if len(edits) > dfs.MaxEdits {
 		return dfs.Errorf(dfs.TooLarge, "a write has at most %d edits, not %d", dfs.MaxEdits, len(edits))
 	}
-	most, clones := dfs.MaxChunksPerFile*int64(w.file.ChunkSize), 0
+	maxSize, clones := dfs.MaxChunksPerFile*int64(w.file.ChunkSize), 0
 	for i, e := range edits {
 		if e.Op == dfs.OpAppend {
 			e.Offset = w.Size()
@@ -275,8 +283,8 @@ func (w *editing) edit(edits []dfs.Edit) error {
 		switch {
 		case min(e.Offset, e.Length, e.From) < 0:
 			return dfs.Errorf(dfs.Invalid, "edit %d has a negative offset or length", i)
-		case e.Offset > most || e.Length > most-e.Offset:
-			return dfs.Errorf(dfs.TooLarge, "%s can have %d bytes at most; upload it with a larger chunk size", w.path, most)
+		case e.Offset > maxSize || e.Length > maxSize-e.Offset:
+			return dfs.Errorf(dfs.TooLarge, "%s can have %d bytes at most; upload it with a larger chunk size", w.path, maxSize)
 		}
 		var err error
 		switch e.Op {
@@ -315,10 +323,12 @@ func (w *editing) lay(x dfs.Extent, e dfs.Edit) (more bool) {
 	return more
 }
 
+// put places e.Length bytes of the payload, from e.From on, at e.Offset in the file.
 func (w *editing) put(e dfs.Edit) error {
 	if len(w.payload) == 0 || e.From > w.payload[len(w.payload)-1].End()-e.Length {
 		return dfs.Errorf(dfs.Invalid, "the chunks of the write have no %d bytes from byte %d on", e.Length, e.From)
 	}
+	// Find the first extent that ends beyond e.From.
 	i, _ := slices.BinarySearchFunc(w.payload, e.From+1, func(x dfs.Extent, end int64) int { return cmp.Compare(x.End(), end) })
 	for i < len(w.payload) && w.lay(w.payload[i], e) {
 		i++
@@ -350,7 +360,7 @@ func (c *Write) seal(tx *transaction, u *upload.Upload, use func()) {
 		sealed = u.Sealed
 	}
 	use()
-	tx.store.HandOver(sealed)
+	tx.store.HandOver(sealed) // they no longer count as chunks of an open upload
 	if u != nil {
 		tx.store.Finish(tx.now(), c.Upload, u)
 	}
@@ -373,7 +383,7 @@ func (tx *transaction) appendChunks(old, file *tree.Inode, sealed []dfs.ChunkID)
 // zero for a file that is deleted.
 func (tx *transaction) emitChange(kind event.Type, n *tree.Inode, path dfs.Path) {
 	if !path.IsZero() {
-		tx.blindPins(n.ID, path)
+		tx.blindPins(n.ID, path) // hide the change from sessions that may not read this path
 		tx.emit(event.Event{Type: kind, Path: path})
 	}
 	tx.emitLinks(kind, n, path)

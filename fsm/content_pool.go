@@ -37,8 +37,8 @@ type PutFile struct {
 	ChunkSize   int64
 	Overwrite   bool
 	Pool        dfs.UploadID
-	Base        uint64          // not of an empty file
-	Chunk       StoredChunk     // likewise
+	Base        uint64          // the version that the file replaces, 0 for none; unused for an empty file
+	Chunk       StoredChunk     // unused for an empty file
 	Conditions  *dfs.Conditions // from level 4 on: in place of Base
 }
 
@@ -67,6 +67,7 @@ func (c *PutFile) settleACL(tx *transaction) error { return tx.settleWrite(c.Pat
 // A small file is an upload that begins and ends in one step.
 func (c *PutFile) apply(tx *transaction) (Result, error) { return c.put(tx, false) }
 
+// put is apply. OwnReplication says that the user has chosen the replication, so storage policies leave it alone.
 func (c *PutFile) put(tx *transaction, ownReplication bool) (Result, error) {
 	if err := checkFile(c.Path, c.Replication, c.ChunkSize); err != nil {
 		return Result{}, err
@@ -82,9 +83,10 @@ func (c *PutFile) put(tx *transaction, ownReplication bool) (Result, error) {
 		}
 		made.size, made.chunks = tx.store.Length(&c.Chunk), 1
 	}
-	if err := tx.draft(&d, made); err != nil {
+	if err := tx.draft(&d, made); err != nil { // build the file's record, and check the quotas
 		return Result{}, err
 	}
+	// Validation ends here, and the changes begin.
 	var sealed []dfs.ChunkID
 	if c.Pool != 0 {
 		sealed = tx.store.Put(tx.now(), c.Pool, &c.Chunk)

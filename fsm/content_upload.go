@@ -17,7 +17,7 @@ type BeginUpload struct {
 	Replication int
 	ChunkSize   int64
 	Overwrite   bool
-	Targets     [][]NodeNum
+	Targets     [][]NodeNum     // for each chunk, the DataNodes that are to store it
 	Conditions  *dfs.Conditions // from level 4 on: makes the upload late (see doc.go); Commit checks again
 }
 
@@ -42,6 +42,7 @@ func (c *BeginUpload) settleACL(tx *transaction) error { return tx.settleWrite(c
 
 func (c *BeginUpload) apply(tx *transaction) (Result, error) { return c.begin(tx, false) }
 
+// begin is apply. OwnReplication says that the user has chosen the replication, so storage policies leave it alone.
 func (c *BeginUpload) begin(tx *transaction, ownReplication bool) (Result, error) {
 	if err := checkFile(c.Path, c.Replication, c.ChunkSize); err != nil {
 		return Result{}, err
@@ -54,6 +55,7 @@ func (c *BeginUpload) begin(tx *transaction, ownReplication bool) (Result, error
 		return Result{}, err
 	}
 	// A stream asks for its first chunks before it knows whether it needs them.
+	// So the first few chunks do not count towards the least size that the quota must allow.
 	least := int64(max(0, len(c.Targets)-upload.FewestPromised)) * c.ChunkSize
 	if err := cmp.Or(tx.draft(&d, payload{least, 0, c.Replication, c.ChunkSize}), tx.mayAllocate(true, 0, len(c.Targets))); err != nil {
 		return Result{}, err
@@ -62,7 +64,7 @@ func (c *BeginUpload) begin(tx *transaction, ownReplication bool) (Result, error
 		Name: strings.Clone(c.Path.Name()), Overwrite: c.Overwrite, Replication: c.Replication, ChunkSize: c.ChunkSize, Touched: tx.clock, Key: tx.acting.Key(),
 		OwnReplication: ownReplication,
 	}
-	if c.Conditions != nil {
+	if c.Conditions != nil { // a late upload only remembers its path; any other makes its parents now
 		u.Late, u.Object = c.Path, orZero(c.Conditions.Object).Key
 	} else {
 		u.Parent, u.Base = tx.makeParents(d.Location, c.Path.Parent(), false), d.Old.Version()
@@ -106,6 +108,7 @@ func (c *AddChunks) apply(tx *transaction) (Result, error) {
 	if err := tx.store.CheckTargets(c.Targets, len(u.Allocated)); err != nil {
 		return Result{}, err
 	}
+	// Promised is the upload's chunks that no DataNode holds yet. mayGoOn checks the quota.
 	if err := cmp.Or(tx.mayAllocate(false, u.Promised, len(c.Targets)), tx.mayGoOn(u)); err != nil {
 		return Result{}, err
 	}
@@ -161,6 +164,7 @@ func (c *Commit) apply(tx *transaction) (Result, error) {
 			return Result{}, err
 		}
 	}
+	// Validation ends here, and the changes begin.
 	changed := tx.store.Commit(tx.now(), c.Upload, u, c.Position, c.Chunks, c.Final)
 	if !c.Final {
 		return Result{}, nil
@@ -186,7 +190,7 @@ func (tx *transaction) checkLocation(u *upload.Upload) error {
 	switch {
 	case current == nil && tx.tree.Reserved && u.Name == dfs.SnapshotDir:
 		return dfs.Errorf(dfs.Invalid, "since the cluster was upgraded, nothing new can be called %s; choose another name", u.Name)
-	case current == nil && u.Base == 0, current != nil && current.Version() == u.Base:
+	case current == nil && u.Base == 0, current != nil && current.Version() == u.Base: // the name is as the upload found it
 		return nil
 	case current != nil && !u.Overwrite:
 		return dfs.Errorf(dfs.Exists, "%s/%s was created by someone else meanwhile", dir, u.Name)

@@ -18,10 +18,10 @@ import (
 type destination struct {
 	tree.Location
 	dfs.Conditions
-	path       string // below level 2 it can be longer than a dfs.Path
-	inPlace    bool   // Old gets the content, and stays what it is
-	unfinished bool   // see Unfinished
-	consumed   *tree.Inode
+	path       string      // below level 2 it can be longer than a dfs.Path
+	inPlace    bool        // the existing file Old gets the content, and keeps its inode
+	unfinished bool        // the file is still being saved; see Unfinished
+	consumed   *tree.Inode // the directory that is deleted in the same step, or nil; see findConsumed
 	file       *tree.Inode // from draft, without the new chunks
 	slot       tree.Slot   // of a write by key
 	source     *tree.Inode // the version whose content it gets, or nil
@@ -43,6 +43,7 @@ func orZero[T any](tail *T) (value T) {
 	return value
 }
 
+// destination finds and validates the place for content that is written to a path. The conditions may be nil.
 func (tx *transaction) destination(path dfs.Path, overwrite bool, conditions *dfs.Conditions) (d destination, err error) {
 	if orZero(conditions).Object != nil {
 		return tx.objectDestination(path, overwrite, conditions)
@@ -210,14 +211,14 @@ func (tx *transaction) extends(d *destination) bool {
 
 // checkLength refuses a payload that would make a file too long.
 func (tx *transaction) checkLength(d *destination, file *tree.Inode, c payload) error {
-	count, most := file.ChunkCount()+c.chunks, dfs.MaxChunksPerFile*max(int64(file.ChunkSize), c.chunkSize)
+	count, maxSize := file.ChunkCount()+c.chunks, dfs.MaxChunksPerFile*max(int64(file.ChunkSize), c.chunkSize)
 	switch {
 	case !tx.extends(d) && count > dfs.MaxChunksPerFile:
 		return dfs.Errorf(dfs.TooLarge, "%s would have more than %d chunks, as each append adds one at least; begin another file", d.path, dfs.MaxChunksPerFile)
 	case !tx.extends(d):
 		return nil
-	case file.Size+c.size > most:
-		return dfs.Errorf(dfs.TooLarge, "%s can have %d bytes at most; begin another file", d.path, most)
+	case file.Size+c.size > maxSize:
+		return dfs.Errorf(dfs.TooLarge, "%s can have %d bytes at most; begin another file", d.path, maxSize)
 	}
 	return checkExtentCount(d.path, d.Old, count)
 }
@@ -231,8 +232,9 @@ func (tx *transaction) mayGoOn(u *upload.Upload) error {
 	if err != nil {
 		return nil // the commit will report it, or brings other conditions
 	}
+	// Count the chunks that some DataNode holds, less a few that a stream may have asked for in advance.
 	stored := int64(max(0, len(u.Allocated)-u.Promised-upload.FewestPromised) / 2)
-	if u.Dedup { // its chunks may be small
+	if u.Dedup { // its chunks may be small, so each counts as a sixteenth of the chunk size
 		stored /= 16
 	}
 	return tx.draft(&d, payload{stored * u.ChunkSize, 0, u.Replication, u.ChunkSize})
@@ -249,10 +251,11 @@ func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 		tx.setContent(file, slices.Concat(file.Chunks(), sealed))
 	}
 	if d.inPlace {
-		tx.blindPins(file.ID, path)
-		tx.overtakePins(file.ID, 0)
+		tx.blindPins(file.ID, path) // hide the change from sessions that may not read this path
+		tx.overtakePins(file.ID, 0) // keep older writes of any session from overwriting this one
 		tx.replaceContent(d, sealed)
 	} else {
+		// An object that comes back with permissions also gets its former parents back.
 		if d.Object != nil && len(d.Missing) > 0 && d.Attributes.HasPermissions() && tx.tree.Latest(&d.slot) != nil {
 			d.Location = tx.tree.ParentsOfVersion(d.Location, file)
 		}
@@ -284,7 +287,7 @@ func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 	return result
 }
 
-// replaceContent is publish for a file that stays what it is.
+// replaceContent is publish for a file that keeps its inode.
 func (tx *transaction) replaceContent(d *destination, sealed []dfs.ChunkID) {
 	if tx.extends(d) {
 		tx.appendChunks(d.Old, d.file, sealed)

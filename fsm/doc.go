@@ -56,6 +56,12 @@
 //     at the commit, and not at the beginning.
 //   - A pool is chunk IDs that are reserved in advance for small files (content_pool.go).
 //   - A record is a tree.Inode. A slot is the place of an object's key in the tree.
+//   - An alias is the name in the tree of an object whose key cannot be its name.
+//   - A layout is one arrangement of a file's content in chunks. An extent is a range of a file that
+//     is read from one chunk.
+//   - The operator is the caller with the key "". The grant all-users lets a key pass every Unix mode.
+//   - A sealed secret is encrypted under the cluster's secret. A sealed chunk was named by a commit.
+//   - The clock is the state's time, in Unix milliseconds.
 //   - An implicit directory was made only as a parent, and can be pruned once it is empty.
 //   - A pin keeps an open file readable after it is deleted. It belongs to a session, which is a lease.
 //   - Something is private if it has an owner and its mode excludes others. It is closed to a caller
@@ -73,6 +79,10 @@
 //     conditions, and the events (transaction.go).
 //   - snapshotCodec writes, reads and validates files.json and nodes.json (snapshot.go,
 //     validate.go). Package document has their syntax, and package snapshot their frame.
+//
+// A command's methods are code (encodes and decodes it), permit (authorizes the caller; without it the
+// command is for admins) and apply. Some have tailLevel (the level that their optional fields need),
+// grows (they may be refused when memory is short) and settleACL (access_objectacl.go).
 //
 // machine.go has Apply. command.go numbers the commands for ever; entry.go and the packages envelope
 // and codec encode them. A command's struct, encoding, permit and apply are in one file.

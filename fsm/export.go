@@ -15,11 +15,11 @@ type Exported struct {
 	Entry
 	Key      *string              // of an alias, from its directory on
 	Object   *dfs.ArchivedVersion // of a file that has a version ID or a lock
-	Bucket   *dfs.ArchivedBucket
-	Schedule dfs.Schedule
-	Modified int64 // see tree.DirTimes
-	Unlisted error // why the entries of a directory do not follow
-	Withheld error // why a setting of its Bucket is missing
+	Bucket   *dfs.ArchivedBucket  // nil unless it is a directory with bucket settings
+	Schedule dfs.Schedule         // of a directory's snapshots
+	Modified int64                // see tree.DirTimes
+	Unlisted error                // why the entries of a directory do not follow
+	Withheld error                // why a setting of its Bucket is missing
 }
 
 // exportedSnapshot finds the snapshot at a path, if the caller may read it.
@@ -65,7 +65,7 @@ func (v View) Export(path dfs.Path, from string, fn func(Exported) bool) error {
 		}
 		return fn(e)
 	}
-	if from != "" || visit("", top) {
+	if from != "" || visit("", top) { // only the first page has the directory itself
 		v.state.tree.Keys(top, from, func(name string, dir *tree.Inode) bool {
 			return v.Passes(dir.Attributes(), true) && unlisted(name) == nil
 		}, visit)
@@ -87,6 +87,7 @@ func (v View) exported(n *tree.Inode) Exported {
 	if key, isAlias := n.AliasKey(); isAlias {
 		e.Key = new(key)
 	}
+	// Else it has neither a version ID nor a lock.
 	if version := n.ArchivedVersion(); version != (dfs.ArchivedVersion{Null: true}) {
 		e.Object = new(version)
 	}
@@ -136,6 +137,7 @@ func (v View) ExportVersions(path, bucket dfs.Path, after ObjectCursor, limit in
 		return nil, err
 	}
 	return v.Objects(bucket, ObjectQuery{Versions: true, After: after}, func(o Object) bool {
+		// Stop at the limit, and skip the versions that the snapshot holds itself.
 		limit--
 		if limit < 0 || !snapshot.Misses(o.record) {
 			return limit >= 0

@@ -164,8 +164,11 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 	if level <= s.level {
 		return
 	}
+	// These three say which one-time migrations an earlier level has made already: the measuring of the tree, the
+	// ages of garbage, and the marks of backups.
 	measured, dated := s.bounded(), s.level >= dfs.HoldLevel
 	marked := s.level >= dfs.ConvergenceLevel
+	// Where a level changes a default, an existing cluster stores the old value as a setting (cluster_config.go).
 	if level >= dfs.Level011 && s.level >= dfs.ConfigLevel && s.level < dfs.MendingLevel {
 		s.config.setUnlessSet(plainBackups)
 	}
@@ -176,11 +179,11 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 	if level >= dfs.Level012 && s.level < dfs.Level012 {
 		s.config.remove(keptTrash.Key)
 		s.departures.Since = s.clock
-		s.keys.GrantAllUsers(s.buckets.Open > 0)
+		s.keys.GrantAllUsers(s.buckets.Open > 0) // existing keys keep their access to private files
 	}
 	s.level, s.needs = level, needs
 	s.configureTree()
-	s.settleTraffic()
+	s.settleTraffic() // whether traffic is encrypted depends on the level
 	if s.bounded() && !measured {
 		s.tree.Measure()
 	}

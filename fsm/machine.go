@@ -23,14 +23,14 @@ type Machine struct {
 	mu     sync.RWMutex
 	state  *State
 	tx     transaction // the command being applied; reused, to spare an allocation for each
-	halted error
+	halted error       // see Halted; guarded by mu
 	onHalt func(error)
 	policy atomic.Pointer[access.Policy] // that of state
-	news   chan struct{}                 // guarded by mu
+	news   chan struct{}                 // see News; guarded by mu
 
-	invalidations invalidations  // guarded by mu
-	history       outbox.History // guarded by mu
-	unlocks       chan struct{}  // guarded by mu; nil while nobody waits
+	invalidations invalidations  // recent changes of inodes, for the caches of mounts; guarded by mu
+	history       outbox.History // recent S3 events, for listeners; guarded by mu
+	unlocks       chan struct{}  // see Unlocks; guarded by mu; nil while nobody waits
 }
 
 // New returns a machine in the state before the first entry. onHalt (may be
@@ -90,7 +90,7 @@ func (m *Machine) ApplyGroup(index uint64, data []byte) ([]ApplyResult, error) {
 	}
 	m.policy.Store(m.state.policy)
 	m.invalidations.publish(index)
-	notified := m.history.End().Count > 0
+	notified := m.history.End().Count > 0 // this entry has made events for listeners
 	m.history.Advance(index + 1)
 	if m.state.events.Last() != events || notified {
 		close(m.news)
@@ -154,7 +154,7 @@ func (m *Machine) apply(e *entry) (Result, error) {
 	}
 	view, err := s.view(e.Caller, GrantsLevel)
 	if err == nil {
-		err = view.checkFence()
+		err = view.checkFence() // the caller's exclusive session, if it has one, must not have ended
 	}
 	if err == nil {
 		err = view.Permit(e.command)
@@ -171,11 +171,13 @@ func (m *Machine) apply(e *entry) (Result, error) {
 		m.tx.stampInodesWith(s.clock)
 	}
 	defer m.endTransaction()
+	// Validate and rewrite the S3 ACL that the command brings.
 	if c, ok := e.command.(aclCommand); ok && s.level >= GrantsLevel {
 		if err := c.settleACL(&m.tx); err != nil {
 			return Result{}, err
 		}
 	}
+	// Only at level 12, a write may purge its key's trash to get under a quota.
 	if e.Caller.PurgesTrash && s.level == dfs.Level011 && mayPurgeFor(e.command) {
 		return m.tx.applyPurging(e.command)
 	}
@@ -186,8 +188,8 @@ func (m *Machine) endTransaction() {
 	if m.tx.unlocked {
 		announce(&m.unlocks)
 	}
-	m.state.tree.At(tree.Moment{})
-	m.tx = transaction{} // or it would keep a replaced state in memory
+	m.state.tree.At(tree.Moment{}) // undo stampInodesWith
+	m.tx = transaction{}           // or it would keep a replaced state in memory
 }
 
 // remember stores the response to a request, for retries. From level 2 on, the response is shortened to a bounded
@@ -201,7 +203,7 @@ func (s *tables) remember(e *entry, index uint64, result Result, err error) {
 		}
 	}
 	if !s.bounded() {
-		r.Result.Parent = 0
+		r.Result.Parent = 0 // the whole path is stored
 	} else {
 		if r.Err != nil && r.Err.Code == dfs.OverLimit {
 			return
@@ -222,7 +224,7 @@ func (s *tables) repeat(r *request.Response, command number, digest uint64) (Res
 		return Result{}, dfs.Errorf(dfs.Invalid, "this request ID was used to ask for something else; take a new one for each change, and send the same again to repeat one")
 	case r.Err != nil:
 		return Result{}, r.Err
-	case r.Result.Parent == 0:
+	case r.Result.Parent == 0: // no path needs to be rebuilt
 		return r.Result, nil
 	}
 	result := r.Result

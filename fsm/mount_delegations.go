@@ -14,6 +14,9 @@ import (
 // A delegation is a lease on a subtree for the session of a mount. No command of anybody else changes the
 // subtree while it lasts, and none reads it under a write delegation: see mount_footprints.go. EndLease returns
 // it, and ExpireLease revokes it: see mount_revocation.go.
+//
+// While a mount holds a delegation, it answers from its cache. With a write delegation it also queues changes, and
+// sends them later with ApplyOperations.
 
 const (
 	// maxDelegations is few enough for each command to look at all. A key has a quarter of them.
@@ -29,7 +32,7 @@ type Delegation struct {
 	Token   uint64
 	Key     dfs.KeyID
 	Session uint64
-	Dir     dfs.Path // nobody else can move it
+	Dir     dfs.Path // the top of the subtree; nobody else can move it
 	Write   bool
 }
 
@@ -79,7 +82,7 @@ func (v View) ownDelegation(token uint64, evenRevoked bool) (*lease.Lease, error
 type Delegate struct {
 	Dir    dfs.Path
 	Write  bool
-	Inodes int
+	Inodes int // how many inode numbers to reserve, with Write
 }
 
 func (c *Delegate) code(x *codec.Coder) {
@@ -165,7 +168,8 @@ func (v View) MayDelegate(c *Delegate) error {
 		return notDelegated(c.Dir, "it is in a versioned bucket, or holds one")
 	case s.tree.HasQuotaBelow(dir):
 		return notDelegated(c.Dir, "a directory in it has a quota")
-	case len(c.Dir.String()) > dfs.MaxPathLength/2 || len(c.Dir.Names()) > dfs.MaxPathDepth/2: // a key with a root does not see all of it
+	// Leave half of the limits for the paths below it; a key with a root does not see all of the path.
+	case len(c.Dir.String()) > dfs.MaxPathLength/2 || len(c.Dir.Names()) > dfs.MaxPathDepth/2:
 		return notDelegated(c.Dir, "its path is too long")
 	}
 	return nil
@@ -301,7 +305,7 @@ func (c *ApplyOperations) apply(tx *transaction) (Result, error) {
 	if c.Conditions != nil {
 		conditions = *c.Conditions
 		refusedAt = c.After
-		d.Applied = max(d.Applied, c.After)
+		d.Applied = max(d.Applied, c.After) // skips operations that the holder has given up
 	}
 	if !d.Write || c.After > d.Applied {
 		return Result{}, dfs.Errorf(dfs.Invalid, "delegation %d is for reading, or lacks operations that come before these", l.Token)
@@ -327,6 +331,7 @@ func (tx *transaction) applyOperation(d *lease.Delegation, operation Operation, 
 	if err := tx.checkOperation(d, o); err != nil {
 		return err
 	}
+	// Under a live delegation nobody else can have changed anything, and the operation gets its original time.
 	if !d.Revoked {
 		defer tx.backdate(o, conditions.Time)()
 	} else if err := tx.checkUnchanged(o, conditions); err != nil {
@@ -364,7 +369,7 @@ func (tx *transaction) checkOperation(d *lease.Delegation, o *Operation) error {
 		return dfs.Errorf(dfs.Invalid, "directory %d is outside the delegation", o.At.Dir)
 	case o.makes() && (o.At.Inode < d.NextInode || o.At.Inode >= d.EndInode):
 		return dfs.Errorf(dfs.Invalid, "the number %d is used up, or was not reserved for an inode", o.At.Inode)
-	case o.makes() || o.At.Name == "" && o.At.Inode == o.At.Dir:
+	case o.makes() || o.At.Name == "" && o.At.Inode == o.At.Dir: // something new, or the directory itself: no name to compare
 		return nil
 	}
 	if n := tx.tree.Child(o.At.Dir, o.At.Name); n == nil || n.ID != o.At.Inode {
@@ -385,7 +390,7 @@ func (tx *transaction) commandFor(o *Operation) Command {
 	if c.Directory {
 		return c
 	}
-	c.Unfinished = new(Unfinished)
+	c.Unfinished = new(Unfinished) // its content is still to come
 	if policy, _ := tx.policyIn(o.At.Dir); policy != nil {
 		c.Replication = policy.Redundancy().Replication()
 	}

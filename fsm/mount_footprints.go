@@ -25,8 +25,8 @@ func (d *Delegated) Unwrap() error { return errDelegated }
 // recall.
 type footprint struct {
 	changes, reads []dfs.Path
-	key            dfs.KeyID // whose rights it may lessen
-	everything     bool
+	key            dfs.KeyID // a key whose rights it may lessen; "" for none
+	everything     bool      // it conflicts with all delegations
 }
 
 func changing(paths ...dfs.Path) footprint { return footprint{changes: paths} }
@@ -51,6 +51,9 @@ func (s *State) checkDelegations(command Command, by access.Caller) error {
 	return nil
 }
 
+// conflicts tells whether a command with a footprint must wait for the recall of a delegation. It must if it may
+// lessen the holder's rights, which also depend on those of dfs.Anonymous and of the key's maker; if it changes the
+// subtree; or if it reads a subtree in which the holder may have queued changes.
 func (s *tables) conflicts(f *footprint, d *Delegation) bool {
 	if f.key != "" && d.Key != "" && (f.key == d.Key || f.key == dfs.Anonymous || f.key == orZero(s.keys.Get(d.Key)).Maker) {
 		return true
@@ -199,6 +202,7 @@ func (s *tables) footprintOfS3(command Command) (_ footprint, known bool) {
 // leavesNamespace tells whether a command leaves the namespace alone: it changes no name, attribute, content or
 // right that a holder relies on. A holder keeps no layouts, so it does not matter how and where content is stored.
 func leavesNamespace(command Command) bool {
+	// Every listed case ends at the return of true below.
 	switch command.(type) {
 	case *Delegate: // it is checked against the delegations themselves
 	case *TakeLease, *RenewLease, *EndLease, *ExpireLease, *Unpin:

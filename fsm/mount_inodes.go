@@ -13,6 +13,9 @@ import (
 // The commands of a mount name a directory by its inode. Each finds the path that the directory
 // has at that moment, and is then authorized and applied like the command for that path.
 
+// A dfs.Ref is the inode of a directory and a name in it. Its Inode, unless 0, is what that name is expected to lead
+// to.
+
 func codeRef(r *dfs.Ref, x *codec.Coder) {
 	x.Uint(&r.Dir)
 	codec.Text(x, &r.Name, dfs.MaxNameLength)
@@ -31,6 +34,7 @@ func (s *tables) locate(by View, ref dfs.Ref) (dfs.Path, error) {
 	if !there || err != nil {
 		return dfs.Path{}, staleRef(ref.Dir)
 	}
+	// The caller must be allowed to know of the directory: it may read or add there, or it leads to a grant.
 	granted := by.upTo(ignoresPrivacy)
 	if ref.Dir != tree.Root && !by.Rights.May(dfs.RightRead, dir) && !granted.May(dfs.RightRead, dir) && !granted.May(dfs.RightAdd, dir) && !by.shown(dir) {
 		return dfs.Path{}, staleRef(ref.Dir)
@@ -70,6 +74,7 @@ func (s *tables) findRef(by View, right dfs.Right, ref dfs.Ref) (f found, err er
 	if ref.Inode == 0 || err == nil && f.ID == ref.Inode {
 		return f, err
 	}
+	// The name does not lead to the inode any more. Try the pin; path is zero if the file is deleted.
 	if opened := s.pinnedAt(by.Key(), ref.Inode); !opened.IsZero() {
 		n, path, missing := s.tree.Find(opened, ref.Inode)
 		if f = (found{n, cmp.Or(path, opened), path.IsZero()}); missing == nil && by.May(dfs.RightRead, f.path) && (!path.IsZero() || by.mayInTrash(right, n.Inode)) {
@@ -100,8 +105,8 @@ type MakeNode struct {
 	Target      string
 	Attributes  dfs.Attributes
 	Session     uint64
-	Replication int // of a file; 0 for the default
-	Unfinished  *Unfinished
+	Replication int         // of a file; 0 for the default
+	Unfinished  *Unfinished // unless nil, the file's content is still to come (s3_saves.go)
 }
 
 func (c *MakeNode) code(x *codec.Coder) {
@@ -119,6 +124,7 @@ const unnamedFile = "(unnamed)"
 
 func (c *MakeNode) tailLevel() uint64 { return c.Unfinished.level() }
 
+// byPath returns the equivalent command by path, and that path.
 func (c *MakeNode) byPath(s *tables, by View) (Command, dfs.Path, error) {
 	at := c.At
 	if at.Name == "" && c.Session != 0 {
@@ -171,7 +177,7 @@ func (c *MakeNode) settleACL(tx *transaction) error {
 func (c *MakeNode) apply(tx *transaction) (Result, error) {
 	command, path, err := c.byPath(tx.tables, tx.acting)
 	if err == nil && c.Session != 0 {
-		err = tx.admitOpen(c.Session, 1)
+		err = tx.admitOpen(c.Session, 1) // the session must have room for the pin
 	}
 	if err != nil {
 		return Result{}, err
@@ -198,7 +204,7 @@ func (c *MakeNode) apply(tx *transaction) (Result, error) {
 	}
 	if c.Session != 0 && tx.acting.May(dfs.RightRead, path) {
 		tx.pin(c.Session, made, path)
-		tx.recordSaving(c.Session, made.ID, c.Unfinished != nil)
+		tx.recordSaving(c.Session, made.ID, c.Unfinished != nil) // so that the save is finished if the session dies
 	}
 	return Result{ID: made.ID}, nil
 }
@@ -290,7 +296,7 @@ func (c *RemoveName) apply(tx *transaction) (Result, error) {
 	switch {
 	case err != nil:
 		return Result{}, err
-	case old == nil:
+	case old == nil: // Delete reports that it is missing
 	case c.Directory && !old.Directory:
 		return Result{}, dfs.Errorf(dfs.NotDirectory, "%s is not a directory", path)
 	case !c.Directory && old.Directory:
@@ -424,6 +430,7 @@ func (tx *transaction) inherit(own dfs.Attributes, old *tree.Inode) (dfs.Attribu
 		}
 	}
 	next, err := own.Inheriting(old.Attributes())
+	// A file that excludes others, and names no owner itself, keeps the old file's owning key.
 	if err != nil || tx.level < dfs.Level012 || own.Private(false) || !next.ExcludesOthers(false) {
 		return next, err
 	}
@@ -451,6 +458,7 @@ func (v View) Inode(ref dfs.Ref) (Inode, error) {
 		n.Deleted = f.deleted
 		return n, nil
 	}
+	// The caller may not read it. It may still see what Stat shows, or a directory in which it may add.
 	path, bad := v.Locate(ref)
 	if bad != nil {
 		return Inode{}, err
@@ -493,7 +501,7 @@ func (v View) InodesIn(dir dfs.Path, entries []Entry) []Inode {
 func (s *tables) inodeOf(entry Entry, n *tree.Inode, live bool) Inode {
 	whole := Inode{Entry: entry, Changed: entry.MTime.UnixMilli(), Subdirectories: -1}
 	switch {
-	case !live:
+	case !live: // only what the entry says
 	case n.Directory:
 		times := s.tree.TimesOf(n.ID)
 		whole.Changed, whole.Modified, whole.Subdirectories = max(n.MTime, times.Changed), times.Modified, s.tree.Subdirectories(n.ID)

@@ -80,8 +80,8 @@ func (m *Machine) Unlocks() <-chan struct{} {
 	return await(&m.unlocks)
 }
 
-// Concerns tells whether a change in a directory matters to somebody who has cached what lies
-// below top. Where a deleted directory was is not known any more, so that always does.
+// Concerns tells whether a change in the directory dir matters to somebody who has cached what lies below top. A
+// change in a deleted directory always matters, because where it was is not known any more.
 func (s *State) Concerns(top, dir uint64) bool {
 	n, there := s.tree.DirectoryByID(dir)
 	if !there {

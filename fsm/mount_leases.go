@@ -9,10 +9,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// TakeLease takes a lock or, without a Path, opens a session.
+// A lease lasts while its client renews it. It is a lock on a path, a session (which holds the pins and the file
+// locks of a client), a delegation, a copy of a tree that is under way (namespace_copy.go), or a plain copy
+// (content_compact.go). Its token names it in later commands. The leader watches the time, and proposes ExpireLease.
+
+// TakeLease takes a lock or, without a Path, opens a session. Result.ID is the token.
 type TakeLease struct {
 	lease.Lock
-	Seconds int
+	Seconds int // how long the lease lasts without a renewal
 }
 
 func (c *TakeLease) code(x *codec.Coder) {
@@ -35,7 +39,7 @@ func (c *TakeLease) apply(tx *transaction) (Result, error) {
 	return Result{ID: l.Token}, nil
 }
 
-// RenewLease is a sign of life.
+// RenewLease restarts the time of a lease.
 type RenewLease struct{ Token uint64 }
 
 func (c *RenewLease) code(x *codec.Coder) { x.Uint(&c.Token) }
@@ -46,14 +50,15 @@ func (c *RenewLease) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.renewLease(c.Token, nil)
 }
 
-// renewLease also makes a change to the lease, unless that is nil.
+// renewLease counts a renewal of a lease. Unless change is nil, it applies change to the lease in the same step; if
+// change fails, the lease stays as it was.
 func (tx *transaction) renewLease(token uint64, change func(*lease.Lease) error) error {
 	old, ok := tx.leases.Get(token)
-	if !ok || old.IsDelegation() { // the leader alone knows of its renewals
+	if !ok || old.IsDelegation() { // renewals of a delegation go to the leader alone, and not through the log
 		return lease.Gone(token)
 	}
 	l := *old
-	l.Silent = false
+	l.Silent = false // it is no longer past its time
 	if l.Renewals++; change != nil {
 		if err := change(&l); err != nil {
 			return err
@@ -63,7 +68,8 @@ func (tx *transaction) renewLease(token uint64, change func(*lease.Lease) error)
 	return nil
 }
 
-// EndLease unlocks, closes a session, or gives a copy up.
+// EndLease ends a lease: it releases a lock, closes a session, returns a delegation, or discards a copy that it
+// stands for.
 type EndLease struct{ Token uint64 }
 
 func (c *EndLease) code(x *codec.Coder) { x.Uint(&c.Token) }
@@ -77,26 +83,30 @@ func (c *EndLease) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
+// endLease deletes a lease with all that it holds, and tells whether there was one.
 func (tx *transaction) endLease(token uint64) bool {
-	tx.tree.EndCopy(token)
+	tx.tree.EndCopy(token) // discards the copy, if the lease stands for one
 	l, ok := tx.leases.Delete(token)
 	if ok && l.IsDelegation() {
 		tx.unindexDelegation(token)
 	}
-	for _, p := range orZero(l).Pins {
+	for _, p := range orZero(l).Pins { // those of the command Pin
 		tx.tree.Unpin(p.Inode)
 	}
-	for _, inode := range tx.open.PinnedBy(token) {
+	for _, inode := range tx.open.PinnedBy(token) { // the open files of a mount
 		tx.finishAbandonedSave(l, inode)
 		tx.unpin(token, inode)
 	}
 	return ok
 }
 
-// ExpireLease ends a lease, unless it was renewed since the leader looked.
+// ExpireLease ends a lease whose time has run out, unless it was renewed since the leader looked. With File, a
+// session is kept, and only loses something (mount_unresponsive.go).
 type ExpireLease struct {
-	Token, Renewals uint64
-	File            *uint64 // unless nil, the session stays: it loses this file with its locks, or for 0 becomes silent
+	Token, Renewals uint64 // Renewals is the count that the leader saw
+	// File is nil to end the lease. A pointer to an inode takes that file and its locks from the session. A pointer
+	// to 0 marks the session as silent: past its time, so that it loses a file once others edit it.
+	File *uint64 // from level 10 on
 }
 
 func (c *ExpireLease) code(x *codec.Coder) {
@@ -109,18 +119,18 @@ func (c *ExpireLease) tailLevel() uint64 { return levelOfInodeTail(c.File) }
 
 func (c *ExpireLease) apply(tx *transaction) (Result, error) {
 	switch l, ok := tx.leases.Get(c.Token); {
-	case !ok || l.Renewals != c.Renewals:
+	case !ok || l.Renewals != c.Renewals: // ended or renewed meanwhile: nothing to do
 	case c.File != nil && tx.level >= dfs.Level012 && *c.File == 0:
 		tx.silence(l)
 	case c.File != nil && tx.level >= dfs.Level012:
 		tx.revokeFile(c.Token, *c.File)
-	case c.File != nil:
+	case c.File != nil: // below level 13, only the locks on the file are revoked
 		tx.open.Revoke(c.Token, *c.File)
 		tx.unlocked = true
-	case l.Delegation.Write && tx.level >= dfs.ReplayLevel:
+	case l.Delegation.Write && tx.level >= dfs.ReplayLevel: // the lease stays, so that the mount can still store its queue
 		tx.revoke(l)
 	default:
-		tx.rememberLocks(c.Token)
+		tx.rememberLocks(c.Token) // for ReclaimLocks
 		tx.endLease(c.Token)
 	}
 	return Result{}, nil
@@ -179,7 +189,7 @@ func (c *Unpin) apply(tx *transaction) (Result, error) {
 	})
 }
 
-// tenant returns the key that has made a key, or else the key itself.
+// tenant returns the key against whose limits a key's leases count: the key that has made it, or else the key itself.
 func (s *tables) tenant(id dfs.KeyID) dfs.KeyID {
 	return cmp.Or(orZero(s.keys.Get(id)).Maker, id)
 }

@@ -35,6 +35,7 @@ func (c *ExchangeNames) apply(tx *transaction) (Result, error) {
 	if pathA.Within(pathB) || pathB.Within(pathA) {
 		return Result{}, dfs.Errorf(dfs.Invalid, "%s and %s cannot be exchanged: one is inside the other", pathA, pathB)
 	}
+	// Each must be allowed to bring its tags, ACL and settings to the other's path.
 	if err := cmp.Or(tx.checkMoved(a, pathA, pathB), tx.checkMoved(b, pathB, pathA)); err != nil {
 		return Result{}, err
 	}
@@ -84,8 +85,8 @@ func (tx *transaction) chmodded(old, set dfs.Attributes, remove []string) (dfs.A
 
 // inheritPosix adds to the attributes of a new file what it keeps of the one that it replaces: the long
 // form of its name and, unless it brings a mode, its ACL.
-func inheritPosix(own, old dfs.Attributes) (dfs.Attributes, error) {
-	_, bringsMode := own.Mode()
+func inheritPosix(given, old dfs.Attributes) (dfs.Attributes, error) {
+	_, bringsMode := given.Mode()
 	kept := make(map[string]string)
 	for name, value := range old.All() {
 		if name == dfs.AttrAccessACL && !bringsMode || strings.HasPrefix(name, dfs.AttrLongNamePrefix) {
@@ -93,8 +94,8 @@ func inheritPosix(own, old dfs.Attributes) (dfs.Attributes, error) {
 		}
 	}
 	if len(kept) == 0 {
-		return own, nil
+		return given, nil
 	}
-	maps.Insert(kept, own.All())
+	maps.Insert(kept, given.All())
 	return dfs.NewAttributes(kept)
 }

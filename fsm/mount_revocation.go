@@ -86,7 +86,7 @@ func (tx *transaction) checkUnchanged(o *Operation, conditions OperationConditio
 	for name, wanted := range o.Attributes.All() {
 		now, _ := f.Attributes().Get(name)
 		previous, _ := conditions.Previous.Get(name)
-		if now != previous && now != wanted {
+		if now != previous && now != wanted { // somebody else has set a third value
 			return changedByAnother(f.path)
 		}
 	}
@@ -114,6 +114,7 @@ func (tx *transaction) backdate(o *Operation, shown int64) (restore func()) {
 	}
 }
 
+// stampInodesWith sets the time, in Unix milliseconds, that the tree gives to the inodes that change from now on.
 func (tx *transaction) stampInodesWith(clock int64) {
 	moment := tree.Moment{Clock: clock, Changes: tx.invalidated}
 	if tx.level >= dfs.Level012 {
@@ -140,6 +141,7 @@ func (tx *transaction) timeOfWrite(c *Write, old *tree.Inode, path dfs.Path) int
 	if !ok || tx.level < dfs.ReplayLevel || !l.Delegation.Write || l.Delegation.Revoked {
 		return tx.clock
 	}
+	// It is not the first content, the file is deleted or outside the delegation, or its ctime is too old.
 	if old.Size > 0 || path.IsZero() || !path.Within(l.Delegation.Dir) || old.CTime() < tx.clock-maxBackdating {
 		return tx.clock
 	}

@@ -11,6 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file has the open files and the file locks of mounts. A mount's session pins each file that it has open, and
+// may hold locks of fcntl(2) and flock(2) on it. Both are in the table tx.open.
+
 // ownSession refuses a token that is no session of the caller.
 func (tx *transaction) ownSession(session uint64) error {
 	if l, ok := tx.leases.Get(session); !ok || l.Key != tx.acting.Key() || !l.IsSession() {
@@ -19,12 +22,12 @@ func (tx *transaction) ownSession(session uint64) error {
 	return nil
 }
 
-// admitOpen tells whether a session may have more pins and locks.
+// admitOpen refuses a session that is not the caller's, or that has no room for so many more pins and locks.
 func (tx *transaction) admitOpen(session uint64, more int) error {
 	if err := tx.ownSession(session); err != nil || more <= 0 {
 		return err
 	}
-	ofKey := 0
+	ofKey := 0 // counted only if the total is high enough for the limit of a key to matter
 	if tenant := tx.tenant(tx.acting.Key()); tenant != "" && tx.open.Len()+more > openfiles.MaxOfKey {
 		for _, l := range tx.leases.Scan {
 			if tx.tenant(l.Key) == tenant {
@@ -38,6 +41,7 @@ func (tx *transaction) admitOpen(session uint64, more int) error {
 	return nil
 }
 
+// pin records that a session has a file open at a path. A second call only changes the path.
 func (tx *transaction) pin(session uint64, file *tree.Inode, path dfs.Path) {
 	p, _ := tx.open.PinOf(session, file.ID)
 	p.Inode, p.Session, p.Path = file.ID, session, path
@@ -46,7 +50,8 @@ func (tx *transaction) pin(session uint64, file *tree.Inode, path dfs.Path) {
 	}
 }
 
-// markPin changes Missed or Saving of a pin, if the session has one on the file.
+// markPin changes a session's pin on a file, if there is one: its field Missed (see overtakePins) or Saving (see
+// s3_saves.go). It does nothing below level 13.
 func (tx *transaction) markPin(session, inode uint64, mark func(*openfiles.Pin)) {
 	old, pinned := tx.open.PinOf(session, inode)
 	if !pinned || tx.level < dfs.Level012 {
@@ -232,6 +237,7 @@ func (c *LockFile) apply(tx *transaction) (Result, error) {
 	if err := tx.admitOpen(session, pins+plan.Growth); err != nil {
 		return Result{}, err
 	}
+	// Validation ends here, and the changes begin.
 	if pins > 0 {
 		tx.pin(session, f.Inode, f.path)
 	}
@@ -239,8 +245,8 @@ func (c *LockFile) apply(tx *transaction) (Result, error) {
 		tx.markPin(session, inode, func(p *openfiles.Pin) { p.Missed = 0 })
 	}
 	tx.open.Apply(plan)
-	tx.open.Forfeit(inode, &c.Lock)
-	tx.unlocked = tx.unlocked || c.Lock.Kind != dfs.LockExclusive
+	tx.open.Forfeit(inode, &c.Lock)                               // conflicting locks of expired sessions can no longer be reclaimed
+	tx.unlocked = tx.unlocked || c.Lock.Kind != dfs.LockExclusive // a shared lock may have replaced an exclusive one
 	return Result{ID: inode}, nil
 }
 

@@ -14,6 +14,7 @@ import (
 // lock, and an open file only when somebody else has edited that file since its last renewal. The leader measures
 // the silence (namenode/internal/leader/leases.go); this file has what it needs to know.
 
+// codeInodeTail codes an optional inode number at the end of a command.
 func codeInodeTail(x *codec.Coder, inode **uint64) {
 	codec.Tail(x, dfs.ConvergenceLevel, inode, (*codec.Coder).Uint)
 }
@@ -39,7 +40,7 @@ func (s *State) RevokedLocks(session uint64) []uint64 { return s.open.Revoked(se
 // OpenFilesOf tells whether a session has pinned files, whether it has locked any, and whether it keeps any that is deleted.
 func (s *State) OpenFilesOf(l *lease.Lease) (pins, locks, deleted bool) {
 	pinned := s.open.PinnedBy(l.Token)
-	locks = s.open.Count(l.Token) > len(pinned)
+	locks = s.open.Count(l.Token) > len(pinned) // Count is pins plus locks
 	for _, p := range l.Pins {
 		pinned = append(pinned, p.Inode)
 	}
@@ -49,7 +50,7 @@ func (s *State) OpenFilesOf(l *lease.Lease) (pins, locks, deleted bool) {
 
 // CrowdingLeases returns the leases that count towards a limit of leases, pins or locks that is nearly reached.
 func (s *State) CrowdingLeases() (tokens []uint64) {
-	nearly := func(used, limit int) bool { return used > limit-limit/8 }
+	nearly := func(used, limit int) bool { return used > limit-limit/8 } // more than seven eighths
 	leases := make(map[dfs.KeyID]int)
 	open := make(map[dfs.KeyID]int)
 	for _, l := range s.leases.Scan {
@@ -82,6 +83,7 @@ func (s *State) ExclusiveInTheWay(command Command, by access.Caller) (tokens []u
 		return s.ExclusiveHolders(open.Path)
 	}
 	for _, l := range s.leases.Scan {
+		// Only an exclusive session has a Root.
 		if l.Root != 0 && slices.ContainsFunc(paths, func(path dfs.Path) bool { return !path.IsZero() && l.Overlaps(path, deep) }) {
 			tokens = append(tokens, l.Token)
 		}
@@ -126,7 +128,7 @@ func (s *State) mustBeUnlocked(command Command) (paths []dfs.Path, deep bool) {
 	case *Copy:
 		condition, deep = c.If, true
 	}
-	if !condition.Unlocked {
+	if !condition.Unlocked { // locks bind only a command that asks for that
 		return nil, false
 	}
 	f, _ := s.footprintOf(command)
@@ -146,7 +148,7 @@ func (tx *transaction) overtakePins(inode, writer uint64) {
 			tx.markPin(pin.Session, inode, func(p *openfiles.Pin) { p.Missed = 0 })
 		case l.Silent:
 			tx.revokeFile(pin.Session, inode)
-		default:
+		default: // Missed exceeds Renewals until the session renews
 			tx.markPin(pin.Session, inode, func(p *openfiles.Pin) { p.Missed = l.Renewals + 1 })
 		}
 	}

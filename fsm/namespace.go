@@ -51,12 +51,13 @@ func (c *Mkdir) permit(v View) error {
 		return err
 	}
 	attributes := orZero(c.Conditions).Attributes
-	if _, object := attributes.Get(dfs.AttrETag); object {
+	if _, object := attributes.Get(dfs.AttrETag); object { // S3 puts the directory as an object
 		if err := v.authorizeTags(attributes, c.Path.Parent(), c.Path.Name()+"/"); err != nil {
 			return err
 		}
 	}
 	_, expires := attributes.Get(dfs.AttrLifecycle)
+	// Settings such as lifecycle rules can delete files, so the right to add is not enough.
 	if expires && v.state.level >= ProtocolsLevel || attributes.HasSettings() && v.state.level >= GrantsLevel {
 		return cmp.Or(v.Authorize(dfs.RightWrite, c.Path), v.authorizeSettings(c.Path, attributes))
 	}
@@ -83,16 +84,18 @@ func (c *Mkdir) apply(tx *transaction) (Result, error) {
 	if err := cmp.Or(err, rejection, tx.checkPolicy(attributes), checkAnchor(c.Path, orZero(conditions.Anchor), len(at.Missing)-1), tx.checkCondition(&conditions.If, nil, c.Path, false)); err != nil {
 		return Result{}, err
 	}
-	bare := !attributes.HasPermissions()
+	bare := !attributes.HasPermissions() // the caller names no owner, mode or ACL
 	if len(at.Missing) > 0 {
 		if attributes, err = tx.ownDirectory(at, c.Path, attributes); err != nil {
 			return Result{}, err
 		}
 	}
+	// Validation ends here. At.Missing includes the directory itself, so it is empty if that exists.
 	dir, _ := tx.tree.DirectoryByID(tx.makeParents(at, c.Path, conditions.Anchor != nil))
 	if len(at.Missing) == 0 {
 		attributes = dir.Attributes()
-	} else if bare && dir.Private() && !isUploadDir(c.Path) { // a versioned bucket had it, and it guards versions
+		// The directory comes back private, as a versioned bucket remembers it.
+	} else if bare && dir.Private() && !isUploadDir(c.Path) {
 		attributes, _ = attributes.WithoutPermissions().Change(dir.Attributes(), nil)
 		attributes = cmp.Or(attributes, dir.Attributes()) // together they are too many
 	}
@@ -155,7 +158,7 @@ func (c *Delete) permit(v View) error {
 // check finds what is to be deleted. It changes nothing.
 func (c *Delete) check(tx *transaction) (*tree.Inode, error) {
 	conditions := orZero(c.Conditions)
-	if dir := tx.emptyFolder(c.Path); dir != nil {
+	if dir := tx.emptyFolder(c.Path); dir != nil { // it holds only the hidden file of an S3 folder, so it counts as empty
 		return dir, tx.checkCondition(&conditions.If, dir, c.Path, true)
 	}
 	n, err := tx.tree.Deletable(c.Path, c.Recursive)
@@ -299,7 +302,7 @@ func (tx *transaction) rename(from, to dfs.Path, how dfs.Placing, trash bool) er
 	if err := tx.tree.MoveWith(n, from, to, at, tx.supersession(to, trash)); err != nil {
 		return err
 	}
-	if at.Old != nil && (at.Old.Directory || n.Directory) {
+	if at.Old != nil && (at.Old.Directory || n.Directory) { // else the Rename event implies the replacement
 		tx.emit(event.Event{Type: event.Delete, Path: to})
 		tx.recordDeparture(at.Old, to, dfs.Path{})
 		tx.notifyRemoved(to, at.Old)
@@ -358,7 +361,7 @@ func (c *SetReplication) apply(tx *transaction) (Result, error) {
 	if err := cmp.Or(checkProtection(n, c.Replication, c.Path), tx.tree.CheckSpaceExactly(n.Location(), &changed, nil)); err != nil {
 		return Result{}, err
 	}
-	tx.store.AbandonWeaker(tx.now(), c.Replication)
+	tx.store.AbandonWeaker(tx.now(), c.Replication) // stripes being encoded may be less durable than the new replication
 	tx.tree.Modify(n, &changed)
 	tx.emit(event.Event{Type: event.Attributes, Path: c.Path})
 	return Result{}, nil
@@ -382,26 +385,26 @@ func (c *SetAttributes) code(x *codec.Coder) {
 // permit needs the S3 action of each attribute that has one, such as PutObjectTagging for tags. If every attribute
 // has one and the target is still at c.Path, that is enough. Otherwise it also needs the right to edit the target.
 func (c *SetAttributes) permit(v View) error {
-	_, _, edit := v.find(dfs.RightWrite, c.Target)
+	_, _, editErr := v.find(dfs.RightWrite, c.Target)
 	n, path, err := v.state.tree.Changeable(c.Path, c.Inode)
 	if err != nil {
-		return edit
+		return editErr
 	}
 	actions := attributeActionsOf(n.Directory, c.Set, c.Remove)
 	for _, action := range actions {
 		q := v.requestAt(action, dfs.RightWrite, path, n)
 		q.Name = strings.TrimSuffix(q.Name, "/")
 		if action != "" && !v.Allows(q) {
-			return cmp.Or(edit, v.rejection(q))
+			return cmp.Or(editErr, v.rejection(q))
 		}
 	}
 	if n.Directory {
 		if err := v.authorizeSettings(path, c.Set, c.Remove...); err != nil {
-			return cmp.Or(edit, err)
+			return cmp.Or(editErr, err)
 		}
 	}
-	if actions == nil || actions[0] == "" || path != c.Path {
-		return edit
+	if actions == nil || actions[0] == "" || path != c.Path { // "" sorts first, and stands for attributes without an action
+		return editErr
 	}
 	return nil
 }
@@ -508,6 +511,7 @@ func (c *TakeSnapshot) permit(v View) error {
 	return err
 }
 
+// isUndo tells whether this is an undo snapshot: one of the root that the cluster takes by itself, for admins only.
 func (c *TakeSnapshot) isUndo(level uint64) bool {
 	return level >= dfs.Level012 && c.Path.IsRoot() && dfs.IsUndoSnapshot(c.Name)
 }

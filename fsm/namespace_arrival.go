@@ -30,7 +30,7 @@ func (tx *transaction) checkMoved(n *tree.Inode, from, to dfs.Path) error {
 	switch {
 	case tx.level < GrantsLevel || from == to:
 		return nil
-	case n.Linked():
+	case n.Linked(): // it has hard links
 		return tx.checkAnyAttributes(n, to)
 	case n.Directory:
 		return cmp.Or(tx.acting.authorizeBucketsOf(n, from, to), tx.acting.authorizeRulesOf(n, to), tx.checkAnyAttributes(n, to))
@@ -62,6 +62,7 @@ func (tx *transaction) checkOwnAttributes(n *tree.Inode, path dfs.Path) error {
 
 // checkAnyAttributes is checkOwnAttributes for a tree, or a file with several names.
 func (tx *transaction) checkAnyAttributes(n *tree.Inode, path dfs.Path) error {
+	// After the tags, ACLs matter only if there are files, and some bucket has object ACLs.
 	if err := tx.acting.authorizeAnyTags(n, path); err != nil || tx.buckets.ObjectACLs == 0 || !tx.holdsFiles(n) {
 		return err
 	}
@@ -152,6 +153,7 @@ func (v View) authorizeRulesOf(top *tree.Inode, to dfs.Path) error {
 // authorizeBucketsOf keeps a tree from bringing access settings or object lock into a directory that the
 // caller does not own.
 func (v View) authorizeBucketsOf(top *tree.Inode, from, to dfs.Path) error {
+	// It is allowed within one directory, to an owner of the target, and for a tree without such buckets.
 	if from.Parent() == to.Parent() || v.May(dfs.RightOwn, to) || !v.state.holdsAccessSettings(top) && !v.state.tree.HoldsObjectLock(top) {
 		return nil
 	}

@@ -23,8 +23,8 @@ type Copy struct {
 	From, To dfs.Path
 	dfs.Placing
 	Recursive bool
-	Job       uint64
-	Limit     int // names of a step
+	Job       uint64 // 0 in the first command, and then the Result.ID that it returned
+	Limit     int    // how many names one step copies
 }
 
 func (c *Copy) code(x *codec.Coder) {
@@ -81,7 +81,7 @@ func (c *Copy) apply(tx *transaction) (Result, error) {
 	if err := cmp.Or(tx.checkDisplaced(at, source.Inode, c.To.String()), tx.acting.authorizeTagsOf(source.Inode, c.To)); err != nil {
 		return Result{}, err
 	}
-	original := *tx.copyAdapter(c)(source.Inode)
+	original := *tx.copyAdapter(c)(source.Inode) // the source, with the attributes that a copy gets
 	if !original.Symlink {
 		attributes, err := tx.inherit(original.Attributes(), at.Old)
 		if err != nil {
@@ -95,6 +95,7 @@ func (c *Copy) apply(tx *transaction) (Result, error) {
 	return Result{ID: made.Version()}, nil
 }
 
+// begin starts the job that copies a directory, and makes its first step.
 func (c *Copy) begin(tx *transaction, source tree.Ref) (result Result, err error) {
 	job := &lease.Lease{Key: tx.acting.Key(), Seconds: copySeconds, Source: c.From}
 	if err := tx.leases.Admit(job, tx.tenant); err != nil {
@@ -110,6 +111,7 @@ func (c *Copy) begin(tx *transaction, source tree.Ref) (result Result, err error
 	return c.step(tx, job.Token)
 }
 
+// step copies more names into a hidden staging area. Once that is complete, a last step moves it to c.To.
 func (c *Copy) step(tx *transaction, job uint64) (Result, error) {
 	top, complete := tx.tree.Staging(job)
 	if l, ok := tx.leases.Get(job); top == nil || !ok || l.Source != c.From {
@@ -123,7 +125,7 @@ func (c *Copy) step(tx *transaction, job uint64) (Result, error) {
 		return Result{ID: job, More: true}, nil
 	}
 	at, err := tx.locationFor(top, c.From, c.To, &c.Placing, false)
-	buckets, rejection := tx.revivals(c, job)
+	buckets, rejection := tx.revivals(c, job) // buckets that come back from a snapshot get their settings back
 	if err := cmp.Or(err, tx.acting.authorizeTagsOf(top, c.To), rejection); err != nil {
 		return Result{}, err
 	}

@@ -19,7 +19,7 @@ func notInTrash(id string) error {
 
 // Restore moves something out of the trash to a path that is free, and makes missing parents.
 type Restore struct {
-	ID string
+	ID string // of the item in the trash
 	To dfs.Path
 }
 
@@ -35,9 +35,9 @@ func (c *Restore) permit(v View) error {
 	switch {
 	case err != nil || item == nil:
 		return err
-	case item.Path == c.To:
+	case item.Path == c.To: // it goes back to where it was
 		return cmp.Or(v.authorize(v.requestTree(iam.PutObject, dfs.RightAdd, c.To, n)), v.authorizeOrigin(item, n, c.To))
-	case n.Directory && v.state.level >= GrantsLevel:
+	case n.Directory && v.state.level >= GrantsLevel: // a directory goes elsewhere
 		if inside, _ := v.state.tree.Usage(n); inside.Snapshots > 0 && !v.May(dfs.RightWrite, c.To) {
 			return dfs.Errorf(dfs.Forbidden, "key %s may only add at %s, and this directory has snapshots; restore it where the key may write, and copy it from there", v.Key(), c.To)
 		}
@@ -60,16 +60,17 @@ func (c *Restore) apply(tx *transaction) (Result, error) {
 	if err := cmp.Or(tx.checkDisplaced(at, n, c.To.String()), tx.checkMoved(n, item.Path, c.To)); err != nil {
 		return Result{}, err
 	}
-	var governed []uint64
+	// A caller who may only add must not bring settings, such as lifecycle rules: these directories lose theirs.
+	var withSettings []uint64
 	if n.Directory && tx.mayOnlyAdd(c.To) {
-		if governed, err = tx.directoriesWithSettings(n, c.To); err != nil {
+		if withSettings, err = tx.directoriesWithSettings(n, c.To); err != nil {
 			return Result{}, err
 		}
 	}
 	if err := tx.reveal(n, item.Path, c.To, tx.tree.ParentsFromTrash(at, c.To, item, n)); err != nil {
 		return Result{}, err
 	}
-	for _, dir := range governed {
+	for _, dir := range withSettings {
 		tx.dropSettings(dir)
 	}
 	return Result{}, nil

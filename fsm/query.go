@@ -31,7 +31,7 @@ type File struct {
 	FirstChunk *int
 	GrownFrom  uint64 // see tree.Inode.GrownFrom
 
-	Under          uint64   // in a Walk: the directory for State.PolicyIn
+	Under          uint64   // in a Walk: the inode of the directory whose storage policy holds for it
 	Names          []string // in a Walk: the paths that lead to it; for a noncurrent version, that of its key
 	OwnReplication bool     // in a Walk: see tree.Inode.OwnReplication
 
@@ -123,7 +123,7 @@ func (s *State) filePart(n *tree.Inode, path dfs.Path, offset int64, limit int) 
 		offset = 0
 		ids, plain = n.PlainList(s.chunkSize)
 	}
-	if !plain {
+	if !plain { // not a list of whole chunks, or too long: describe it by extents
 		ids, file.Extents, file.From = nil, []dfs.Extent{}, min(offset, n.Size)
 		n.Extents(offset, s.chunkSize, func(x dfs.Extent) bool {
 			if len(ids) == limit {

@@ -15,6 +15,9 @@ import (
 // it. Each of them counts once in Refs, but files that share an owning page count twice together.
 // Reclaim goes by Refs, repair by Walk, and Miscounted compares the two.
 
+// An owning page is a piece of a large file's extent list that versions of the file share, and that holds the
+// references to its chunks for all of them.
+
 // references is what the tree may do to the chunk table.
 type references struct {
 	store *storage.ChunkMap
@@ -65,7 +68,7 @@ func (s *State) walk(distinct bool, fn func(*File) bool) {
 		return true
 	}
 	s.tree.Holdings(func(h tree.Holding) bool {
-		if !h.Wanted || h.Symlink {
+		if !h.Wanted || h.Symlink { // Wanted: somebody can still read it, or get it back
 			return true
 		}
 		file = File{
@@ -80,11 +83,12 @@ func (s *State) walk(distinct bool, fn func(*File) bool) {
 			})
 		}
 		switch {
+		// Rest skips what it has visited for the same lineage. That of a noncurrent version goes by its key.
 		case distinct && h.IsNoncurrent() && len(file.Names) > 0:
 			visited.Rest(h.Inode, lineage{file.Under, file.Names[0], h.Replication}, add)
 		case distinct && h.IsNoncurrent():
 			visited.Rest(h.Inode, lineage{file.Under, "", h.Replication}, add)
-		case distinct && h.Died != 0:
+		case distinct && h.Died != 0: // only snapshots show it
 			visited.Rest(h.Inode, lineage{file.Under, h.Name, h.Replication}, add)
 		default:
 			for _, id := range h.Chunks() {

@@ -85,10 +85,10 @@ func (m *Machine) Listen(by access.Caller, l *Listener, since string) (heard []N
 
 // misses tells whether a gap may stand for events that the listener wants.
 func (l *Listener) misses(gap *outbox.Record) bool {
-	if strings.HasPrefix(l.Root.String()+"/", gap.Key+"/") {
+	if strings.HasPrefix(l.Root.String()+"/", gap.Key+"/") { // the tree is the directory of the buckets, or above it
 		return true
 	}
-	kind, _, _ := strings.Cut(gap.Name, ":")
+	kind, _, _ := strings.Cut(gap.Name, ":") // such as ObjectCreated
 	wantsKind := slices.ContainsFunc(l.Events, func(name string) bool { return strings.HasPrefix(name, kind) })
 	_, key, inside := l.split(gap.Key + "/")
 	return wantsKind && inside && (strings.HasPrefix(key, l.Prefix) || strings.HasPrefix(l.Prefix, key))
@@ -108,7 +108,7 @@ func (l *Listener) split(name string) (bucket, key string, ok bool) {
 // but no grant to everybody does: events say who has done what, and from where.
 func (v View) listenRequest(l *Listener, bucket dfs.Path) *access.Request {
 	q := v.request(iam.ListenBucketNotification, dfs.RightRead, bucket, "")
-	q.Versions = true
+	q.Versions = true // so that no grant to dfs.Anonymous counts
 	if l.Dir == bucket {
 		q.Path = l.watched()
 	}
@@ -147,6 +147,7 @@ func (l *Listener) selects(r *outbox.Record) (bucket dfs.Path, key string, ok bo
 		return bucket, "", false
 	}
 	ofBucket := r.Name == iam.BucketCreated || r.Name == iam.BucketRemoved
+	// Only an event of a bucket has no key, and only other events are filtered by prefix and suffix.
 	if ofBucket != (key == "") || !ofBucket && (!strings.HasPrefix(key, l.Prefix) || !strings.HasSuffix(key, l.Suffix)) {
 		return bucket, "", false
 	}
@@ -168,6 +169,7 @@ func (v View) hears(by access.Caller, l *Listener, r *outbox.Record) (e Notifica
 	e = r.Event
 	e.Bucket = bucket.Name()
 	e.Key = key
+	// The log index, and below it the event's number in that entry.
 	e.Sequence = r.At.Index<<sequenceShift + min(r.At.Count, 1<<sequenceShift-1)
 	if heard == hearsChange {
 		e.Principal = ""
@@ -218,15 +220,16 @@ func (v View) eventRequests(l *Listener, r *outbox.Record, bucket dfs.Path, key 
 	return q
 }
 
+// hearing decides how much of an event the caller may know.
 func (v View) hearing(q eventRequests, r *outbox.Record) hearing {
 	switch {
-	case v.Denies(&q.listen), q.ofObject && (v.Denies(&q.get) || v.Denies(&q.list)):
+	case v.Denies(&q.listen), q.ofObject && (v.Denies(&q.get) || v.Denies(&q.list)): // any deny wins
 		return hearsNothing
 	case v.Allows(&q.listen):
 		return hearsAll
-	case iam.IsRead(r.Name), !v.Allows(&q.listWatched):
+	case iam.IsRead(r.Name), !v.Allows(&q.listWatched): // a listing shows no reads; and the caller must be allowed to list
 		return hearsNothing
-	case q.ofObject && iam.DescribesObject(r.Name) && !v.Allows(&q.get):
+	case q.ofObject && iam.DescribesObject(r.Name) && !v.Allows(&q.get): // it tells what only a reader may know
 		return hearsNothing
 	}
 	return hearsChange

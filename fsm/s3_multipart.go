@@ -46,6 +46,7 @@ func (v View) authorizeMultipart(c *Mkdir) (begins bool, _ error) {
 	}
 	bucket := c.Path.Parent().Parent()
 	_, missing := v.state.tree.Lookup(c.Path)
+	// Anchor 2: the bucket, two steps up, must exist.
 	begins = missing != nil && orZero(conditions.Anchor) == 2 && !conditions.Attributes.HasSettings()
 	return begins, cmp.Or(v.authorizeObject(iam.PutObject, dfs.RightWrite, bucket, key, nil), v.authorizeTags(conditions.Attributes, bucket, key), v.authorizeImpliedByUpload(conditions.Attributes, bucket, key))
 }
@@ -139,13 +140,13 @@ func (v View) forUploadedKey(q *access.Request) *access.Request {
 	}
 	key, known := attributes.Get(dfs.AttrUploadKey)
 	switch {
-	case known:
+	case known: // ask about that key
 		object.Name += key
 		object.Below = false
 		object.Object = attributes
 		object.Above = slices.Concat(q.Above, v.state.scopesOf(dfs.KeyPath(bucket, key)))
 		object.GrantsOnly = q.GrantsOnly || v.Key() == dfs.Anonymous // what is unfinished is not published
-	case reads:
+	case reads: // ask about every key, also in nested buckets
 		object.Inside = v.state.denyingBelow(bucket)
 	default:
 		return nil
@@ -190,6 +191,7 @@ func (tx *transaction) checkPart(d *destination) error {
 		return err
 	}
 	return tx.tree.CheckSpaceWithin(&slot, func() dfs.Usage {
+		// Count all uploads of the bucket, less those to keys that the caller may not write, plus the new part.
 		sum, _ := tx.tree.Usage(uploads)
 		left := maxUploadsWeighed
 		tx.tree.Children(uploads.ID, "", func(other *tree.Inode) bool {

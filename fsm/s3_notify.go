@@ -89,6 +89,7 @@ func (tx *transaction) notifyPut(dir dfs.Path, key string, n *tree.Inode) {
 	tx.notify(dir, key, tx.putEvent(n), n)
 }
 
+// putEvent returns the event for a new object, named after the caller's S3 operation if there is one.
 func (tx *transaction) putEvent(n *tree.Inode) Notification {
 	e := tx.eventAbout(cmp.Or(tx.acting.operation().Event, iam.ObjectPut), n)
 	if tx.tree.Versioned(n.Parent) {
@@ -126,6 +127,7 @@ func (tx *transaction) notifyBelow(event string, path dfs.Path, dir *tree.Inode,
 	}
 	tx.queueTree(event, path, dir)
 	before := tx.onlyListeners
+	// From level 13 on, queueTree has told the webhooks already, so the walk below is for listeners only.
 	tx.onlyListeners = before || tx.level >= dfs.Level012 || !tx.hasRules(path.Parent())
 	tx.tree.Children(dir.ID, "", func(child *tree.Inode) bool {
 		if below, err := path.Join(child.Name); err == nil { // else no path leads there
@@ -210,7 +212,7 @@ func (tx *transaction) queueBelow(like Notification, scopes []access.Scope, path
 	arrives, prefix := like.Name == iam.ObjectPut, path.String()+"/"
 	tx.tree.Children(dir.ID, "", func(child *tree.Inode) bool {
 		switch {
-		case child.Symlink:
+		case child.Symlink: // is no object
 		case !child.Directory:
 			e := like
 			if arrives {
@@ -235,6 +237,7 @@ func (tx *transaction) webhooksBelow(event string, scopes []access.Scope, dir df
 	for _, scope := range scopes {
 		prefix := strings.TrimPrefix(dir.String()+"/", scope.Dir.String()+"/")
 		for _, rule := range scope.Bucket.Rules {
+			// Either the directory lies within the rule's prefix, or that prefix lies within the directory.
 			if rule.Matches(event, prefix+rule.Suffix) || strings.HasPrefix(rule.Prefix, prefix) && rule.Matches(event, rule.Prefix+rule.Suffix) {
 				names = append(names, rule.Webhook())
 			}
@@ -264,6 +267,8 @@ func (tx *transaction) notifyRemoved(path dfs.Path, n *tree.Inode) {
 		return
 	}
 	if n.Directory {
+		// The directory has left the tree, so keep its settings and its privacy in tx while its entries are
+		// announced.
 		before, guards := tx.departed, tx.departedGuards
 		if tx.hasPrivate() && n.Private() {
 			tx.departedGuards = append(guards, outbox.Guard{Length: len(path.String()), Permissions: n.Attributes().Permissions()})
@@ -285,6 +290,7 @@ func (tx *transaction) notifyRemoved(path dfs.Path, n *tree.Inode) {
 	tx.notifyDeleted(path.Parent(), key, result.Version, result.Marker)
 }
 
+// notifyDeleted tells of a deleted object or, if marked, of a new delete marker.
 func (tx *transaction) notifyDeleted(dir dfs.Path, key string, version dfs.VersionID, marked bool) {
 	e := Notification{Name: iam.ObjectDeleted, VersionID: version.String()}
 	if marked {

@@ -40,7 +40,7 @@ func (r *ObjectRef) missing() error {
 // check evaluates a condition on n, which may be nil.
 func (r *ObjectRef) check(match dfs.ObjectMatch, n *tree.Inode) error {
 	switch {
-	case match == dfs.ObjectMatch{}:
+	case match == dfs.ObjectMatch{}: // no condition
 	case n == nil:
 		return r.missing()
 	case !match.Holds(n.Attributes(), n.Version(), n.Size, time.UnixMilli(n.MTime)):
@@ -107,13 +107,13 @@ func (tx *transaction) objectDestination(bucket dfs.Path, overwrite bool, condit
 	if d.slot.Current != nil && !overwrite {
 		return d, dfs.Errorf(dfs.Exists, "%.200q exists in %s; ask for overwrite to replace it", ref.Key, bucket)
 	}
-	if ref.Version = d.Object.Source; ref.Version != 0 {
+	if ref.Version = d.Object.Source; ref.Version != 0 { // the content is that of an earlier version of the same key
 		if d.source = tx.tree.Version(&d.slot, ref.Version); d.source == nil || d.source.Directory || d.source.IsDeleteMarker() {
 			return d, ref.missing()
 		}
 	}
 	var path dfs.Path
-	if d.Location, path, err = tx.tree.Claim(&d.slot); err != nil {
+	if d.Location, path, err = tx.tree.Claim(&d.slot); err != nil { // only finds the place; it changes nothing
 		return d, err
 	}
 	d.path = path.String()
@@ -136,6 +136,7 @@ func (tx *transaction) clearSlot(slot *tree.Slot) {
 	}
 }
 
+// releaseKey ends a directory's role as the object of a key that ends in a slash. The directory stays.
 func (tx *transaction) releaseKey(slot *tree.Slot, keepVersion bool) {
 	tx.tree.ReleaseKey(slot, keepVersion, tx.clock)
 	tx.emit(event.Event{Type: event.Attributes, Path: slot.Dir})
@@ -178,10 +179,10 @@ func (tx *transaction) publishDirectory(d *destination, path dfs.Path) Result {
 // there is no error, unless it is to have an ETag.
 type DeleteObject struct {
 	ObjectRef
-	Match dfs.ObjectMatch
-	Release
-	Trash   bool // what would be destroyed goes into the trash
-	Expired bool // only if the version is noncurrent, or a delete marker that has no other version
+	Match   dfs.ObjectMatch // a condition on the version; zero for none
+	Release                 // the grounds on which a retention may be overridden
+	Trash   bool            // what would be destroyed goes into the trash
+	Expired bool            // only if the version is noncurrent, or a delete marker that has no other version
 }
 
 func (c *DeleteObject) code(x *codec.Coder) {
@@ -203,11 +204,12 @@ func (c *DeleteObject) apply(tx *transaction) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	n, marks := tx.tree.Version(&slot, c.Version), c.Version == 0 && slot.Config().Versioning != ""
+	n, addsMarker := tx.tree.Version(&slot, c.Version), c.Version == 0 && slot.Config().Versioning != ""
 	if n == nil && c.Match.ETag != "" && tx.level >= dfs.Level012 {
 		return Result{}, c.missing()
 	}
-	if n == nil && (!marks || c.Match != dfs.ObjectMatch{} || c.Expired) {
+	// Nothing is there, which is a success. Only an unconditional delete in a versioned bucket still adds a marker.
+	if n == nil && (!addsMarker || c.Match != dfs.ObjectMatch{} || c.Expired) {
 		return Result{Version: c.Version}, nil
 	}
 	if err := c.check(c.Match, n); err != nil {
@@ -222,7 +224,7 @@ func (c *DeleteObject) apply(tx *transaction) (Result, error) {
 		how = tx.supersession(slot.TrashPath(n), true)
 	}
 	switch {
-	case marks:
+	case addsMarker:
 		result.Version, result.Marker = tx.markDeleted(&slot, how), true
 	case n.Directory:
 		err = tx.deleteDirectory(&slot)
@@ -248,7 +250,7 @@ func (tx *transaction) objectRemoved(c *DeleteObject, slot *tree.Slot, result Re
 	} else {
 		tx.notifyDeleted(slot.Dir, slot.Rest, result.Version, result.Marker && c.Version == 0)
 	}
-	if slot.Missing() > 0 {
+	if slot.Missing() > 0 { // its directory did not exist, so there is nothing to prune
 		return
 	}
 	dir, _ := tx.tree.Directory(slot.Dir) // nil if deleteDirectory has removed it
@@ -258,6 +260,7 @@ func (tx *transaction) objectRemoved(c *DeleteObject, slot *tree.Slot, result Re
 	}
 }
 
+// removeDirectory deletes a directory. A file that had to take an alias because of it gets its name back.
 func (tx *transaction) removeDirectory(dir *tree.Inode, path dfs.Path) {
 	tx.remove(dir, path, false)
 	if from, err := path.Parent().Join(tx.tree.Unalias(dir.Parent, dir.Name)); err == nil {
@@ -319,7 +322,7 @@ func (tx *transaction) destroyVersion(c *DeleteObject, slot *tree.Slot, n *tree.
 	at, path, err := tx.tree.Claim(slot)
 	forQuota := at
 	if !how.TrashAs.IsZero() {
-		forQuota.Old = nil
+		forQuota.Old = nil // what goes into the trash frees nothing
 	}
 	if err := cmp.Or(err, tx.tree.CheckPromotion(forQuota, heir)); err != nil {
 		return err
@@ -337,10 +340,10 @@ type UpdateObject struct {
 	ObjectRef
 	Set       dfs.Attributes
 	Remove    []string
-	Retention *dfs.Retention
-	Hold      *bool
-	Release
-	Match *dfs.ObjectMatch // from level 12 on
+	Retention *dfs.Retention   // nil leaves it as it is
+	Hold      *bool            // the legal hold; nil leaves it as it is
+	Release                    // the grounds on which a retention may be shortened
+	Match     *dfs.ObjectMatch // from level 12 on
 }
 
 func (c *UpdateObject) code(x *codec.Coder) {
@@ -367,7 +370,7 @@ func (c *UpdateObject) permit(v View) (err error) {
 		err = cmp.Or(err, v.authorizeObject(action, right, c.Bucket, c.Key, n))
 	}
 	actions := attributeActionsOf(false, c.Set, c.Remove)
-	if actions == nil && c.Retention == nil && c.Hold == nil {
+	if actions == nil && c.Retention == nil && c.Hold == nil { // a command that changes nothing still needs some right
 		actions = []string{iam.DeleteObjectTagging}
 	}
 	if v.state.level >= dfs.Level011 && v.Context().Get(iam.Operation) == "PutObjectTagging" && slices.Contains(actions, iam.DeleteObjectTagging) {
@@ -380,7 +383,7 @@ func (c *UpdateObject) permit(v View) (err error) {
 			demand(c.action(action), dfs.RightWrite)
 			continue
 		}
-		demand(iam.PutObject, dfs.RightWrite)
+		demand(iam.PutObject, dfs.RightWrite) // an attribute without an action of its own
 		err = cmp.Or(err, v.Authorize(dfs.RightWrite, dfs.KeyPath(c.Bucket, c.Key)))
 	}
 	if n != nil && n.Directory {
@@ -416,6 +419,7 @@ func (c *UpdateObject) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	if c.Retention != nil || c.Hold != nil {
+		// Hold is true, so that any change of a lock, even a removal, needs a bucket with object lock.
 		if err := tx.checkNewLock(&slot, c.Bucket, dfs.ObjectLock{Retention: orZero(c.Retention), Hold: true}); err != nil {
 			return Result{}, err
 		}
@@ -444,6 +448,7 @@ func (c *UpdateObject) apply(tx *transaction) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	// Validation ends here, and the changes begin.
 	changed := *n
 	changed.SetAttributes(attributes)
 	changed.SetLock(lock)
@@ -451,7 +456,7 @@ func (c *UpdateObject) apply(tx *transaction) (Result, error) {
 	if path, err := slot.Dir.Join(n.Name); n.Directory {
 		tx.emit(event.Event{Type: event.Attributes, Path: slot.Dir})
 	} else if err == nil && n == slot.Current {
-		tx.blindPins(n.ID, path)
+		tx.blindPins(n.ID, path) // hide the change from sessions that may not read this path
 		tx.emit(event.Event{Type: event.Attributes, Path: path})
 	}
 	return Result{Version: versionOf(&slot, n)}, nil

@@ -10,6 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
+// This file authorizes S3 requests that name an object by its key: writes, reads of versions, and changes of locks.
+
 // action returns the form that an action has for what r names.
 func (r *ObjectRef) action(current string) string {
 	if r.Version != 0 {
@@ -27,7 +29,8 @@ func (v View) versionOf(ref *ObjectRef) *tree.Inode {
 	return v.state.tree.Version(&slot, ref.Version)
 }
 
-// authorizeBypass minds the flag only where it matters: tools send it with every request.
+// authorizeBypass authorizes a request to bypass a retention in governance mode. It ignores Release.Bypass if n has
+// no such retention, because tools send that flag with every request.
 func (v View) authorizeBypass(ref *ObjectRef, release Release, n *tree.Inode) error {
 	if !release.Bypass || n == nil || n.Lock().Mode != dfs.Governance {
 		return nil
@@ -63,6 +66,7 @@ func (v View) authorizeObjectWrite(path dfs.Path, overwrite bool, t *dfs.Conditi
 	}
 	slot, _ := v.state.tree.Locate(path, t.Object.Key) // without the bucket it is empty
 	right := dfs.RightAdd
+	// To replace an object, to set a condition or to set a lock needs more than the right to add.
 	if overwrite && slot.Current != nil || t.Object.Match != (dfs.ObjectMatch{}) || t.Object.Lock != (dfs.ObjectLock{}) {
 		right = dfs.RightWrite
 	}
@@ -70,7 +74,7 @@ func (v View) authorizeObjectWrite(path dfs.Path, overwrite bool, t *dfs.Conditi
 		err = cmp.Or(err, v.authorizeObject(action, right, path, t.Object.Key, slot.Current))
 	}
 	demand(iam.PutObject, right)
-	if t.Object.Source != 0 {
+	if t.Object.Source != 0 { // the content is copied from that version
 		err = cmp.Or(err, v.authorizeObject(iam.GetObjectVersion, dfs.RightRead, path, t.Object.Key, v.state.tree.Version(&slot, t.Object.Source)))
 	}
 	if t.Object.Lock.Mode != "" {
@@ -85,7 +89,7 @@ func (v View) authorizeObjectWrite(path dfs.Path, overwrite bool, t *dfs.Conditi
 		at := dfs.KeyPath(path, t.Object.Key)
 		err = cmp.Or(err, v.Authorize(dfs.RightWrite, at), v.authorizeSettings(at, t.Attributes))
 	}
-	if slot.Blocker != nil { // its path changes
+	if slot.Blocker != nil { // a file with the name of a needed directory is moved aside, so its path changes
 		err = cmp.Or(err, v.authorizeObject(iam.PutObject, dfs.RightWrite, path, v.state.tree.KeyOf(slot.Top, slot.Blocker), slot.Blocker))
 	}
 	if !t.Consume.IsZero() && !v.ownsMultipart(t.Consume) {
@@ -101,6 +105,7 @@ func (v View) findReadable(t Target) (tree.Ref, dfs.Path, error) {
 			return tree.Present(n), t.Path, nil
 		}
 	}
+	// A caller without the right to read may still reach its own multipart upload, and the parts in it.
 	if v.Authorize(dfs.RightRead, t.Path) != nil && (v.ownsMultipart(t.Path) || v.mayReadParts(t.Path.Parent())) {
 		part, err := v.state.tree.Lookup(t.Path)
 		err = cmp.Or(v.authorizeOpen(t.Path), err)

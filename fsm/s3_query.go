@@ -20,9 +20,9 @@ type (
 type Object struct {
 	Entry
 	VersionID dfs.VersionID // 0 in a bucket that was never versioned
-	Latest    bool
-	Marker    bool
-	Prefix    bool
+	Latest    bool          // it is the newest version of its key
+	Marker    bool          // it is a delete marker
+	Prefix    bool          // it is a common prefix, and has only a Name
 	Lock      dfs.ObjectLock
 	Since     time.Time // in a listing, when it became noncurrent
 	Modified  time.Time // as S3 shows it; only a View tells it
@@ -65,7 +65,7 @@ func (v View) Object(ref ObjectRef) (Object, error) {
 	if err != nil {
 		return Object{}, err
 	}
-	if n == nil || ref.Version == 0 && n.IsSpecial() {
+	if n == nil || ref.Version == 0 && n.IsSpecial() { // a FIFO, a socket or a device is no current object
 		return Object{}, ref.missing()
 	}
 	o := objectOf(tree.Object{Key: ref.Key, Record: n, VersionID: versionOf(&slot, n), Latest: n == latest})
@@ -78,6 +78,7 @@ func (v View) Object(ref ObjectRef) (Object, error) {
 			o.Lock.Retention = dfs.Retention{}
 		}
 	}
+	// A current file may stand under an alias, so take its real name.
 	if o.Path = dfs.KeyPath(ref.Bucket, ref.Key).String(); n == slot.Current && !n.Directory {
 		if path, err := slot.Dir.Join(n.Name); err == nil {
 			o.Path = path.String()

@@ -37,7 +37,8 @@ func (v View) mayFinish(path dfs.Path) bool {
 	return v.May(dfs.RightWrite, path) || allows(iam.GetObject) && allows(iam.PutObject)
 }
 
-// makePlaceholder applies the PutFile of an Unfinished MakeNode.
+// makePlaceholder applies the PutFile of an Unfinished MakeNode. A placeholder is the empty version that stands for a
+// file until its content comes.
 func (tx *transaction) makePlaceholder(c *PutFile) error {
 	if err := checkFile(c.Path, c.Replication, c.ChunkSize); err != nil {
 		return err
@@ -51,7 +52,7 @@ func (tx *transaction) makePlaceholder(c *PutFile) error {
 	}
 	d.unfinished = true
 	made := tx.publish(&d, nil)
-	tx.tree.ReleasePlaceholder(tx.tree.Child(made.Parent, c.Path.Name()))
+	tx.tree.ReleasePlaceholder(tx.tree.Child(made.Parent, c.Path.Name())) // takes the default retention off
 	return nil
 }
 
@@ -70,7 +71,7 @@ func (c *FinishSave) apply(tx *transaction) (Result, error) {
 	if err := file.CheckFile(path); err != nil {
 		return Result{}, err
 	}
-	tx.tree.RetainPlaceholder(file, tx.clock)
+	tx.tree.RetainPlaceholder(file, tx.clock) // a file that has stayed empty gets its default retention now
 	tx.notifyCreated(path)
 	for _, p := range tx.open.PinsOf(file.ID) { // the event tells of all commits so far
 		tx.recordSaving(p.Session, file.ID, false)
@@ -78,6 +79,7 @@ func (c *FinishSave) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
+// recordSaving notes in a session's pin whether the session still owes a FinishSave for the file.
 func (tx *transaction) recordSaving(session, inode uint64, saving bool) {
 	tx.markPin(session, inode, func(p *openfiles.Pin) { p.Saving = saving })
 }
@@ -125,10 +127,13 @@ func (tx *transaction) changeAttributes(old *tree.Inode, next dfs.Attributes, pa
 	changed.Implicit = false
 	changed.SetAttributes(next)
 	if rejection := checkAttributes(old, next, path.String()); rejection != nil {
+		// The version is locked. Only a default retention makes an exception, and only if S3 would see the same
+		// object.
 		if tx.level < dfs.SavesLevel || !tx.tree.RetainsByDefault(old) || !old.Attributes().SameObject(next) {
 			return rejection
 		}
 		age := tx.clock - old.MTime
+		// The cluster's clock was set back since, so the age is not known.
 		beforeSetClock := age < 0 && tx.level >= dfs.ClockLevel
 		partOfSave := old.WrittenInPlace() && !old.Lock().Hold && age <= saveGrace.Milliseconds() && !beforeSetClock
 		if !partOfSave {

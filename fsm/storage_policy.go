@@ -7,6 +7,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// A storage policy is an attribute of a directory. It sets the redundancy (replicas or an erasure code) and other
+// storage settings of all below it. For each setting, the nearest directory that has it wins.
+
 // ownPolicy returns the storage policy of a directory itself. Before PolicyLevel the name of the
 // attribute was the user's, so there may be a value that is no policy.
 func (s *tables) ownPolicy(dir *tree.Inode) dfs.StoragePolicy {
@@ -100,6 +103,7 @@ func newPolicyCache(s *tables) policyCache {
 	return policyCache{s, make(map[uint64]directoryRedundancy)}
 }
 
+// in returns the redundancy that holds in a directory, and caches it.
 func (c policyCache) in(directory uint64) directoryRedundancy {
 	r, cached := c.byDirectory[directory]
 	if cached {
@@ -115,10 +119,11 @@ func (c policyCache) in(directory uint64) directoryRedundancy {
 }
 
 // home returns the directory whose policy holds for a record. Among hard links the strongest wins.
+// Died is 0 for a record of the present, and else the epoch since which only snapshots show it.
 func (c policyCache) home(n *tree.Inode, died tree.Epoch) uint64 {
 	home := c.tree.HomeOf(n)
 	switch {
-	case died != 0 && !c.in(home).known:
+	case died != 0 && !c.in(home).known: // only snapshots show it, and its directory is gone
 		return c.tree.HomeOfPast(n)
 	case died == 0 && n.Linked():
 		for _, record := range c.tree.Records(n) {

@@ -21,9 +21,9 @@ type PolicyMode uint8
 // The modes, in the log as these numbers. The last two follow a user's change of a policy, and leave
 // out directories below it that have a redundancy of their own.
 const (
-	RaiseToPolicies  PolicyMode = iota // where a policy names a redundancy; the default is none
-	RaiseToDirectory                   // also to the default
-	MatchDirectory                     // also lower
+	RaiseToPolicies  PolicyMode = iota // only raise, and only where a policy names a redundancy
+	RaiseToDirectory                   // raise, also to the default replication
+	MatchDirectory                     // raise or lower
 )
 
 // ApplyPolicy gives records below a directory the replication of their policy, as that is when the
@@ -61,8 +61,9 @@ func (c *ApplyPolicy) apply(tx *transaction) (result Result, _ error) {
 		if !found || gap.Own || gap.Rejection != nil {
 			continue
 		}
-		tx.store.AbandonWeaker(tx.now(), gap.Wanted)
+		tx.store.AbandonWeaker(tx.now(), gap.Wanted) // stripes being encoded may be less durable than the new replication
 		tx.tree.Replicate(key, uint8(gap.Wanted))
+		// Died is 0 unless only snapshots show the record.
 		if path := tx.tree.PathTo(gap.file); key.Died == 0 && !path.IsZero() {
 			tx.emit(event.Event{Type: event.Attributes, Path: path})
 		}
@@ -74,7 +75,7 @@ func (c *ApplyPolicy) apply(tx *transaction) (result Result, _ error) {
 // PolicyGap is a file, a version or a file of a snapshot whose replication is not that of its policy.
 type PolicyGap struct {
 	Record    tree.RecordKey
-	Wanted    int
+	Wanted    int   // the replication that it should have
 	Own       bool  // a user has chosen its replication, which stays
 	Rejection error // why it cannot change
 	file      *tree.Inode
@@ -87,6 +88,7 @@ func (g *PolicyGap) Bytes() int64 { return g.file.Size - g.file.Holes() }
 func (g *PolicyGap) Chunks() []dfs.ChunkID { return g.file.Chunks() }
 
 // Work estimates the cost of applying the change, in chunks.
+// A hard link counts as 16 chunks.
 func (g *PolicyGap) Work() int { return g.file.ChunkCount() + 16*g.file.Links() }
 
 // PolicyGaps calls fn with the gaps at and below a path, until it returns false. A path in a snapshot
@@ -153,7 +155,7 @@ func (f gapFinder) find(key tree.RecordKey, n *tree.Inode) (PolicyGap, bool) {
 		if f.mode != MatchDirectory || key.Died != 0 { // a snapshot is never weakened
 			return PolicyGap{}, false
 		}
-		wanted = min(have, f.in(f.home(n, 0)).Replication())
+		wanted = min(have, f.in(f.home(n, 0)).Replication()) // never below what another hard link needs
 	}
 	if wanted == have || !f.covers(n, home) {
 		return PolicyGap{}, false
@@ -178,6 +180,8 @@ func (f gapFinder) covers(n *tree.Inode, home uint64) bool {
 	return n == f.top
 }
 
+// check says why a record cannot get a replication. Raising it must fit the quotas. Lowering it needs the right to
+// write, and must not weaken a locked version.
 func (f gapFinder) check(n *tree.Inode, wanted int) error {
 	if wanted > int(n.Replication) {
 		changed := *n

@@ -7,6 +7,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// The leader converts replicated chunks to erasure coding with these commands. A stripe is Encoding while DataNodes
+// compute its parity, and Sealed once that is proved right, so that extra replicas can go. It is Dissolving while its
+// chunks get their replicas back. Its data and parity chunks are its shards.
+
 // Stripe is data chunks and the parity chunks over them.
 type Stripe = storage.Stripe
 
@@ -33,7 +37,7 @@ func (c *BeginStripe) apply(tx *transaction) (Result, error) {
 // ReplaceStripe is BeginStripe for Data, the chunks of a stripe that are still in use. Sealing the
 // new stripe frees the deleted chunks and the parity of the old one; no replica is made for that.
 type ReplaceStripe struct {
-	Stripe dfs.ChunkID
+	Stripe dfs.ChunkID // the ID of the old stripe
 	Data   []dfs.ChunkID
 }
 

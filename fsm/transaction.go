@@ -53,6 +53,8 @@ func (tx *transaction) dropSettings(id uint64) {
 // maxAnnounced is how many names a tree that appears at once may have for watchers and listeners to hear of each.
 const maxAnnounced = 1024
 
+// emit records an event for watchers of the namespace. They do not see the hidden file that stands for an S3 folder,
+// so a change of it is told as one of the directory's attributes.
 func (tx *transaction) emit(e event.Event) {
 	if e.Type != event.Rename && tx.isFolderFile(Entry{Path: e.Path.String()}) {
 		e = event.Event{Type: event.Attributes, Path: e.Path.Parent()}
@@ -93,7 +95,7 @@ func (tx *transaction) emitParents(dir dfs.Path, count int) {
 	if count > 0 {
 		tx.emitParents(dir.Parent(), count-1)
 		tx.emit(event.Event{Type: event.Mkdir, Path: dir})
-		tx.recordDirectory(iam.BucketCreated, dir)
+		tx.recordDirectory(iam.BucketCreated, dir) // for S3 listeners, who know whether it is a bucket
 	}
 }
 
@@ -145,6 +147,7 @@ func (tx *transaction) remove(n *tree.Inode, path dfs.Path, trash bool) {
 	tx.tree.Supersede(n.Location(), nil, tx.supersession(path, trash))
 	tx.emitDelete(n, path)
 	tx.notifyRemoved(path, n)
+	// A snapshot still shows it, so its bucket settings must stay.
 	remembered := n.Directory && tx.level >= dfs.OriginsLevel && tx.tree.Remembers(n.ID)
 	if n.Directory && !trash && !remembered {
 		tx.buckets.Delete(n.ID)

@@ -30,9 +30,11 @@ func (s snapshotCodec) validate(progress func()) error {
 }
 
 func (s snapshotCodec) validateHeader() error {
+	// The inodes up to Discarded are built in; the other counters begin at 1.
 	if s.tree.NextID <= tree.Discarded || s.store.NextChunk == 0 || s.store.Open.Next == 0 || s.store.Nodes.Next == 0 {
 		return errors.New("a counter is missing")
 	}
+	// Level 1 has no generations and no lost chunks.
 	if s.level < MinLevel || s.level == MinLevel && (s.generation > 0 || len(s.store.Lost) > 0) {
 		return fmt.Errorf("its level is %d", s.level)
 	}
@@ -52,7 +54,7 @@ func (s snapshotCodec) validateInodes(progress func()) error {
 	visited := make(tree.Visited[struct{}])
 	return s.tree.Validate(func(n *tree.Inode) (fault error) {
 		progress()
-		visited.Rest(n, struct{}{}, func(x dfs.Extent) bool {
+		visited.Rest(n, struct{}{}, func(x dfs.Extent) bool { // skips the extents that an earlier file shares
 			switch c, ok := s.store.Chunks.Get(x.Chunk); {
 			case !ok || c.Refs == 0:
 				fault = fmt.Errorf("inode %d refers to chunk %s, which is not there", n.ID, x.Chunk)

@@ -15,9 +15,9 @@ import (
 type View struct {
 	access.Rights
 	state   *State
-	gateway access.GatewayKind // always zero in Apply
+	gateway access.GatewayKind // the kind of gateway that asks for the caller; zero for none, and always in Apply
 
-	checks depth // see access_private.go
+	checks depth // how much of a path is checked for privacy; see access_private.go
 
 	listened *func(event string, path dfs.Path) bool // see WithListeners; a pointer keeps a View comparable
 }
@@ -115,7 +115,7 @@ func (v View) Entry(t Target) (Entry, error) {
 func (v View) Usage(path dfs.Path) (live, trash dfs.Usage, quota dfs.Quota, err error) {
 	n, _, err := v.find(dfs.RightRead, Target{Path: path})
 	switch {
-	case err != nil:
+	case err != nil: // returned below
 	case n.Directory && n.InSnapshot():
 		err = dfs.Errorf(dfs.Invalid, "no totals are kept for %s, which is in a snapshot; add up a listing", path)
 	default:
@@ -145,15 +145,15 @@ func (v View) Keys(path dfs.Path, prefix, after string, shallow bool, fn func(En
 
 // Stat is State.Stat. A directory on the way to a grant can be seen, too.
 func (v View) Stat(path dfs.Path) (Entry, error) {
-	if v.hidesUndo(path) {
+	if v.hidesUndo(path) { // the cluster's undo snapshots are for admins only
 		return Entry{}, v.undoRejection(dfs.RightRead, path)
 	}
-	hidden := v.upTo(onlyWay).authorizeRead(path)
+	hidden := v.upTo(onlyWay).authorizeRead(path) // why the caller may not read it; nil if it may
 	if dfs.ReasonOf(hidden) == dfs.Closed {
 		return Entry{}, hidden
 	}
 	entry, err := v.state.Stat(path)
-	if hidden == nil || v.listed(path) {
+	if hidden == nil || v.listed(path) { // listed: a listing of its parent would show it
 		return v.masked(entry), err
 	}
 	if entry.Directory && v.shown(path) && v.authorizeOperation(path) == nil {
@@ -173,6 +173,8 @@ func (v View) Stat(path dfs.Path) (Entry, error) {
 
 // List is State.List. A directory on the way to grants shows the names that lead to them.
 func (v View) List(path dfs.Path, after string, limit int) (entries []Entry, more bool, err error) {
+	// For S3's ListBuckets, a session policy decides only whether the caller may list. The key's rights choose the
+	// names.
 	if v.Strict() && v.operation().ListsBuckets {
 		if !v.SessionListsBuckets(path) {
 			return nil, false, sessionRejection(iam.ListAllMyBuckets, path)

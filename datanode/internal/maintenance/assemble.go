@@ -14,6 +14,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
 )
 
+// This file serves requests to assemble a chunk: the DataNode fetches byte ranges of other chunks, and stores them as
+// one new chunk. Of each range, Extent.Skip is its start in the source chunk, and Extent.Offset its start in the new
+// one.
+
 // rangesAtATime is how many ranges of one new chunk are fetched at once.
 const rangesAtATime = 4
 
@@ -22,9 +26,10 @@ func CheckAssembly(r *protocol.AssembleRequest) error {
 	if r.ID == 0 || r.Size < 1 || r.Size > dfs.MaxChunkSize {
 		return dfs.Errorf(dfs.Invalid, "a chunk with the ID %s and %d bytes is not possible", r.ID, r.Size)
 	}
-	end := int64(0)
+	end := int64(0) // of the previous range, in the new chunk
 	for i, c := range r.Ranges {
 		e := c.Extent
+		// A range is not empty, lies within its source chunk, follows the previous range, and fits the new chunk.
 		if e == nil || c.Size > dfs.MaxChunkSize || e.Length < 1 || e.Length > c.Size || e.Skip < 0 || e.Skip > c.Size-e.Length || e.Offset < end || e.Offset > r.Size-e.Length {
 			return dfs.Errorf(dfs.Invalid, "range %d is out of order, or does not lie within chunk %s and the new one", i, c.ID)
 		}
@@ -75,7 +80,7 @@ func (u *Worker) storeCompressed(id dfs.ChunkID, chunk, content []byte) (chunkst
 	return u.store.Put(id, chunk, dfs.ChecksumOf(chunk))
 }
 
-// spansOf lets ranges that lie close together in a chunk share a request.
+// spansOf joins ranges of one chunk that lie within two blocks of each other into a span, which takes one request.
 func spansOf(ranges []protocol.LocatedChunk) []byterange.Span {
 	pieces := make([]byterange.Range, len(ranges))
 	for i, c := range ranges {

@@ -45,7 +45,7 @@ type commands struct {
 	copies, deletes, trims, conversions *lane[task, command]
 	urgent                              *lane[task, command] // copies and reconstructions of chunks without redundancy, which are never paced
 	clients                             clientLoad
-	largeRest                           float64 // the restFactor of copies and reconstructions of large chunks
+	largeRest                           float64 // replaces restFactor (pace.go) for copies and reconstructions of large chunks
 
 	taken uint64 // commands so far; take alone uses it, and heartbeats come one at a time
 }
@@ -53,9 +53,9 @@ type commands struct {
 // command is a protocol.Command with what is known of where it came from.
 type command struct {
 	protocol.Command
-	era      chunkstore.Era // of the leader that gave it
+	era      chunkstore.Era // the generation and the Raft term of the leader that gave it
 	received time.Time      // with a monotonic reading: no clock that is set changes its age
-	number   uint64
+	number   uint64         // counts the commands that this node has taken
 }
 
 // task is the key by which a lane recognizes a command that is already queued or running.
@@ -140,6 +140,7 @@ func writableDisks(store *chunkstore.Store) int {
 	return count
 }
 
+// lane returns the lane in which a command waits.
 func (o *commands) lane(item protocol.Command) *lane[task, command] {
 	switch item.Kind {
 	case protocol.CommandDelete:
@@ -196,11 +197,12 @@ func (o *commands) run(ctx context.Context) {
 	lanes.Wait()
 }
 
-// restFactor returns how many times as long as a batch has taken a busy node pauses after it.
+// restFactor returns the length of the pause that a busy node makes after a batch, as a multiple of the batch's
+// duration.
 func (o *commands) restFactor(from *lane[task, command], batch []command) float64 {
 	switch {
 	case from == o.urgent:
-		return 0
+		return 0 // no pause
 	case from == o.copies && slices.ContainsFunc(batch, command.repairsLargeChunk):
 		return o.largeRest
 	}
@@ -221,11 +223,11 @@ func (o *commands) carryOut(ctx context.Context, batch ...command) {
 		case err == nil:
 			o.count(next.Kind, commandDone)
 			result.Status = protocol.ResultDone
-		case isVoid:
+		case isVoid: // not a failure: the leader may give the command again
 			result.Status = protocol.ResultBusy
 			o.count(next.Kind, void.result)
 			o.log.Debug("an order has become void", "kind", next.Kind, "chunk", next.Chunk, "reason", void)
-		case ctx.Err() != nil:
+		case ctx.Err() != nil: // the node is being closed, so no result is reported
 			continue
 		default:
 			result.Status = protocol.ResultFailed
@@ -236,7 +238,7 @@ func (o *commands) carryOut(ctx context.Context, batch ...command) {
 		}
 		o.results.add(&next.Command, *result, err)
 		if isAboutStripe(next.Kind) { // the stripe's next step waits for it
-			o.store.Hurry()
+			o.store.Hurry() // report it in an early heartbeat
 		}
 	}
 	if failed > 1 {
@@ -337,6 +339,7 @@ func infoOf(o protocol.Command) chunkstore.Info {
 
 func (o *commands) count(kind, result string) {
 	switch kind {
+	// The known kinds keep their names.
 	case protocol.CommandCopy, protocol.CommandVerify, protocol.CommandDelete, protocol.CommandTrim, protocol.CommandSalvage:
 	case protocol.CommandEncode, protocol.CommandAudit, protocol.CommandReconstruct, protocol.CommandTrimShards:
 	default:
@@ -352,11 +355,12 @@ func checkCommand(o protocol.Command, self dfs.NodeID) error {
 		return checkDelete(o)
 	case protocol.CommandEncode, protocol.CommandAudit, protocol.CommandReconstruct, protocol.CommandTrimShards:
 		return checkStripeCommand(o, self)
+	// About one chunk: checked below.
 	case protocol.CommandCopy, protocol.CommandVerify, protocol.CommandTrim, protocol.CommandSalvage:
 	default:
 		return dfs.Errorf(dfs.Invalid, "commands of the kind %.40q are not known here; this DataNode may be older than the NameNode", o.Kind)
 	}
-	unsized := o.Kind == protocol.CommandVerify && o.Size == 0
+	unsized := o.Kind == protocol.CommandVerify && o.Size == 0 // a verification needs no size and checksum
 	switch {
 	case o.Chunk == 0:
 		return dfs.Errorf(dfs.Invalid, "the command names no chunk")

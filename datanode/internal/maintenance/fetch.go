@@ -54,14 +54,14 @@ func (f *fetcher) copy(ctx context.Context, wanted protocol.Command) error {
 	err := dfs.Errorf(dfs.Invalid, "no other DataNode is named as source of chunk %s", want.ID)
 	for _, source := range f.sources(wanted) {
 		if err = f.copyFrom(ctx, source, want); err == nil {
-			f.store.Hurry()
+			f.store.Hurry() // report the new replica in an early heartbeat
 			f.log.Debug("a chunk has been copied", "chunk", want.ID, "from", source.ID, "bytes", want.Size)
 			return nil
 		}
 		if ctx.Err() != nil {
 			return err
 		}
-		f.failed(source, want.ID, err)
+		f.failed(source, want.ID, err) // a source that does not respond is tried last for a while
 	}
 	return err
 }

@@ -37,7 +37,7 @@ func (f *fetcher) copyAll(ctx context.Context, wanted []protocol.Command) []erro
 	for i := range wanted {
 		if errs[i] == nil {
 			f.metrics.copied.Add(float64(wanted[i].Size))
-			f.store.Hurry()
+			f.store.Hurry() // report the new replica in an early heartbeat
 			continue
 		}
 		singles.Go(func() error {
@@ -64,6 +64,7 @@ func (f *fetcher) readSmall(ctx context.Context, wanted []protocol.Command) []ch
 			continue
 		}
 		if sources := f.sources(o); len(sources) > 0 {
+			// Without the access token, which differs for each chunk.
 			node := protocol.Target{ID: sources[0].ID, URL: sources[0].URL}
 			bySource[node] = append(bySource[node], read{i, sources[0]})
 		}
@@ -126,7 +127,7 @@ func (f *fetcher) sources(o protocol.Command) []protocol.Target {
 	var good, avoided []protocol.Target
 	for _, source := range o.Sources {
 		switch {
-		case source.ID == f.self:
+		case source.ID == f.self: // left out
 		case f.avoided.has(source.URL):
 			avoided = append(avoided, source)
 		default:
@@ -136,6 +137,7 @@ func (f *fetcher) sources(o protocol.Command) []protocol.Target {
 	return append(good, avoided...)
 }
 
+// failed logs the failure of a source. If the source did not respond, it is tried last for avoidFor.
 func (f *fetcher) failed(source protocol.Target, id dfs.ChunkID, err error) {
 	f.log.Debug("a source has failed", "chunk", id, "from", source.ID, "error", err)
 	if code := dfs.CodeOf(err); code == dfs.Timeout || code == dfs.Unavailable {

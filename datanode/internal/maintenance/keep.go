@@ -43,16 +43,16 @@ const (
 // None of this needs to survive a restart: a restarted node does not act on confirmations that it got before.
 type keeps struct {
 	mu       sync.Mutex
-	going    map[dfs.ChunkID]struct{} // guarded by mu
+	going    map[dfs.ChunkID]struct{} // marked as about to be removed; guarded by mu
 	promised map[dfs.ChunkID]promise  // guarded by mu
-	swept    time.Time                // guarded by mu
+	swept    time.Time                // when expired promises were last forgotten; guarded by mu
 }
 
 // promise is made before the replica is read, and ends with the lifetime after
 // that, or at once if the replica was not good.
 type promise struct {
-	reading int // confirmations that are still reading the replica
-	until   time.Time
+	reading int       // confirmations that are still reading the replica
+	until   time.Time // when the promise ends; zero until the replica was found good
 	read    time.Time // when it was last read and found good
 }
 
@@ -100,6 +100,7 @@ func (k *keeps) promise(id dfs.ChunkID) (settle func(good bool), ok bool) {
 	return func(good bool) { k.settle(id, good) }, true
 }
 
+// settle ends one read of a promised replica. If the replica was good, the promise lasts promiseLifetime from now.
 func (k *keeps) settle(id dfs.ChunkID, good bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

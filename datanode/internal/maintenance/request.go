@@ -23,7 +23,7 @@ type Scrubs struct {
 	store   *chunkstore.Store
 	metrics *metrics
 	log     hclog.Logger
-	wake    chan struct{} // a token when one was begun
+	wake    chan struct{} // signals to run that a scrub was begun
 
 	mu      sync.Mutex
 	running []*scrub // the first has its turn; guarded by mu
@@ -35,8 +35,8 @@ type scrub struct {
 	name  dfs.RequestID
 	state protocol.ScrubReply // guarded by the mutex of Scrubs
 
-	volumes  int // that were in service when it began
-	all      bool
+	volumes  int                 // how many data directories were in service when it began
+	all      bool                // it reads every chunk of the node, and not a list
 	after    dfs.ChunkID         // with all: the last chunk that was read
 	last     dfs.ChunkID         // with all: the last chunk to read, so that uploads do not prolong the scrub
 	chunks   []dfs.ChunkID       // without all: the chunks that are left to read
@@ -74,7 +74,7 @@ func (s *Scrubs) Begin(request protocol.ScrubRequest) (state protocol.ScrubReply
 	s.running = append(s.running, job)
 	select {
 	case s.wake <- struct{}{}:
-	default: // there is a token already
+	default: // a signal is pending already
 	}
 	return job.copyState(), nil
 }
@@ -88,7 +88,8 @@ func inService(store *chunkstore.Store) (volumes int) {
 	return volumes
 }
 
-// highest finds the highest ID that a store holds, bit by bit.
+// highest finds the highest chunk ID that a store holds. The store only lists the IDs after a given one, so this is a
+// binary search: each bit, from the top, is kept if some ID is at least the result.
 func highest(store *chunkstore.Store) (id dfs.ChunkID) {
 	for bit := dfs.ChunkID(1) << 63; bit > 0; bit >>= 1 {
 		if len(store.List((id|bit)-1, 1)) > 0 {
@@ -179,16 +180,16 @@ func (s *Scrubs) turn(job *scrub) {
 	if more {
 		size, err = s.reread(job, id)
 	}
-	lost := !more && inService(s.store) < job.volumes
+	diskLost := !more && inService(s.store) < job.volumes
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case job.state.Done: // it was stopped meanwhile
-	case more:
+	case more: // a chunk was read
 		s.count(&job.state, id, size, err)
 		s.running = append(slices.Delete(s.running, 0, 1), job)
-	default:
-		if state := &job.state; lost { // its chunks were not deleted, they are lost
+	default: // no chunk is left
+		if state := &job.state; diskLost { // its chunks were not deleted, they are lost
 			state.Problem = "a data directory has gone out of service, with all its chunks; 'dfs status' says which"
 			state.Unreadable, state.Gone = max(state.Unreadable, state.Total-state.Good-state.Damaged), 0
 		}
@@ -196,6 +197,7 @@ func (s *Scrubs) turn(job *scrub) {
 	}
 }
 
+// next advances the scrub to its next chunk. More is false when none is left.
 func (j *scrub) next(store *chunkstore.Store) (id dfs.ChunkID, more bool) {
 	if j.all {
 		next := store.List(j.after, 1)
@@ -226,20 +228,21 @@ func (s *Scrubs) reread(job *scrub, id dfs.ChunkID) (size int64, err error) {
 			return 0, err
 		case err != nil: // when the file is gone or cannot be opened, Verify says what that means
 			s.log.Debug("a chunk stays in the page cache", "chunk", id, "error", err)
-		case at.Packed:
+		case at.Packed: // it shares a segment file with other small chunks
 			job.uncached[at.File] = struct{}{}
 		}
 	}
 	return at.Size, s.store.Verify(id)
 }
 
+// count adds the result of reading one chunk to the state of a scrub and to the metrics.
 func (s *Scrubs) count(state *protocol.ScrubReply, id dfs.ChunkID, size int64, err error) {
 	code := dfs.CodeOf(err)
 	switch code {
 	case dfs.NotFound:
 		state.Gone++
 		return
-	case "":
+	case "": // no error
 		state.Good++
 	case dfs.Corrupt: // quarantined and logged by the store
 		state.Damaged++

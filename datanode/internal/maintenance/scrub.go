@@ -40,7 +40,7 @@ const (
 type scrubber struct {
 	config  Config
 	store   *chunkstore.Store
-	shared  *fixedPace
+	shared  *fixedPace // holds all disks together to Config.ScrubRate, if that is set
 	metrics *metrics
 	log     hclog.Logger
 
@@ -58,7 +58,7 @@ func newScrubber(config Config, store *chunkstore.Store, metrics *metrics, log h
 	return s
 }
 
-// current returns a scrubber for each data directory, also for those that were added since the start.
+// current returns a scrubber for each data directory. It first makes those for directories that were added since.
 func (s *scrubber) current() []*diskScrubber {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,7 +67,7 @@ func (s *scrubber) current() []*diskScrubber {
 			store: s.store, dir: dir, pace: s.shared, fixedInterval: s.config.ScrubInterval, now: s.config.Now, metrics: s.metrics,
 			log: s.log.With("dir", dir.Path()), unreadable: make(map[dfs.ChunkID]struct{}),
 		}
-		if s.config.ScrubRate == 0 {
+		if s.config.ScrubRate == 0 { // no fixed rate: spread each pass over its interval
 			d.pace = &intervalPace{requests: dir.Requests}
 		}
 		d.shown.Store(new(chunkstore.ScrubState))
@@ -106,7 +106,7 @@ func (s *scrubber) progressIn(dir string) chunkstore.ScrubState {
 func (s *scrubber) countPasses() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	least := int64(math.MaxInt64)
+	least := int64(math.MaxInt64) // stays so if no disk is in service
 	for _, d := range s.disks {
 		if d.dir.Serves() {
 			least = min(least, d.passes.Load())
@@ -126,6 +126,7 @@ func (s *scrubber) progress() chunkstore.ScrubState {
 			continue
 		}
 		state := d.shown.Load()
+		// Take the earliest start, and the lowest position of an unfinished pass. Zero means none so far.
 		if sum.Started.IsZero() || !state.Started.IsZero() && state.Started.Before(sum.Started) {
 			sum.Started = state.Started
 		}
@@ -160,11 +161,11 @@ type diskScrubber struct {
 	metrics       *metrics
 	log           hclog.Logger
 
-	shown  atomic.Pointer[chunkstore.ScrubState] // a copy of state
+	shown  atomic.Pointer[chunkstore.ScrubState] // a copy of state, for other goroutines
 	passes atomic.Int64                          // completed since the start
 
 	state chunkstore.ScrubState
-	saved time.Time
+	saved time.Time // when state was last written to the disk
 
 	// Chunks that the disk would not read, in this pass and in the one before.
 	unreadable, unreadableBefore map[dfs.ChunkID]struct{}
@@ -199,7 +200,7 @@ func (s *diskScrubber) run(ctx context.Context, passEnded func()) {
 			return
 		}
 		s.passes.Add(1)
-		s.store.SweepPairs(false)
+		s.store.SweepPairs(false) // check again that no disk has two shards of one stripe
 		passEnded()
 	}
 }
@@ -230,11 +231,11 @@ func (s *diskScrubber) pass(ctx context.Context) bool {
 		s.state.Started = s.now()
 	}
 	s.shown.Store(new(s.state))
-	deadline := s.afterStart(s.interval() - s.interval()/10) // the rest is for surprises
-	left, last := s.costLeft(math.MaxUint64)
+	deadline := s.afterStart(s.interval() - s.interval()/10) // aim at 90% of the interval, to leave time for delays
+	left, last := s.costLeft(math.MaxUint64)                 // the cost of all remaining chunks, and the newest of them
 	counted := time.Now()
 	first := true
-	var read time.Duration // of the previous chunk
+	var read time.Duration // how long the previous chunk took to read
 	for chunk := range s.dir.Chunks(s.state.After) {
 		if chunk.ID > last {
 			break
@@ -270,7 +271,7 @@ func (s *diskScrubber) pass(ctx context.Context) bool {
 	return true
 }
 
-// costLeft sums up the chunks from the position up to an ID, and returns the last of them.
+// costLeft sums up the scrubCost of the chunks from the position up to an ID, and returns the last of them.
 func (s *diskScrubber) costLeft(through dfs.ChunkID) (cost int64, last dfs.ChunkID) {
 	for chunk := range s.dir.Chunks(s.state.After) {
 		if chunk.ID > through {
@@ -281,8 +282,8 @@ func (s *diskScrubber) costLeft(through dfs.ChunkID) (cost int64, last dfs.Chunk
 	return cost, last
 }
 
-// check reads one chunk. It returns false when the disk does not respond: a pass that
-// went on would end without having read anything.
+// check reads one chunk, counts it, and moves the position past it. It returns false, and changes nothing, when the
+// disk does not respond: a pass that went on would end without having read anything.
 func (s *diskScrubber) check(chunk chunkstore.Info) bool {
 	err := s.store.Verify(chunk.ID)
 	if dfs.CodeOf(err) == dfs.Unavailable {

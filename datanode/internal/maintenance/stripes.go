@@ -13,6 +13,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
+// This file carries out the leader's commands about stripes. A stripe is data chunks and the parity chunks over them,
+// and each of these is a shard. Package stripe does the arithmetic.
+
+// conversionsAtATime is how many commands to encode, audit or salvage run at once.
 const conversionsAtATime = 2
 
 // isAboutStripe tells whether commands of a kind are carried out by a coder.
@@ -20,6 +24,8 @@ func isAboutStripe(kind string) bool {
 	return kind == protocol.CommandEncode || kind == protocol.CommandAudit || kind == protocol.CommandReconstruct || kind == protocol.CommandTrimShards
 }
 
+// hasPairsToAudit tells whether an audit must also check pairs: two shards of the stripe that one node holds, and
+// that must lie on different disks (pairs.go).
 func hasPairsToAudit(o protocol.Command) bool {
 	return o.Kind == protocol.CommandAudit && len(o.Retained) > 0
 }
@@ -28,7 +34,7 @@ func hasPairsToAudit(o protocol.Command) bool {
 type coder struct {
 	node    *stripe.Node
 	trimmer *trimmer
-	confirm func(id dfs.ChunkID, lately bool) (protocol.ChunkInfo, bool) // a replica on this node
+	confirm func(id dfs.ChunkID, lately bool) (protocol.ChunkInfo, bool) // Worker.Confirm, for a replica on this node
 }
 
 // execute carries a command out unless its fence forbids it. An audit puts what it has found into result.
@@ -44,6 +50,7 @@ func (c *coder) execute(ctx context.Context, o protocol.Command, fence func() er
 	return err
 }
 
+// carryOut runs a command. Only an audit returns checksums: those of the parity chunks that it has found right.
 func (c *coder) carryOut(ctx context.Context, o protocol.Command, fence func() error) (proved []dfs.Checksum, err error) {
 	if o.Kind == protocol.CommandTrimShards {
 		return nil, c.trim(ctx, o, fence)
@@ -60,7 +67,7 @@ func (c *coder) carryOut(ctx context.Context, o protocol.Command, fence func() e
 	case protocol.CommandAudit:
 		return session.Audit(ctx)
 	}
-	return nil, session.Reconstruct(ctx, stripe.Index(o.Stripe, o.Chunk))
+	return nil, session.Reconstruct(ctx, stripe.Index(o.Stripe, o.Chunk)) // CommandReconstruct
 }
 
 // trim gives up this node's excess replicas of shards, once the holder of every shard of the stripe has confirmed
@@ -102,7 +109,7 @@ func (c *coder) trim(ctx context.Context, o protocol.Command, fence func() error
 // confirmShard has the holder of a shard promise to keep it. Partner is the other shard of the stripe on that
 // holder, or 0 for none; the holder must then also confirm that the two are on different disks.
 func (c *coder) confirmShard(ctx context.Context, shard protocol.Shard, partner dfs.ChunkID) error {
-	holder := shard.Holders[0]
+	holder := shard.Holders[0] // the node whose replica is to remain
 	var reply protocol.StatChunksReply
 	if holder.ID != c.node.Self {
 		request := peer.Request{Route: protocol.StatChunks, To: holder, MaxResponse: maxConfirmation}
@@ -130,6 +137,7 @@ func checkStripeCommand(o protocol.Command, self dfs.NodeID) error {
 	if stripe.Index(o.Stripe, o.Chunk) < 0 {
 		return dfs.Errorf(dfs.Invalid, "chunk %s is no shard of the command's stripe", o.Chunk)
 	}
+	// Only a trim and an audit of pairs ask the holders for confirmations, so only they need the checks below.
 	if o.Kind != protocol.CommandTrimShards && !hasPairsToAudit(o) {
 		return nil
 	}

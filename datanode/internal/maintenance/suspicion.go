@@ -77,7 +77,7 @@ func (s *suspicions) verify(ctx context.Context, id dfs.ChunkID) {
 		return
 	}
 	switch err := s.store.Verify(id); dfs.CodeOf(err) {
-	case "":
+	case "": // no error
 		s.count("unfounded")
 		s.log.Debug("a reader found a replica bad, and it is good", "chunk", id)
 	case dfs.Corrupt: // quarantined and logged by the store

@@ -21,7 +21,7 @@ const (
 	// keeps.
 	trimBound = 5 * time.Second
 
-	maxConfirmation = 64 << 10 // bytes
+	maxConfirmation = 64 << 10 // bytes of a retaining node's response
 )
 
 // trimmer removes excess replicas, once enough of the nodes that are to retain theirs have reread and confirmed
@@ -45,11 +45,11 @@ func newTrimmer(config Config, store *chunkstore.Store, keeps *keeps, peers *pee
 // trim is a command to trim, and how far it has come.
 type trim struct {
 	protocol.Command
-	fence func() error
+	fence func() error // fails when the command is void: its leader was replaced, or it has expired
 
-	confirmed  int
-	rejections []string
-	err        error
+	confirmed  int      // retaining nodes that have confirmed; Command.Keep are needed
+	rejections []string // one reason for each retaining node that has not
+	err        error    // the result
 }
 
 // decided tells whether enough retained replicas have confirmed, or too many have not.
@@ -66,7 +66,7 @@ func (t *trimmer) trim(ctx context.Context, trims ...*trim) []error {
 	for _, one := range trims {
 		want := infoOf(one.Command)
 		switch held, ok := t.store.Stat(want.ID); {
-		case !ok:
+		case !ok: // not held, so there is nothing to do
 		case held != want:
 			one.err = dfs.Errorf(dfs.Conflict, "chunk %s is held with other content (%d bytes, CRC-32C %s; %d, %s were to be removed)",
 				want.ID, held.Size, held.CRC32C, want.Size, want.CRC32C)
@@ -101,7 +101,7 @@ func (t *trimmer) remove(trims []*trim, requestedAt time.Time) {
 	trims = slices.DeleteFunc(trims, func(one *trim) bool { return !allowed(one) })
 	for i, err := range t.store.RemoveTogether(chunksOf(trims)) {
 		one := trims[i]
-		if errors.Is(err, chunkstore.ErrAlone) {
+		if errors.Is(err, chunkstore.ErrAlone) { // the batch has left this chunk out, so remove it singly
 			if !allowed(one) {
 				continue
 			}
@@ -109,7 +109,7 @@ func (t *trimmer) remove(trims []*trim, requestedAt time.Time) {
 		}
 		switch {
 		case err == nil:
-			t.store.Hurry()
+			t.store.Hurry() // report the removal in an early heartbeat
 			t.metrics.trimmed.Inc()
 			t.log.Debug("a replica has been given up", "chunk", one.Chunk, "bytes", one.Size)
 		case dfs.CodeOf(err) != dfs.NotFound: // else it was deleted or quarantined meanwhile
@@ -157,7 +157,7 @@ func (t *trimmer) confirm(ctx context.Context, trims []*trim, remove func([]*tri
 			}
 		})
 	}
-	for open := len(trims); open > 0; {
+	for undecided := len(trims); undecided > 0; {
 		v := <-verdicts
 		var confirmed []*trim
 		for _, one := range v.trims {
@@ -167,7 +167,7 @@ func (t *trimmer) confirm(ctx context.Context, trims []*trim, remove func([]*tri
 			if one.record(&v); !one.decided() {
 				continue
 			}
-			open--
+			undecided--
 			if one.confirmed >= one.Keep {
 				confirmed = append(confirmed, one)
 				continue

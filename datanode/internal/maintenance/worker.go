@@ -21,10 +21,10 @@ type Config struct {
 	Self    dfs.NodeID
 	Copies  int                             // batches of commands to copy or to verify that are carried out at a time, for each disk
 	Timeout time.Duration                   // with the source of a copy, for its next 128 KiB
-	Allowed func(bytes int64) time.Duration // how long a source may take for so many, all in all
+	Allowed func(bytes int64) time.Duration // how long a source may take in total to send so many bytes
 
 	ScrubRate     int64         // bytes of chunks to read again per second; 0 paces each disk by ScrubInterval
-	ScrubInterval time.Duration // between the beginnings of two passes over a disk; 0 goes by its kind
+	ScrubInterval time.Duration // between the starts of two passes over a disk; 0 is 7 days, or 30 for an HDD
 	// RepairShare is the percentage of the time that copies of large chunks get beside clients; 0 is a sixth.
 	RepairShare int
 	// CacheCopies leaves large copies in the page cache, although no reader has asked for them.
@@ -114,9 +114,9 @@ func (u *Worker) Suspect(id dfs.ChunkID) { u.suspicions.raise(id) }
 // Scrubs returns the scrubs that operators have requested. Run carries them out.
 func (u *Worker) Scrubs() *Scrubs { return u.scrubs }
 
-// Promise promises another DataNode to keep a replica, unless it is about to be given
-// up: then ok is false. The caller reads the replica next, and says with settle whether
-// it is good.
+// Promise records a promise to another DataNode that this node keeps a replica, so that it cannot be trimmed here for
+// a while (keep.go). Ok is false if the replica is about to be given up, or too many promises are open. Otherwise the
+// caller reads the replica next, and must tell settle whether it is good.
 func (u *Worker) Promise(id dfs.ChunkID) (settle func(good bool), ok bool) {
 	return u.keeps.promise(id)
 }

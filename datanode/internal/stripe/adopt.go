@@ -9,6 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
+// This file recognizes stripes that the namespace does not know, so that the leader can adopt them: take them into
+// its state without encoding them again.
+
 // maxCandidates bounds how many occurrences of the magic Described tries.
 const maxCandidates = 8
 
@@ -28,7 +31,10 @@ func Described(chunk protocol.ChunkInfo, tail []byte) *protocol.Stripe {
 	return nil
 }
 
+// readDescription parses text as the description in the given parity chunk. It returns nil if text is none.
 func readDescription(chunk protocol.ChunkInfo, text []byte) *protocol.Stripe {
+	// The head is the magic and one byte each for the format, K, M and the number of this parity chunk. Each data
+	// chunk has an ID of 8 bytes and a size of 4, before its block checksums.
 	const head, perChunk = len(magic) + 4, 12
 	if len(text) < head {
 		return nil
@@ -55,7 +61,7 @@ func readDescription(chunk protocol.ChunkInfo, text []byte) *protocol.Stripe {
 		info.CRC32C = combined(blocks, info.Size)
 		s.Shards = append(s.Shards, protocol.Shard{ChunkInfo: info})
 	}
-	for i := range dfs.ChunkID(code.Parity) {
+	for i := range dfs.ChunkID(code.Parity) { // the parity chunks of a stripe have consecutive IDs
 		s.Shards = append(s.Shards, protocol.Shard{ID: chunk.ID - dfs.ChunkID(number) + i, Size: chunk.Size})
 	}
 	if len(rest) > 0 || Check(s) != nil {
@@ -66,7 +72,7 @@ func readDescription(chunk protocol.ChunkInfo, text []byte) *protocol.Stripe {
 
 // ComputeParity returns what the parity chunks must be, from verified data. It decodes data chunks that are lost.
 func (s *Session) ComputeParity(ctx context.Context) ([]protocol.ChunkInfo, error) {
-	const step = window / 4
+	const step = window / 4 // bytes of each shard that are encoded at a time
 	data := s.stripe.Data
 	shards := make([][]byte, len(s.stripe.Shards))
 	for i := range shards {

@@ -51,6 +51,7 @@ func (s *Session) Encode(ctx context.Context) error {
 	return storing.Wait()
 }
 
+// put stores data as the shard with an index on target, which may be this node.
 func (s *Session) put(ctx context.Context, target protocol.Target, index int, data []byte) error {
 	n := s.node
 	shard := s.stripe.Shards[index]
@@ -78,7 +79,7 @@ func (s *Session) put(ctx context.Context, target protocol.Target, index int, da
 	x.Header.Set(protocol.HeaderChecksum, sum.String())
 	x.Header.Set(protocol.HeaderBackground, "1")
 	x.Header.Set(protocol.HeaderForwarded, "1") // no reader wants it in the page cache
-	if shard.Partner != 0 {
+	if shard.Partner != 0 {                     // the holder has another shard of the stripe, and must choose another disk
 		x.Header.Set(protocol.HeaderPartner, shard.Partner.String())
 	}
 	response, err := x.Send()
@@ -99,7 +100,7 @@ func (s *Session) put(ctx context.Context, target protocol.Target, index int, da
 func (s *Session) Audit(ctx context.Context) (checksums []dfs.Checksum, err error) {
 	data, all := s.stripe.Data, len(s.sources)
 	for index := data; index < all; index++ {
-		s.sources[index].unproved = true
+		s.sources[index].unproved = true // the namespace has no checksum of the parity yet
 		if _, err := s.description(ctx, index); err != nil {
 			return nil, err
 		}
@@ -111,9 +112,11 @@ func (s *Session) Audit(ctx context.Context) (checksums []dfs.Checksum, err erro
 			return nil, err
 		}
 		for index := data; index < all; index++ {
+			// Each parity chunk must give back one data chunk, and the parity chunks take the data chunks in turn.
+			// Known has the data chunks and only this parity chunk; solve discards the erased one.
 			erased, known := index%data, slices.Concat(shards[:data], make([][]byte, all-data))
 			known[index] = shards[index]
-			decoded, err := s.solve(known, erased, s.buffer(all, size))
+			decoded, err := s.solve(known, erased, s.buffer(all, size)) // buffer number all is the spare one
 			if err != nil {
 				return nil, err
 			}

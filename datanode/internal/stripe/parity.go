@@ -57,6 +57,7 @@ func Check(s *protocol.Stripe) error {
 		switch {
 		case shard.ID == 0 || Index(s, shard.ID) != i:
 			return dfs.Errorf(dfs.Invalid, "shard %d of the stripe has no ID of its own", i)
+		// A data chunk has a size that can be encoded; those sizes fix that of the parity.
 		case i < s.Data && !dfs.Codable(shard.Size), i >= s.Data && shard.Size != dfs.ParitySize(dataSizes(s)):
 			return dfs.Errorf(dfs.Invalid, "shard %s cannot have %d bytes", shard.ID, shard.Size)
 		case len(shard.Holders) > protocol.MaxShardHolders:
@@ -89,6 +90,8 @@ func describe(s *protocol.Stripe, index int, blocks [][]dfs.Checksum) []byte {
 // parseDescription returns the checksums in what describe has written. It accepts only the
 // description of this very shard, with checksums that amount to those of the namespace.
 func parseDescription(s *protocol.Stripe, index int, text []byte) ([][]dfs.Checksum, error) {
+	// The head is the magic and one byte each for the format, K, M and the number of the parity chunk. Each data
+	// chunk has an ID of 8 bytes and a size of 4, before its block checksums of 4 bytes each.
 	const head, perChunk = len(magic) + 4, 12
 	wrong := dfs.Errorf(dfs.Corrupt, "chunk %s does not describe its stripe", s.Shards[index].ID)
 	if int64(len(text)) != s.Shards[index].Size-slices.Max(dataSizes(s)) {
@@ -110,7 +113,7 @@ func parseDescription(s *protocol.Stripe, index int, text []byte) ([][]dfs.Check
 	return blocks, nil
 }
 
-// roundUp returns the bytes of the blocks that so many bytes take.
+// roundUp rounds a size in bytes up to whole blocks.
 func roundUp(size int64) int64 { return (size + dfs.BlockSize - 1) / dfs.BlockSize * dfs.BlockSize }
 
 // combined returns the checksum of a chunk from those of its blocks.

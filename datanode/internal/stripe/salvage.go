@@ -15,19 +15,21 @@ import (
 // right, or is decoded from the same block of the stripe, which may be nil. Where the block checksums
 // are lost too, the result is a guess: the caller must compare the checksum of the whole.
 func (n *Node) Salvage(ctx context.Context, chunk protocol.Shard, s *protocol.Stripe, to io.Writer) error {
-	own := n.openRemains(ctx, chunk)
+	replicas := n.openRemains(ctx, chunk)
 	var shards []*remains
 	if s != nil {
 		for _, shard := range s.Shards {
 			if shard.ID == chunk.ID {
-				shards = append(shards, own)
+				shards = append(shards, replicas)
 			} else {
 				shards = append(shards, n.openRemains(ctx, shard))
 			}
 		}
 	}
 	for at := int64(0); at < chunk.Size; at += dfs.BlockSize {
-		block, trust := own.block(ctx, at)
+		block, trust := replicas.block(ctx, at)
+		// Unless a replica has the block verified, try to decode a more trustworthy one: first from verified blocks
+		// of the other shards, then from unverified ones.
 		for level := verified; s != nil && level > trust; level-- {
 			decoded, err := decodeBlock(ctx, s, shards, Index(s, chunk.ID), at, level)
 			if err != nil {
@@ -75,9 +77,9 @@ func decodeBlock(ctx context.Context, s *protocol.Stripe, shards []*remains, ind
 type trust int
 
 const (
-	lost       trust = iota
-	unverified       // no holder has the block checksums
-	verified
+	lost       trust = iota // no holder has a good copy
+	unverified              // no holder has the block checksums
+	verified                // it matches its block checksum
 )
 
 // remains reads the damaged replicas of one shard block by block, and picks a good copy of each block.
@@ -86,8 +88,8 @@ type remains struct {
 	node           *Node
 	blocks         []dfs.Checksum // nil if no holder has them
 
-	start   int64    // of the windows
-	windows [][]byte // one from each holder
+	start   int64    // the offset in the shard at which the windows begin
+	windows [][]byte // the same range of the shard, as each holder has sent it
 }
 
 func (n *Node) openRemains(ctx context.Context, shard protocol.Shard) *remains {
@@ -97,7 +99,7 @@ func (n *Node) openRemains(ctx context.Context, shard protocol.Shard) *remains {
 	return r
 }
 
-// block returns the block at an offset, padded with zeros.
+// block returns the block at an offset, padded with zeros. It loads other windows if the offset is outside them.
 func (r *remains) block(ctx context.Context, at int64) ([]byte, trust) {
 	if at >= r.Size {
 		return make([]byte, dfs.BlockSize), verified
@@ -117,6 +119,7 @@ func (r *remains) block(ctx context.Context, at int64) ([]byte, trust) {
 	return nil, lost
 }
 
+// load reads the window at start from every holder, and drops the holders that fail.
 func (r *remains) load(ctx context.Context, start int64) {
 	r.start = start
 	r.windows = nil
@@ -132,6 +135,8 @@ func (r *remains) load(ctx context.Context, start int64) {
 	})
 }
 
+// fetch reads the current window from one holder. It keeps the holder's block checksums if they add up to the
+// checksum of the shard.
 func (r *remains) fetch(ctx context.Context, holder protocol.Target, data []byte) error {
 	header := peer.RangeHeader(r.start, len(data))
 	header.Set(protocol.HeaderSalvage, r.CRC32C.String())

@@ -20,13 +20,13 @@ var windows = sync.Pool{New: func() any { return new([window]byte) }}
 
 // Session is work on one stripe. It remembers which holders have failed.
 type Session struct {
-	Reserve bool // see protocol.Command.Reserve
+	Reserve bool // new shards may use the reserved space of a full disk; see protocol.Command.Reserve
 
 	node    *Node
 	stripe  *protocol.Stripe
 	coder   reedsolomon.Encoder
-	span    int64 // the size of the largest data chunk
-	sources []*source
+	span    int64            // the size of the largest data chunk
+	sources []*source        // one for each shard: the data chunks, then the parity chunks
 	buffers []*[window]byte  // one for each shard, and a spare one; nil until it is needed
 	blocks  [][]dfs.Checksum // of the data chunks; nil until they are needed
 }
@@ -137,6 +137,7 @@ func (s *Session) solve(shards [][]byte, index int, buffer []byte) ([]byte, erro
 // description reads the stripe description at the end of a parity chunk (see parity.go), and returns the block
 // checksums of the data chunks from it.
 func (s *Session) description(ctx context.Context, index int) ([][]dfs.Checksum, error) {
+	// The description begins at s.span. Reads begin at a block, so round that down.
 	at, end := s.span/dfs.BlockSize*dfs.BlockSize, s.sources[index].Size
 	buffer := s.buffer(index, end-at)
 	if err := s.sources[index].read(ctx, at, buffer); err != nil {
@@ -171,6 +172,7 @@ func (s *Session) blocksRead() (blocks [][]dfs.Checksum) {
 	return blocks
 }
 
+// upTo returns the indexes from 0 to count-1.
 func upTo(count int) []int {
 	indexes := make([]int, count)
 	for i := range indexes {
@@ -183,12 +185,13 @@ func upTo(count int) []int {
 // shard's data or parity. The bytes come from a holder or are decoded, and are valid until the next call. The
 // bytes of a data chunk are verified.
 func (s *Session) Read(ctx context.Context, index int, from, end int64) ([]byte, error) {
-	at := from / dfs.BlockSize * dfs.BlockSize
+	at := from / dfs.BlockSize * dfs.BlockSize // rounded down to a block
 	size := min(window, roundUp(end)-at, s.span-at, s.sources[index].Size-at)
 	wanted := func(data []byte) []byte { return data[from-at : min(size, end-at)] }
 	if buffer := s.buffer(index, size); s.sources[index].read(ctx, at, buffer) == nil {
 		return wanted(buffer), nil
 	}
+	// No holder could be read, so decode the bytes from other shards.
 	blocks, err := s.Blocks(ctx)
 	if err != nil {
 		return nil, err
@@ -205,13 +208,14 @@ func (s *Session) Read(ctx context.Context, index int, from, end int64) ([]byte,
 	return wanted(data), nil
 }
 
+// create begins to store a shard here, on another disk than its partner: the stripe's other shard on this node.
 func (s *Session) create(index int) (*chunkstore.Writer, error) {
 	shard := s.stripe.Shards[index]
 	return s.node.Store.CreateApart(shard.ID, shard.Partner, shard.Size, s.Reserve)
 }
 
-// Reconstruct stores a shard on this node, unless it is there. It counts only with the size and the
-// checksum that the namespace knows.
+// Reconstruct stores a shard on this node, unless the node holds it with the size and the checksum that the namespace
+// knows.
 func (s *Session) Reconstruct(ctx context.Context, index int) error {
 	want := s.stripe.Shards[index].ChunkInfo
 	if held, ok := s.node.Store.Stat(want.ID); ok && protocol.ChunkInfo(held) == want {
@@ -246,6 +250,7 @@ func (s *Session) Reconstruct(ctx context.Context, index int) error {
 		return err
 	}
 	writer.Uncache()
+	// Have the store check that the shard shares its disk with no other of the stripe.
 	s.node.Store.SweepChunk(want.ID, false) // another shard may have come here since the command was given
 	return nil
 }

@@ -31,11 +31,12 @@ func (n *Node) remote() peer.ChunkClient {
 type source struct {
 	protocol.Shard
 	node     *Node
-	unproved bool           // its checksum is not known before it is first read
-	blocks   []dfs.Checksum // once it was read
+	unproved bool           // parity under audit: the first read sets CRC32C, in place of checking it
+	blocks   []dfs.Checksum // the checksums of its blocks; nil until it was read
 	failure  error          // of the last holder that was given up
 }
 
+// newSource puts this node first among the holders, if it is one.
 func newSource(node *Node, shard protocol.Shard) *source {
 	s := &source{Shard: shard, node: node, failure: dfs.Errorf(dfs.Unavailable, "chunk %s has no live replica", shard.ID)}
 	s.Holders = slices.Clone(shard.Holders)
@@ -47,8 +48,8 @@ func newSource(node *Node, shard protocol.Shard) *source {
 
 func (s *source) local() bool { return len(s.Holders) > 0 && s.Holders[0].ID == s.node.Self }
 
-// read fills whole blocks with the verified bytes of the shard from one of its blocks on, and with
-// zeros beyond its end.
+// read fills buffer with verified bytes of the shard from the offset at on, and with zeros beyond the shard's end.
+// The offset and the buffer's length are whole blocks. Holders that fail are dropped.
 func (s *source) read(ctx context.Context, at int64, buffer []byte) error {
 	data := buffer[:max(0, min(int64(len(buffer)), s.Size-at))]
 	if clear(buffer[len(data):]); len(data) == 0 {
@@ -75,7 +76,8 @@ func (s *source) read(ctx context.Context, at int64, buffer []byte) error {
 	return s.failure
 }
 
-// accept verifies data by the checksums of the blocks that came with it.
+// accept verifies data by the block checksums that came with it. It remembers those, if they add up to the checksum
+// of the shard.
 func (s *source) accept(blocks []dfs.Checksum, at int64, data []byte) error {
 	if !slices.Equal(blocks, s.blocks) {
 		sum := combined(blocks, s.Size)
