@@ -84,9 +84,9 @@ func (c *Client) CRC32C(ctx context.Context, name string) (uint32, error) {
 }
 
 const (
-	maxEntries    = 1 << 27 // of one directory: more than any NameNode can remember
-	fewEntries    = 16      // a page with fewer is short; a NameNode sends hundreds, unless names are very long
-	maxShortPages = 64      // short pages, not counting the last page, that a listing may have
+	maxEntries = 1 << 27 // of one directory: more than any NameNode can remember
+	fewEntries = 16      // a page with fewer is short; a NameNode sends hundreds, unless names are very long
+	maxPoor    = 64      // short pages, not counting the last page, that a listing may have
 )
 
 // List goes through a directory in the order of names, page by page. An error
@@ -181,10 +181,10 @@ func (c *Client) pages(ctx context.Context, name, after string, next func(dfs.Pa
 
 // listing is how far the listing of a directory has come.
 type listing struct {
-	cursor     string // of the next page
-	last       string // the last name seen
-	entries    int    // how many have come
-	shortPages int    // how many short pages have come; see fewEntries
+	cursor  string // of the next page
+	last    string // the last name seen
+	entries int    // how many have come
+	poor    int    // how many short pages have come; see fewEntries
 }
 
 // check records a page, and refuses one that is out of order or makes too little progress. Otherwise a faulty
@@ -206,10 +206,10 @@ func (l *listing) check(path dfs.Path, page protocol.Listing) error {
 	}
 	l.cursor = page.Cursor
 	if weight < fewEntries {
-		l.shortPages++
+		l.poor++
 	}
-	if l.entries += len(page.Entries); l.entries > maxEntries || l.shortPages > maxShortPages {
-		return dfs.Errorf(dfs.Internal, "the listing of %s does not end: %d entries have come, and %d pages of less than %d", path, l.entries, l.shortPages, fewEntries)
+	if l.entries += len(page.Entries); l.entries > maxEntries || l.poor > maxPoor {
+		return dfs.Errorf(dfs.Internal, "the listing of %s does not end: %d entries have come, and %d pages of less than %d", path, l.entries, l.poor, fewEntries)
 	}
 	return nil
 }
