@@ -20,9 +20,9 @@ import (
 
 // impostor speaks raft with raft's own transport, after whatever greeting it likes.
 type impostor struct {
-	network  network.Network
+	network  network.Network // nil is TCP
 	greeting wire.Hello
-	closed   chan struct{}
+	closed   chan struct{} // closed by Close; Accept waits for it
 	once     sync.Once
 }
 
@@ -62,6 +62,7 @@ func Greet(conn net.Conn, h wire.Hello) (wire.Welcome, error) {
 	return w, errors.Join(err, conn.SetReadDeadline(time.Time{}))
 }
 
+// Accept only waits for Close: nobody connects to an impostor, so the address that Addr returns is a dummy.
 func (i *impostor) Accept() (net.Conn, error) { <-i.closed; return nil, net.ErrClosed }
 
 func (i *impostor) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }
@@ -109,6 +110,7 @@ func Recorded(t testing.TB, send func(*raft.NetworkTransport)) []byte {
 	return layer.sent
 }
 
+// recorder is a raft.StreamLayer whose connections collect what is written to them, and never respond.
 type recorder struct {
 	impostor
 	sent []byte

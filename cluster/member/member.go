@@ -13,17 +13,17 @@ import (
 // Info is what a node tells anyone who connects to its Raft port.
 type Info struct {
 	ID           dfs.NodeID
-	Instance     string        // the random ID of its directory
+	Instance     string        // the random ID of its meta-dir
 	ClusterID    dfs.ClusterID // "" while it belongs to no cluster
-	Term         uint64
-	LastIndex    uint64 // of its log
-	AppliedIndex uint64
-	HasState     bool // it is, or was, a member of a group
-	Full         bool // its disk has no space for more log
-	PeersDigest  dfs.Checksum
+	Term         uint64        // its current Raft term
+	LastIndex    uint64        // of its log
+	AppliedIndex uint64        // of the last entry that its state machine has applied
+	HasState     bool          // it is, or was, a member of a group
+	Full         bool          // its disk has no space for more log
+	PeersDigest  dfs.Checksum  // of the list of peers that it was given; see Digest
 	Standing
 
-	Facts *eligibility.Facts // only in a welcome
+	Facts *eligibility.Facts // how fit it is to lead; only in the response to a handshake, else nil
 }
 
 // Standing is the part of a handshake that says which process a NameNode is, to which generation of the cluster
@@ -31,17 +31,17 @@ type Info struct {
 type Standing struct {
 	Incarnation Incarnation
 	Generation  uint64 // the number of the cluster's history; a restore or a recovery raises it
-	Levels      Levels
-	Level       uint64 // of its state
+	Levels      Levels // that its binary can read
+	Level       uint64 // the feature level of its state
 	LastTerm    uint64 // of the last entry of its log
-	Version     string
-	Ready       bool // takes part in raft
+	Version     string // of its binary
+	Ready       bool   // takes part in raft
 }
 
 // Incarnation is one process among all that were started from a meta-dir.
 type Incarnation struct {
 	Count uint64 // of starts; 0 when they are not counted
-	Nonce uint64 // random; 0 only in a Known of a member that has no seat yet
+	Nonce uint64 // random; 0 only in a Known of a member whose process is not recorded yet
 }
 
 // ReplacedBy tells whether process i must be older than other, a process of the same meta-dir, or run on a copy
@@ -57,12 +57,12 @@ func (i Incarnation) ReplacedBy(other Incarnation) bool {
 
 // Known is what the replicated state says of a member.
 type Known struct {
-	Instance    string // "" when it says nothing
+	Instance    string // the ID of the member's meta-dir; "" when none is recorded
 	Incarnation Incarnation
 	// Term and Index are of the newest entry that the member has acknowledged and
 	// that was committed.
 	Term, Index uint64
-	Removed     bool
+	Removed     bool // it was removed from the group
 }
 
 // Levels is a range of levels, both ends included. A level says what may be
@@ -104,7 +104,7 @@ func CheckConfiguration(c raft.Configuration) error {
 		switch {
 		case ids[s.ID] || addresses[s.Address]:
 			return dfs.Errorf(dfs.Invalid, "a list of members with %s or its address twice", s.ID)
-		case s.Suffrage > raft.Staging:
+		case s.Suffrage > raft.Staging: // the highest value that raft defines
 			return dfs.Errorf(dfs.Invalid, "a list of members with an unknown voting status")
 		case s.Suffrage == raft.Voter:
 			voters++

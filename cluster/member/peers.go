@@ -9,6 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// Limits of a list of peers. A peer takes an ID, two addresses, and a few bytes for separators.
 const (
 	MaxPeers          = 15                                                        // in a list
 	maxPeerListLength = MaxPeers * (dfs.MaxNodeIDLength + 2*dfs.MaxURLLength + 8) // bytes
@@ -87,8 +88,8 @@ func FindPeer(peers []Peer, id dfs.NodeID) (Peer, bool) {
 	return peers[i], true
 }
 
-// Configuration is the same on every peer that was given the same list,
-// in whatever order: each of them writes it as its first log entry.
+// Configuration returns the first Raft configuration, with all peers as voters. It is sorted by ID, because each
+// peer writes it as its first log entry, and those must be equal in whatever order the list was given.
 func Configuration(peers []Peer) raft.Configuration {
 	sorted := slices.SortedFunc(slices.Values(peers), func(a, b Peer) int {
 		return strings.Compare(string(a.ID), string(b.ID))
@@ -102,8 +103,8 @@ func Configuration(peers []Peer) raft.Configuration {
 	return c
 }
 
-// Digest lets two empty members notice that they were given different
-// lists. It is zero for no list.
+// Digest returns a checksum of the IDs and Raft addresses, or zero for no list. It lets two members that have no
+// state yet notice that they were given different lists.
 func Digest(peers []Peer) dfs.Checksum {
 	if len(peers) == 0 {
 		return 0

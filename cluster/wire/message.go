@@ -50,13 +50,13 @@ const (
 	maxMoment        = 16       // bytes of a time
 )
 
-// Message is one that was read.
+// Message is a decoded request of raft.
 type Message struct {
 	kind     byte
-	Header   *raft.RPCHeader
-	Term     uint64
-	Command  any // for raft
-	Snapshot *raft.InstallSnapshotRequest
+	Header   *raft.RPCHeader              // within Command
+	Term     uint64                       // of the sender; 0 in a TimeoutNowRequest, which has none
+	Command  any                          // the request, such as a *raft.AppendEntriesRequest
+	Snapshot *raft.InstallSnapshotRequest // Command, if it is of this type; else nil
 }
 
 // ReadMessage reads what follows the byte that says which message it is. limit
@@ -91,6 +91,8 @@ func ReadMessage(r *bufio.Reader, kind byte, limit int) (Message, error) {
 	return m, u.err
 }
 
+// header reads the value of the field name into h, and returns false if a header has no such field. The callbacks
+// of u.fields below work alike: they get a field's name, and return false to have its value skipped.
 func (u *unpacker) header(h *raft.RPCHeader, name []byte) bool {
 	switch string(name) {
 	case "ProtocolVersion":
@@ -150,7 +152,7 @@ func (u *unpacker) entry() *raft.Log {
 		case "Term":
 			e.Term = u.uint()
 		case "Type":
-			e.Type = raft.LogType(min(u.uint(), 0xff))
+			e.Type = raft.LogType(min(u.uint(), 0xff)) // too large a value must not wrap around to a valid one
 		case "Data":
 			e.Data = u.bytes(MaxEntrySize)
 		case "Extensions":
@@ -176,7 +178,7 @@ func (u *unpacker) moment() (at time.Time) {
 		u.broken(err)
 		return at
 	}
-	if first[0] < 0xa0 || first[0] > 0xa0+maxMoment {
+	if first[0] < 0xa0 || first[0] > 0xa0+maxMoment { // not a short string (0xa0 plus its length)
 		u.skip(0)
 		return at
 	}
@@ -344,7 +346,7 @@ func PackResponse(b []byte, response raft.RPCResponse) []byte {
 	case *raft.TimeoutNowResponse:
 		begin(0, a.RPCHeader)
 	default:
-		b = append(b, 0xc0) // none
+		b = append(b, 0xc0) // MessagePack's nil: there is only the error text
 	}
 	return b
 }

@@ -12,7 +12,7 @@ import (
 // Every connection to a Raft port begins with one frame each way, before any
 // byte of raft's own protocol:
 //
-//	magic "DFSR" | version 1 byte | length of the body, 2 bytes | body
+//	magic "DFSR" | version, 1 byte | length of the body, 2 bytes | body
 //
 // Numbers are big-endian; a string is one length byte and its bytes. The body
 // from the dialler is a hello, the body of the response a welcome.
@@ -28,7 +28,7 @@ const (
 	MaxVersion      = 64   // bytes
 	maxAddress      = 255  // bytes
 	maxReason       = 255  // bytes
-	maxReaches      = 48   // members that the facts name
+	maxReaches      = 48   // members in eligibility.Facts.Reaches
 )
 
 // Kind says what the dialler wants.
@@ -50,9 +50,9 @@ const (
 	StatusWrongNode    Status = 2 // another node was meant, or both claim one ID
 	StatusNotReady     Status = 3 // not admitted to a group yet
 	StatusInvalid      Status = 4
-	StatusSuperseded   Status = 5 // another process holds the seat of the dialler
+	StatusSuperseded   Status = 5 // another process has replaced the dialler as that member
 	StatusForgetful    Status = 6 // the dialler lacks what it has acknowledged
-	StatusGeneration   Status = 7 // the dialler belongs to another generation of the cluster
+	StatusGeneration   Status = 7 // a restore or a recovery lies between the histories of the two
 	StatusLevel        Status = 8 // one of the two cannot read what the other writes
 	StatusStranger     Status = 9 // the dialler is no member of the group
 )
@@ -67,9 +67,9 @@ const (
 // ignored. The last three are for a welcome.
 const (
 	flagReady   byte = 1 << iota
-	flagAnswers      // it says whether it knows the node that was asked about
-	flagMember       // it does, as a member
-	flagFacts        // its facts follow
+	flagAnswers      // Welcome.Answers
+	flagMember       // Welcome.IsMember
+	flagFacts        // Welcome.Info.Facts follow
 )
 
 // Code is what a rejection means to the dialler.
@@ -90,22 +90,22 @@ type Hello struct {
 	Kind        Kind
 	Cluster     dfs.ClusterID // "" while unknown
 	ID          dfs.NodeID
-	Instance    string
-	Expected    dfs.NodeID // "" when the dialler does not know who is there
-	PeersDigest dfs.Checksum
+	Instance    string       // the random ID of the dialler's meta-dir
+	Expected    dfs.NodeID   // "" when the dialler does not know who is there
+	PeersDigest dfs.Checksum // see member.Digest
 
-	Term      uint64
-	LastIndex uint64
-	member.Standing
-	About   dfs.NodeID // asks the other side whether this node is a member; "" for no such request
-	Address string     // where the dialler can be dialled; "" when it does not say
+	Term            uint64
+	LastIndex       uint64     // of its log
+	member.Standing            // which process it is, and what it can read
+	About           dfs.NodeID // asks the other side whether this node is a member; "" for no such request
+	Address         string     // where the dialler can be dialled; "" when it does not say
 }
 
 // Welcome is the response.
 type Welcome struct {
 	Status Status
-	Reason string // a sentence, when refused
-	Info   member.Info
+	Reason string      // a sentence, when refused
+	Info   member.Info // of the node that responds
 
 	Answers  bool // the sender can tell whether Hello.About is a member
 	IsMember bool // Hello.About is a member
@@ -149,7 +149,7 @@ func ParseHello(body []byte) (Hello, error) {
 	h.Term = d.uint64()
 	h.LastIndex = d.uint64()
 	h.Standing, _ = d.standing()
-	if len(d.rest) > 0 {
+	if len(d.rest) > 0 { // a hello may end without these two
 		h.About = d.optionalNodeID()
 		h.Address = d.string(maxAddress)
 	}
@@ -314,6 +314,7 @@ func (d *decoder) fail(why string) {
 	}
 }
 
+// take consumes n bytes. After a fault it returns zeros, so that callers need check d.err only at the end.
 func (d *decoder) take(n int) []byte {
 	if d.err != nil || len(d.rest) < n {
 		d.fail("it ends early")
@@ -364,7 +365,7 @@ func (d *decoder) optionalNodeID() dfs.NodeID {
 }
 
 func (d *decoder) clusterID() dfs.ClusterID {
-	s := d.string(32)
+	s := d.string(32) // the length of a cluster ID
 	if s == "" {
 		return ""
 	}

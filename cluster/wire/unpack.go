@@ -17,6 +17,14 @@ const (
 	unpackAtLeast = 4 << 10 // bytes that may be allocated before they have arrived
 )
 
+// In MessagePack, the first byte of a value gives its type. Where a range has several sizes, each is twice the last.
+//
+//	00-7f  that number         c0     nil                       cc-cf  unsigned, 1 to 8 bytes
+//	80-8f  short map           c2 c3  false, true               d0-d3  signed, 1 to 8 bytes
+//	90-9f  short list          c4-c6  binary, 1 to 4 of length  d4-d8  extension, 1 to 16 bytes
+//	a0-bf  short string        c7-c9  extension, likewise       d9-db  string, 1 to 4 of length
+//	e0-ff  negative number     ca cb  float, 4 and 8 bytes      dc dd  list; de df map
+
 // unpacker reads MessagePack, as raft's peers write it, from a connection. It
 // never takes more than left bytes, and allocates memory for the bytes that have arrived, not for
 // the announced length. It remembers the first error; after that, all reads return zero values.
@@ -68,6 +76,7 @@ func (u *unpacker) byte() byte {
 	return b
 }
 
+// broken records a failure of the connection. An EOF is unexpected within a message.
 func (u *unpacker) broken(err error) {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
@@ -93,11 +102,11 @@ func (u *unpacker) uint() uint64 {
 	switch b := u.byte(); {
 	case b <= 0x7f:
 		return uint64(b)
-	case b == 0xc0:
+	case b == 0xc0: // nil
 		return 0
-	case b >= 0xcc && b <= 0xcf:
+	case b >= 0xcc && b <= 0xcf: // unsigned
 		return u.number(1 << (b - 0xcc))
-	case b >= 0xd0 && b <= 0xd3:
+	case b >= 0xd0 && b <= 0xd3: // signed: accepted if the sign bit is clear
 		size := 1 << (b - 0xd0)
 		if v := u.number(size); v>>(8*size-1) == 0 {
 			return v
@@ -111,7 +120,7 @@ func (u *unpacker) bool() bool {
 	switch u.byte() {
 	case 0xc3:
 		return true
-	case 0xc0, 0xc2:
+	case 0xc0, 0xc2: // nil, false
 	default:
 		u.fail("yes or no was expected")
 	}
@@ -133,6 +142,7 @@ func (u *unpacker) length(first, fixed byte, mask byte, sizes ...byte) (n uint64
 	return 0, false
 }
 
+// text reads the length of a string or of binary data. list and dict do the same for a list and a map.
 func (u *unpacker) text(first byte) (n uint64, ok bool) {
 	if n, ok = u.length(first, 0xa0, 0x1f, 0xd9, 0xda, 0xdb); ok {
 		return n, true
@@ -173,7 +183,7 @@ func (u *unpacker) bytes(limit int) []byte {
 	return u.fill(int(n))
 }
 
-// fill reads n bytes that were counted.
+// fill reads n bytes that take has counted. Its buffer doubles as they arrive, so a false length costs little memory.
 func (u *unpacker) fill(n int) []byte {
 	b := make([]byte, min(n, max(unpackAtLeast, u.r.Buffered())))
 	for have := 0; ; {
@@ -256,7 +266,7 @@ func (u *unpacker) fieldName() []byte {
 	return u.name[:n]
 }
 
-// skip passes over one value.
+// skip passes over one value, in which lists and maps may be nested depth levels deep.
 func (u *unpacker) skip(depth int) {
 	first := u.byte()
 	if u.err != nil {
@@ -269,7 +279,7 @@ func (u *unpacker) skip(depth int) {
 	values, ok := u.list(first)
 	if !ok {
 		values, ok = u.dict(first)
-		values *= 2 // of at most 2^32-1
+		values *= 2 // a key and a value each; no overflow, as the length has at most 32 bits
 	}
 	if ok {
 		if depth == 0 {
@@ -285,7 +295,7 @@ func (u *unpacker) skip(depth int) {
 
 func (u *unpacker) skipScalar(first byte) {
 	switch {
-	case first <= 0x7f, first >= 0xe0, first == 0xc0, first == 0xc2, first == 0xc3:
+	case first <= 0x7f, first >= 0xe0, first == 0xc0, first == 0xc2, first == 0xc3: // first is the whole value
 	case first >= 0xc7 && first <= 0xc9: // extension: its length, its type, its bytes
 		u.discard(u.number(1<<(first-0xc7)) + 1)
 	case first == 0xca, first == 0xcb:
@@ -311,7 +321,7 @@ func (u *unpacker) discard(n uint64) {
 	}
 }
 
-// The responses are written in the same way.
+// The pack functions append one MessagePack value to b. PackResponse uses them.
 
 func packText(b []byte, s string) []byte {
 	switch n := len(s); {

@@ -23,9 +23,10 @@ const (
 	releasesPerWrite = 3
 )
 
-// ballast is the reserve on a copy-on-write file system. There every write needs new blocks, also one
-// into a file that was preallocated. So the reserve is held as files, and a write that finds the disk
-// full gives up one. They go one at a time, because whatever has filled the disk may take the space too.
+// ballast is the disk space that is reserved for the Raft log (space.go) on a copy-on-write file system. There
+// every write needs new blocks, also one into a file that was preallocated. So the reserve is held as filler
+// files, and a write that finds the disk full deletes one. They are deleted one at a time, because whatever has
+// filled the disk may take the freed space too.
 //
 // The files are open and have no names. A snapshot of the file system would keep the blocks of a named
 // file, while Btrfs drops a file without a name from each snapshot. ZFS does not.
@@ -37,7 +38,8 @@ type ballast struct {
 	held  atomic.Int64 // len(files), without the wait for mu
 }
 
-// openBallast deletes the named files of version 0.10.0, and what a crash has left.
+// openBallast returns a ballast without files; fill makes them. It deletes ballast files that still have a name:
+// version 0.10.0 kept the names, and a crash may leave one.
 func openBallast(dir string) *ballast {
 	b := &ballast{dir: dir}
 	for number := range ballastFiles {
@@ -70,6 +72,7 @@ func (b *ballast) fill(free int64) error {
 	return nil
 }
 
+// unnamedBallast creates a file at path, unlinks it, fills it with ballastSize bytes, and returns it open.
 func unnamedBallast(path string) (*os.File, error) {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
@@ -87,7 +90,7 @@ func unnamedBallast(path string) (*os.File, error) {
 	return file, nil
 }
 
-// release gives up one file, and tells whether there was one.
+// release closes one file, which frees its blocks, and tells whether there was one.
 func (b *ballast) release() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -101,7 +104,7 @@ func (b *ballast) release() bool {
 	return true
 }
 
-// isLow tells whether what is left must be kept for elections.
+// isLow tells whether at most half of the files are left. Those must be kept for the writes of elections.
 func (b *ballast) isLow() bool { return b.held.Load() <= ballastFiles/2 }
 
 // spendOn runs write, which must be safe to repeat. If the disk is full, it releases one file and retries for

@@ -24,16 +24,16 @@ const watchInterval = time.Second
 
 // Config is what Open needs. BeforeSync, Free, Leads, Moved, Replicates and Synced may be left out.
 type Config struct {
-	Path    string
+	Path    string        // of the directory
 	Timeout time.Duration // a write that takes longer is reported
 	Report  func(error)   // called with the failure after which nothing may be written
 	Leads   func() bool   // whether this member leads
 
 	Check   func() error                          // whether Path is still the directory that was opened
-	Moved   func()                                // told of each piece of a snapshot that is received, verified or written; nil for nobody
+	Moved   func()                                // progress: a piece of a snapshot was received, verified or written
 	Verify  func(io.Reader) error                 // whether a state can be read from a snapshot
-	Foresee func(index uint64, data []byte)       // told of each command behind the newest snapshot, in order
-	Free    func(directory string) (int64, error) // bytes; default: what the disk says
+	Foresee func(index uint64, data []byte)       // Open calls it for each command after the newest snapshot, in order
+	Free    func(directory string) (int64, error) // free bytes; nil asks the file system
 	Synced  func(time.Duration)                   // told how long each fsync of the journal took
 	Logger  hclog.Logger
 
@@ -58,8 +58,8 @@ type Dir struct {
 	HadState  bool      // it had been used before it was opened
 
 	path  string
-	check func() error
-	files owner.Opened
+	check func() error // Config.Check
+	files owner.Opened // which files were opened, so that Check notices a replacement
 
 	// snapshotsDir stays open, because overlayfs gives a directory that nobody uses a new inode
 	// number at any time. Check would take it for another one.
@@ -84,12 +84,13 @@ func Open(c Config) (*Dir, error) {
 		d.Incoming.moved = c.Moved
 	}
 	if err := d.read(c); err != nil {
-		d.Close() // why it cannot be used has been found before
+		d.Close() // err matters more than a failure to close
 		return nil, err
 	}
 	return d, nil
 }
 
+// read removes unfinished snapshots, opens the snapshots and the log, and checks that they belong together.
 func (d *Dir) read(c Config) (err error) {
 	defer DamageAsError(&err)()
 	if err := d.Incoming.clear(); err != nil {
@@ -171,13 +172,13 @@ func (d *Dir) Watch(ctx context.Context) error {
 func (d *Dir) checkInTime() error {
 	response := make(chan error, 1)
 	go func() { response <- d.Check() }() // if it hangs, Watch returns, so such goroutines do not pile up
-	late := make(chan struct{})
-	timeout := runclock.AfterFunc(d.Store.timeout, func() { close(late) })
+	timedOut := make(chan struct{})
+	timeout := runclock.AfterFunc(d.Store.timeout, func() { close(timedOut) })
 	defer timeout.Stop()
 	select {
 	case err := <-response:
 		return err
-	case <-late:
+	case <-timedOut:
 		return dfs.Errorf(dfs.Internal, "the disk has not responded for %s to a check of %s; repair it, and start this NameNode again", d.Store.timeout, d.path)
 	}
 }

@@ -30,22 +30,22 @@ type Incoming struct {
 	free   func(dir string) (int64, error) // bytes
 	full   func() bool                     // whether the disk has no space for more log
 	verify func(io.Reader) error           // whether a state can be read from it
-	moved  func()                          // told of each piece that is received or verified
+	moved  func()                          // reports progress: a piece was received or verified
 
-	reading  sync.Mutex // of one snapshot at a time: that takes as much memory as the state
+	reading  sync.Mutex // held by Verify: each verification takes as much memory as the state
 	mu       sync.Mutex
-	byMember map[dfs.NodeID]*Arrival // guarded by mu
+	byMember map[dfs.NodeID]*Arrival // the transfer under way from each sender; guarded by mu
 }
 
-// Arrival is one snapshot under way.
+// Arrival is one snapshot that is being received. Call Receive, Verify and Read in that order, and always End.
 type Arrival struct {
 	in   *Incoming
 	from dfs.NodeID
-	term uint64
+	term uint64    // in which the sender leads
 	conn io.Closer // with the sender
 	size int64     // bytes, all told
 	left int64     // bytes that are still to come
-	file *os.File
+	file *os.File  // the temporary file that takes the snapshot
 }
 
 // NewIncoming receives snapshots into dir.
@@ -89,6 +89,7 @@ func (in *Incoming) Begin(from dfs.NodeID, term uint64, size int64, conn io.Clos
 	return a, nil
 }
 
+// take registers a as the one transfer of its sender, and aborts an earlier one. See Begin.
 func (in *Incoming) take(a *Arrival) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -106,6 +107,7 @@ func (in *Incoming) take(a *Arrival) error {
 	return nil
 }
 
+// leave unregisters a, unless a newer transfer of its sender has replaced it.
 func (in *Incoming) leave(a *Arrival) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -114,8 +116,8 @@ func (in *Incoming) leave(a *Arrival) {
 	}
 }
 
-// checkSpace tells whether there is space for what is still to come, and for the
-// copy that raft makes of it.
+// checkSpace returns NoSpace unless the disk can take the bytes that are still to come and raft's copy of the
+// whole snapshot, with spaceLeft bytes to spare.
 func (a *Arrival) checkSpace() error {
 	free, err := a.in.free(a.in.dir)
 	if err != nil {

@@ -21,8 +21,8 @@ const journalName = "raft.journal"
 // there before the journal gets its first entry.
 var journalKey = []byte("dfs-journal")
 
-// openJournal opens the journal in front of bolt, and makes it when raft.db has
-// none yet, because it is new or of an earlier version.
+// openJournal opens the journal: the append-only file that takes new entries before they are copied to bolt, which
+// is raft.db (see package wal). It creates the journal if raft.db, being new or of an earlier version, has none yet.
 func openJournal(path string, bolt *raftboltdb.BoltStore, guard wal.Guard, disk monitor) (*wal.Log, error) {
 	var log *wal.Log
 	err := func() (err error) {
@@ -40,12 +40,12 @@ func openJournal(path string, bolt *raftboltdb.BoltStore, guard wal.Guard, disk 
 }
 
 // monitor puts each system call on the journal, and each transaction of raft.db,
-// under a watchdog of its own. One for a whole operation would take a slow disk for
-// a hung one: deleting entries is five fsyncs, after waiting for as many.
+// under a timeout of its own (Store.watch). One timeout for a whole operation would take a slow
+// disk for a hung one: deleting entries is five fsyncs, after waiting for as many.
 type monitor struct {
 	store      *Store
-	synced     func(time.Duration) // may be nil
-	beforeSync func()              // may be nil
+	synced     func(time.Duration) // Config.Synced; may be nil
+	beforeSync func()              // Config.BeforeSync; may be nil
 }
 
 // Write is part of wal.Monitor.
@@ -68,6 +68,7 @@ func (m monitor) Sync(sync func() error) error {
 	return err
 }
 
+// monitoredStore is raft.db as the journal sees it, with a timeout on each transaction.
 type monitoredStore struct {
 	raft.LogStore
 	disk monitor
@@ -99,7 +100,7 @@ func journalID(path string, bolt *raftboltdb.BoltStore) (wal.ID, error) {
 	// raft.db names no journal yet. A crash between the Create and the Set below may have left one, which is
 	// empty, and so safe to replace.
 	switch empty, err := wal.Empty(path); {
-	case errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, fs.ErrNotExist): // the usual case: it is created below
 	case err != nil:
 		return id, err
 	case !empty:

@@ -21,7 +21,7 @@ const logCacheSize = 512
 type Log struct {
 	raft.LogStore                             // a raft.LogCache
 	base          atomic.Pointer[snapshotEnd] // the snapshot that has replaced the start of the log; see rebase
-	keepFor       raft.SnapshotStore          // see DeleteRange; may be nil
+	keepFor       raft.SnapshotStore          // the snapshots, with Config.KeepLog; else nil. See DeleteRange
 }
 
 // DeleteRange is part of raft.LogStore. After a snapshot raft keeps a fixed number of
@@ -34,7 +34,8 @@ func (l *Log) DeleteRange(first, last uint64) error {
 		if err != nil {
 			return err
 		}
-		// Entries that conflict with the leader's are uncommitted, and so in no snapshot.
+		// metas has the newest snapshot first. A range that ends within that snapshot is a compaction, and is cut
+		// off at the previous snapshot. A range that ends later removes entries that conflict with the leader's.
 		if len(metas) > 1 && last <= metas[0].Index {
 			if last = min(last, metas[1].Index); last < first {
 				return nil
@@ -138,11 +139,11 @@ func (l *Log) Term(index uint64) (term uint64, ok bool) {
 func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 	base := l.base.Load()
 	switch {
-	case base == nil || index > base.index:
+	case base == nil || index > base.index: // no snapshot has replaced the entry
 		return l.LogStore.GetLog(index, entry)
 	case index == base.index && index > 1: // nothing comes before the first entry
 		*entry = raft.Log{Index: base.index, Term: base.term, Type: raft.LogNoop}
 		return nil
 	}
-	return raft.ErrLogNotFound
+	return raft.ErrLogNotFound // the snapshot has replaced it
 }

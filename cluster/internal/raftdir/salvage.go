@@ -18,7 +18,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
 
-// Remains is what a directory holds of a group.
+// Remains says where the log of a stopped member ends, and who was in its group. A recovery of a group that has
+// lost its majority reads it, with Look or Salvage.
 type Remains struct {
 	Index   uint64        // of the last entry, committed or not
 	Term    uint64        // of that entry
@@ -79,12 +80,13 @@ func withRemains(dir string, use func(*remainingLog) (Remains, error)) (remains 
 // journal in front of it holds besides.
 type remainingLog struct {
 	bolt      *raftboltdb.BoltStore
-	journal   []*raft.Log // behind what bolt has, without a gap
+	journal   []*raft.Log // the entries that follow those of bolt, without a gap
 	snapshots Snapshots
 	metas     []*raft.SnapshotMeta // the newest first
-	current   uint64
+	current   uint64               // the stored current term; 0 for none
 }
 
+// readRemains reads the journal, the current term and the list of snapshots in dir.
 func readRemains(dir string, bolt *raftboltdb.BoltStore) (*remainingLog, error) {
 	log := &remainingLog{bolt: bolt}
 	var err error
@@ -94,7 +96,7 @@ func readRemains(dir string, bolt *raftboltdb.BoltStore) (*remainingLog, error) 
 		log.journal, err = wal.Peek(path, wal.ID(known), bolt)
 	case failed == nil:
 		err = dfs.Errorf(dfs.Corrupt, "its ID in raft.db has an invalid length of %d bytes", len(known))
-	case !errors.Is(failed, raftboltdb.ErrKeyNotFound): // of a version without a journal
+	case !errors.Is(failed, raftboltdb.ErrKeyNotFound): // a missing key is fine: an earlier version had no journal
 		err = failed
 	}
 	if err != nil {
@@ -118,7 +120,7 @@ func readRemains(dir string, bolt *raftboltdb.BoltStore) (*remainingLog, error) 
 	return log, err
 }
 
-// restore begins with the newest snapshot that is good.
+// restore loads the newest readable snapshot, if there are any, into machine, and applies the entries after it.
 func (l *remainingLog) restore(machine raft.FSM) (Remains, error) {
 	var faults []error
 	for _, meta := range l.metas {

@@ -16,28 +16,27 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// seedTimeout never passes: nobody waits for a seed but the caller.
+// seedTimeout turns the store's write timeout off: only the caller of Seed waits for these writes.
 const seedTimeout = time.Duration(math.MaxInt64)
 
 // Image is the state that a group of one begins with.
 type Image struct {
-	Index uint64 // of the last log entry that the state holds
-	Term  uint64 // the first election is for the next one
-	ID    dfs.NodeID
+	Index uint64     // of the last log entry that the state holds
+	Term  uint64     // the first election is for the next one
+	ID    dfs.NodeID // of the only member
 	// RaftAddr is where the member can be dialled.
 	RaftAddr string
 	Write    func(io.Writer) error // writes the snapshot
 }
 
-// Seed makes the directory of a member that leads alone: a log without entries
-// behind one snapshot. It is built beside dir, made durable, and then takes its
-// name: after a crash in the middle dir is not there, and Seed can be called
-// again.
+// Seed creates the directory for the only member of a group that starts from an existing state: one snapshot,
+// and an empty log. The directory is built beside dir, made durable, and then renamed. So after a crash in the
+// middle dir is not there, and Seed can be called again.
 func Seed(dir string, image Image) error {
 	return seed(dir, image, func(string) error { return nil })
 }
 
-// seed calls reached between its steps; an error ends it there, as a crash would.
+// seed is Seed with a hook for tests. It calls reached between its steps; an error ends it there, as a crash would.
 func seed(dir string, image Image, reached func(step string) error) error {
 	if err := member.Check(image.ID, image.RaftAddr); err != nil {
 		return err
@@ -75,7 +74,7 @@ func seed(dir string, image Image, reached func(step string) error) error {
 	return syncFile(filepath.Dir(dir))
 }
 
-// seedStore makes the log, and has the member remember the term.
+// seedStore creates an empty log in dir, and stores term as the current term.
 func seedStore(dir string, term uint64) error {
 	var fault error
 	store, err := OpenStore(dir, seedTimeout, func(err error) { fault = err })
@@ -86,6 +85,7 @@ func seedStore(dir string, term uint64) error {
 	return errors.Join(err, store.Close(), fault)
 }
 
+// seedSnapshot writes image as a snapshot whose configuration has image.ID as the only voter.
 func seedSnapshot(dir string, image Image) error {
 	snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, retainedSnapshots, hclog.NewNullLogger())
 	if err != nil {
@@ -94,7 +94,7 @@ func seedSnapshot(dir string, image Image) error {
 	configuration := raft.Configuration{Servers: []raft.Server{{
 		Suffrage: raft.Voter, ID: raft.ServerID(image.ID), Address: raft.ServerAddress(image.RaftAddr),
 	}}}
-	_, encoder := raft.NewInmemTransport(raft.ServerAddress(image.RaftAddr)) // only spells addresses
+	_, encoder := raft.NewInmemTransport(raft.ServerAddress(image.RaftAddr)) // only encodes addresses
 	defer encoder.Close()
 	sink, err := snapshots.Create(raft.SnapshotVersionMax, image.Index, image.Term, configuration, image.Index, encoder)
 	if err != nil {

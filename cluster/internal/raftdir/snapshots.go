@@ -37,9 +37,9 @@ type Snapshots struct {
 	raft.SnapshotStore
 	dir   string       // what the store was made with
 	check func() error // that the directory is still the one that was opened; nil for none
-	moved func()       // told of each piece that is written or verified; nil for nobody
+	moved func()       // reports progress: a piece was written or verified; may be nil
 
-	written  *atomic.Int64 // bytes; may be nil
+	written  *atomic.Int64 // counts the bytes of all snapshots written; may be nil
 	verified *atomic.Value // the ID of the snapshot that Open last found intact; may be nil
 }
 
@@ -55,7 +55,7 @@ func (s Snapshots) Create(version raft.SnapshotVersion, index, term uint64, conf
 	if err != nil {
 		return nil, errors.Join(err, s.removeBegun(err))
 	}
-	// raft does not hand out the file that it writes.
+	// Raft does not hand out the file that it writes, so open it a second time, to sync and to truncate it.
 	unfinished := filepath.Join(s.dir, snapshotsName, sink.ID()+snapshotTmp)
 	state, err := os.OpenFile(filepath.Join(unfinished, snapshotState), os.O_WRONLY, 0)
 	if err != nil {
@@ -82,11 +82,11 @@ func (s Snapshots) removeBegun(failure error) error {
 // behind of a snapshot that fails.
 type watchedSink struct {
 	raft.SnapshotSink
-	unfinished string   // the directory, until the snapshot is whole
-	state      *os.File // in it; nil after Close or Cancel
-	steady     io.Writer
-	moved      func()        // nil for nobody
-	written    *atomic.Int64 // may be nil
+	unfinished string        // the directory, until the snapshot is whole
+	state      *os.File      // state.bin in that directory; nil after Close or Cancel
+	steady     io.Writer     // writes to the sink, and syncs state at intervals
+	moved      func()        // see Snapshots
+	written    *atomic.Int64 // see Snapshots
 }
 
 // Close is part of raft.SnapshotSink.
@@ -142,6 +142,7 @@ func (s Snapshots) Last() (uint64, error) {
 	return metas[0].Index, nil
 }
 
+// snapshotReader is what Open returns. It carries the metadata through raft to MetaOf.
 type snapshotReader struct {
 	io.Reader
 	io.Closer
@@ -162,9 +163,9 @@ func MetaOf(r io.ReadCloser) (*raft.SnapshotMeta, error) {
 	}
 }
 
-// checkSnapshotFiles refuses snapshots that raft would read without end, or wait
-// for: its store opens whatever has the right name. What is merely damaged is left
-// to it, as it knows how to do with another snapshot.
+// checkSnapshotFiles refuses snapshot files that raft would read without end, or block on, such as a device or a
+// pipe: raft's store opens whatever has the right name. A snapshot that is merely damaged passes, because raft
+// then falls back to another one.
 func checkSnapshotFiles(dir string) error {
 	dir = filepath.Join(dir, snapshotsName)
 	entries, err := os.ReadDir(dir)
@@ -185,6 +186,7 @@ func checkSnapshotFiles(dir string) error {
 	return nil
 }
 
+// checkSnapshot checks that the two files of one snapshot are regular files, and not too long.
 func checkSnapshot(dir string) error {
 	content, err := owner.ReadFile(filepath.Join(dir, snapshotMeta), maxSnapshotMeta)
 	if dfs.CodeOf(err) == dfs.Corrupt {

@@ -65,6 +65,7 @@ func (r *spaceReserver) short() bool {
 	return err == nil && free < spaceLeft
 }
 
+// shortOfBallast is short for a copy-on-write file system: it refills the ballast instead of preallocating.
 func (r *spaceReserver) shortOfBallast() bool {
 	free, err := r.free(filepath.Dir(r.path))
 	if err != nil {
@@ -74,7 +75,8 @@ func (r *spaceReserver) shortOfBallast() bool {
 	return free < spaceLeft || isFull(r.ballast.fill(free))
 }
 
-// spendOn runs a write that Raft cannot do without, and that may be repeated.
+// spendOn runs a write that Raft cannot do without. On a full disk it frees ballast, if there is any, and tries
+// again, so write must be safe to repeat.
 func (r *spaceReserver) spendOn(write func() error) error {
 	if r.ballast == nil {
 		return write() // the blocks are preallocated
@@ -82,14 +84,14 @@ func (r *spaceReserver) spendOn(write func() error) error {
 	return r.ballast.spendOn(write)
 }
 
-// close gives up the ballast.
+// close frees all files of the ballast.
 func (r *spaceReserver) close() {
 	for r.ballast != nil && r.ballast.release() {
 	}
 }
 
-// admitCommands refuses commands once the rest of the ballast is needed to keep a leader, which reads
-// depend on.
+// admitCommands refuses new commands when the disk is full and half of the ballast is used up. The rest is kept
+// for the writes of elections, because even reads need a leader.
 func (r *spaceReserver) admitCommands() error {
 	if r.ballast != nil && r.full.Load() && r.ballast.isLow() {
 		return dfs.Errorf(dfs.NoSpace, "the disk of the meta-dir is full: free some space")

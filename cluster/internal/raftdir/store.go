@@ -27,10 +27,10 @@ import (
 const (
 	storeName    = "raft.db"
 	storeTmpName = "raft.db.tmp"
-	lockTimeout  = 2 * time.Second
-	checksumSize = 4
-	deleteBatch  = 8192    // entries
-	maxStoreSize = 1 << 40 // bytes of raft.db; it is mapped, not read
+	lockTimeout  = 2 * time.Second // to wait for the file lock of raft.db
+	checksumSize = 4               // bytes of the CRC-32C at the end of an entry
+	deleteBatch  = 8192            // entries that one transaction deletes
+	maxStoreSize = 1 << 40         // bytes of raft.db; it is mapped, not read
 )
 
 // Store keeps the log, the term and the vote in one bbolt file, and the newest
@@ -43,19 +43,19 @@ const (
 //     on sending heartbeats and keep the whole group from working. A disk that
 //     is merely full is no such failure: see space.go.
 type Store struct {
-	bolt    *raftboltdb.BoltStore
-	log     *wal.Log // in front of bolt
-	timeout time.Duration
-	report  func(error)
+	bolt    *raftboltdb.BoltStore // raft.db
+	log     *wal.Log              // the journal and bolt, as one log
+	timeout time.Duration         // Config.Timeout
+	report  func(error)           // Config.Report
 	space   *spaceReserver
-	broken  atomic.Bool
+	broken  atomic.Bool // writing has failed or was stopped, for good
 	cut     atomic.Bool // the end of the log was deleted, and nothing was stored since
-	leads   func() bool // nil: not yet
-	votes   *votes
+	leads   func() bool // Config.Leads; nil counts as not leading
+	votes   *votes      // the current term and the vote; see vote.go
 	stats   stats
 
 	replicates func() bool // see Config.Replicates; nil: never
-	reporting  sync.Once
+	reporting  sync.Once   // only the first failure is reported
 }
 
 // OpenStore opens the store in dir and makes it when there is none. report is
@@ -93,11 +93,11 @@ func openStore(dir string, timeout time.Duration, report func(error), disk monit
 	if err != nil {
 		return nil, openFailure(path, err)
 	}
-	taken := &spaceReserver{path: path, reserve: spaceReserve, take: takeBlocks, free: freeBytes}
+	reserver := &spaceReserver{path: path, reserve: spaceReserve, take: takeBlocks, free: freeBytes}
 	if copiesOnWrite(dir) {
-		taken.ballast = openBallast(dir)
+		reserver.ballast = openBallast(dir)
 	}
-	s := &Store{bolt: bolt, timeout: timeout, report: report, space: taken}
+	s := &Store{bolt: bolt, timeout: timeout, report: report, space: reserver}
 	if s.votes, err = openVotes(bolt, s.write); err != nil {
 		return nil, errors.Join(openFailure(path, err), bolt.Close())
 	}
@@ -248,6 +248,7 @@ func (s *Store) Close() error {
 	s.votes.background.Wait()
 	var unsettled error
 	if !s.broken.Load() {
+		// Store the exact term and vote. On a full disk the reserved term stays, which is safe (see votes).
 		if unsettled = s.votes.settle(); dfs.CodeOf(unsettled) == dfs.NoSpace {
 			unsettled = nil
 		}
@@ -298,7 +299,7 @@ func (s *Store) attempt(what string, f func() error) error {
 		return dfs.Errorf(dfs.Internal, "the Raft log is closed to writing after a failure")
 	}
 	if err := f(); notWritten(err) {
-		return dfs.Errorf(dfs.NoSpace, "the disk is full (%s): %w", what, err) // raft makes do without
+		return dfs.Errorf(dfs.NoSpace, "the disk is full (%s): %w", what, err) // not fatal here; see StoreLogs
 	} else if err != nil {
 		return s.fail(dfs.Errorf(dfs.Internal, "the disk failed (%s): %w", what, err))
 	}
@@ -405,21 +406,21 @@ func (s *Store) DeleteRange(first, last uint64) error {
 	remove := func(first, last uint64) error {
 		return s.attempt("deleting log entries", func() error { return s.log.DeleteRange(first, last) })
 	}
-	if last >= end {
+	if last >= end { // the end of the log
 		s.cut.Store(true)
 		for ; end >= max(first, begin)+deleteBatch; end -= deleteBatch {
 			if err := remove(end-deleteBatch+1, end); err != nil {
 				return err
 			}
 		}
-	} else if first <= begin {
+	} else if first <= begin { // its beginning
 		for ; begin+deleteBatch <= last; begin += deleteBatch {
 			if err := remove(begin, begin+deleteBatch-1); err != nil {
 				return err
 			}
 		}
 	}
-	return remove(first, last)
+	return remove(first, last) // what the batches have left of the range
 }
 
 // seal returns a copy of entry, for the disk only, whose data ends with the
@@ -448,7 +449,7 @@ func unseal(index uint64, entry *raft.Log) error {
 
 // entryChecksum covers everything that raft acts on.
 func entryChecksum(entry *raft.Log) dfs.Checksum {
-	head := make([]byte, 0, 17)
+	head := make([]byte, 0, 17) // index 8, term 8, type 1
 	head = binary.BigEndian.AppendUint64(head, entry.Index)
 	head = binary.BigEndian.AppendUint64(head, entry.Term)
 	head = append(head, byte(entry.Type))

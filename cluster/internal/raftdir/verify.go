@@ -44,9 +44,10 @@ func (s Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return nil, nil, err
 	}
 	checked := &verifier{snapshots: s, file: file, meta: &meta, left: meta.Size, crc: crc64.New(crc64.MakeTable(crc64.ECMA))}
-	if s.verified != nil && s.verified.Load() == id {
+	if s.verified != nil && s.verified.Load() == id { // it has passed before
 		return &meta.SnapshotMeta, &snapshotReader{bufio.NewReader(checked), file, &meta.SnapshotMeta}, nil
 	}
+	// Read it through once for the checksum, and rewind.
 	if _, err = bufio.NewReaderSize(checked, verifyBuffer).WriteTo(progress(s.moved)); err == nil {
 		_, err = file.Seek(0, io.SeekStart)
 	}
@@ -58,6 +59,7 @@ func (s Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return &meta.SnapshotMeta, &snapshotReader{bufio.NewReader(file), file, &meta.SnapshotMeta}, nil
 }
 
+// recordVerified remembers which snapshot is intact. With "", the next Open verifies the whole snapshot again.
 func (s Snapshots) recordVerified(id string) {
 	if s.verified != nil {
 		s.verified.Store(id)
@@ -69,8 +71,8 @@ type verifier struct {
 	snapshots Snapshots
 	file      *os.File
 	meta      *storedMeta
-	left      int64 // bytes
-	crc       hash.Hash64
+	left      int64       // bytes that are not read yet
+	crc       hash.Hash64 // of the bytes read so far
 }
 
 // Read is part of io.Reader.

@@ -41,8 +41,8 @@ var (
 // These are raft's own keys with their usual meaning, so every release can continue
 // from each of these states.
 type votes struct {
-	stable raft.StableStore
-	guard  wal.Guard
+	stable raft.StableStore // raft.db
+	guard  wal.Guard        // runs each commit, and reports one that fails or hangs
 
 	writing sync.Mutex // one commit at a time; taken before mu
 	stored  vote       // the vote that is on disk; guarded by writing
@@ -52,7 +52,7 @@ type votes struct {
 	vote     vote   // likewise
 	voteTerm uint64 // raft sets this first; it takes effect with the candidate
 	floor    uint64 // a restart begins in this term or a later one; above term while that is reserved
-	settling bool
+	settling bool   // the goroutine of settleInBackground runs
 
 	background sync.WaitGroup
 }
@@ -132,7 +132,7 @@ func (v *votes) reserve(floor uint64, change func()) error {
 }
 
 // settleInBackground is called when entries were stored, which shows that the election
-// is over. Until then its commits would delay the next one.
+// is over. Any earlier, the commits of settle would delay the next election.
 func (v *votes) settleInBackground() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -172,7 +172,7 @@ func (v *votes) settleStep() (done bool, err error) {
 	next := v.stored
 	var commit func() error
 	switch {
-	case !reserved && last == v.stored:
+	case !reserved && last == v.stored: // the disk has the exact term and vote
 		return true, nil
 	case last.candidate != v.stored.candidate:
 		next.candidate = last.candidate
@@ -180,7 +180,7 @@ func (v *votes) settleStep() (done bool, err error) {
 	case last.term != v.stored.term:
 		next.term = last.term
 		commit = func() error { return v.stable.SetUint64(keyVoteTerm, last.term) }
-	default:
+	default: // the vote is stored, so the reservation can end
 		commit = func() error { return v.stable.SetUint64(keyCurrentTerm, term) }
 	}
 	if err := v.guard("term and vote", commit); err != nil {

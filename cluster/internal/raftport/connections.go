@@ -90,6 +90,7 @@ func (c *connections) track(conn net.Conn) *trackedConn {
 	return t
 }
 
+// trackedConn is an open connection, accepted or dialled, and what the port knows of its other end.
 type trackedConn struct {
 	net.Conn                      // socket, or TLS on it
 	socket   net.Conn             // closed directly, because closing TLS would wait to send its close_notify
@@ -97,15 +98,15 @@ type trackedConn struct {
 	owner    *connections
 	closed   atomic.Bool
 
-	vouched bool          // other members know the one that dials; set before it is carried
-	used    atomic.Uint64 // the number of its last message
+	vouched bool          // the dialler is a member only by the word of others (vouch.go); set before carried
+	used    atomic.Uint64 // owner.uses at its last message
 
 	// The process at the other end, and the state of the connection; guarded by owner.mu.
-	peer     dfs.NodeID
-	nonce    uint64
-	carried  bool // it talks raft to this node
-	greeting bool // its greeting awaits a response, so hangUp must not close it yet
-	ended    bool // hangUp came during the greeting: close it after the response
+	peer     dfs.NodeID // "" until the other end has said who it is
+	nonce    uint64     // tells the processes of that member apart; see member.Incarnation
+	carried  bool       // it was accepted for raft messages, and counts toward maxPerMember
+	greeting bool       // its greeting awaits a response, so hangUp must not close it yet
+	ended    bool       // hangUp came during the greeting: close it after the response
 }
 
 // greets records which process has dialled, before that is admitted, so that a hangUp in the meantime reaches
@@ -116,6 +117,7 @@ func (c *connections) greets(conn *trackedConn, id dfs.NodeID, nonce uint64) {
 	conn.peer, conn.nonce, conn.greeting = id, nonce, true
 }
 
+// belongsTo records which process has responded on a connection that this node has dialled.
 func (c *connections) belongsTo(conn *trackedConn, id dfs.NodeID, nonce uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -136,8 +138,8 @@ func (c *connections) hangUp(id dfs.NodeID, but uint64) {
 	c.mu.Lock()
 	for conn := range c.open {
 		switch {
-		case conn.peer != id || conn.nonce == but:
-		case conn.greeting:
+		case conn.peer != id || conn.nonce == but: // another member, or the process to keep
+		case conn.greeting: // let it get its response first
 			conn.ended = true
 		default:
 			others = append(others, conn)
@@ -159,7 +161,7 @@ func (t *trackedConn) Close() error {
 	return t.socket.Close()
 }
 
-// close closes all, and those that come later.
+// close closes all connections, and makes track close those that come later.
 func (c *connections) close() {
 	c.mu.Lock()
 	open := c.open
@@ -170,7 +172,7 @@ func (c *connections) close() {
 	}
 }
 
-// unlessClosed calls f before close, or not at all, and tells which.
+// unlessClosed calls f and returns true, unless close was called. close waits while f runs.
 func (c *connections) unlessClosed(f func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -187,7 +189,7 @@ func (t *trackedConn) secure(secured *tls.Conn) {
 	t.Conn, t.tls = secured, &state
 }
 
-// ofMembers returns the connections of which it is known whose they are.
+// ofMembers returns the connections whose other end has said which member it is.
 func (c *connections) ofMembers() (known []*trackedConn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

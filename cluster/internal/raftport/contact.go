@@ -10,12 +10,12 @@ import (
 )
 
 // contacts records when this node last heard from its leader, or as leader from each
-// follower. That decides how long a leader lasts, and never what is read or committed.
+// follower. These times decide when a leader is replaced or steps down, never what is read or committed.
 type contacts struct {
 	mu         sync.Mutex
-	leader     time.Time    // zero when leaderConn has ended
-	leaderConn *trackedConn // of the leader's last message
-	followers  map[raft.ServerID]time.Time
+	leader     time.Time                   // when the leader's last message came; zero when leaderConn has ended
+	leaderConn *trackedConn                // of the leader's last message
+	followers  map[raft.ServerID]time.Time // when each last responded
 }
 
 func (c *contacts) recordLeader(conn *trackedConn) {
@@ -24,6 +24,7 @@ func (c *contacts) recordLeader(conn *trackedConn) {
 	c.leader, c.leaderConn = time.Now(), conn
 }
 
+// recordEnd forgets the contact with the leader if conn, which has ended, brought its last message.
 func (c *contacts) recordEnd(conn *trackedConn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -62,7 +63,7 @@ func (t *Transport) FollowerContact(id raft.ServerID) time.Time {
 // QuorumContact returns the latest time since which enough of the other voters have
 // responded to make a majority with this node.
 func (t *Transport) QuorumContact(otherVoters []raft.Server) time.Time {
-	times := []time.Time{time.Now()}
+	times := []time.Time{time.Now()} // this node is always in contact with itself
 	c := &t.receiver.contacts
 	c.mu.Lock()
 	for _, voter := range otherVoters {
@@ -70,7 +71,7 @@ func (t *Transport) QuorumContact(otherVoters []raft.Server) time.Time {
 	}
 	c.mu.Unlock()
 	slices.SortFunc(times, func(a, b time.Time) int { return b.Compare(a) })
-	return times[len(times)/2]
+	return times[len(times)/2] // newest first, so a majority is at least this recent
 }
 
 // StepDown makes raft a follower if it leads in term. Raft has no call for that, but
@@ -79,8 +80,8 @@ func (t *Transport) StepDown(ctx context.Context, term uint64) {
 	t.tellRaft(ctx, &raft.AppendEntriesRequest{ProtocolVersion: raft.ProtocolVersionMax, Term: term})
 }
 
-// StandForElection makes raft a candidate as a transfer does, so that voters grant their votes although
-// they hear a leader.
+// StandForElection makes raft a candidate as a leadership transfer does, so that voters grant their votes
+// although they hear a leader.
 func (t *Transport) StandForElection(ctx context.Context) {
 	t.tellRaft(ctx, &raft.TimeoutNowRequest{RPCHeader: t.receiver.header})
 }

@@ -18,10 +18,10 @@ func (p *Port) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 	ctx, cancel := context.WithTimeout(p.ctx, timeout)
 	defer cancel()
 	addr := string(address)
-	knew := p.view.Self().ClusterID != ""
+	knewCluster := p.view.Self().ClusterID != ""
 	q := dialRequest{kind: wire.KindRaft, expected: p.view.memberAt(addr)}
 	conn, w, err := p.dial(ctx, addr, q)
-	if err != nil && !knew && p.view.Self().ClusterID != "" { // the rejection has supplied the cluster ID
+	if err != nil && !knewCluster && p.view.Self().ClusterID != "" { // the rejection has supplied the cluster ID
 		conn, w, err = p.dial(ctx, addr, q)
 	}
 	if err == nil {
@@ -109,13 +109,14 @@ func (p *Port) introduce(conn net.Conn, q dialRequest) (wire.Welcome, error) {
 	err = dfs.Errorf(w.Status.Code(), "refused: %s", w.Reason)
 	switch w.Status {
 	case wire.StatusWrongCluster:
+		// This node has no cluster ID yet, and takes that of the member that it meant to reach.
 		if me.ClusterID == "" && q.expected != "" && w.Info.ID == q.expected && w.Info.ClusterID != "" {
 			p.learn(w.Info.ClusterID)
 		}
-	case wire.StatusSuperseded, wire.StatusForgetful:
+	case wire.StatusSuperseded, wire.StatusForgetful: // this process may not act as its member
 		p.outcast(err)
 	case wire.StatusGeneration:
-		if w.Info.Generation > me.Generation {
+		if w.Info.Generation > me.Generation { // a restore or recovery has replaced this node's history
 			p.outcast(err)
 		}
 	}

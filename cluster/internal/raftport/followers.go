@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// reachablePoll is about the interval of raft's heartbeats.
+// reachablePoll is how often awaitReachable checks again: about the interval of raft's heartbeats.
 const reachablePoll = 50 * time.Millisecond
 
 var errOutdated = errors.New("the request has waited while the follower was unreachable, and is outdated")
@@ -29,6 +29,7 @@ func newFollowers() *followers {
 	return &followers{replicated: make(map[raft.ServerID]seat.Memory), unreachable: make(map[raft.ServerID]bool)}
 }
 
+// recordReplicated keeps acked if it is of a later term than the known one, or further in the same term.
 func (f *followers) recordReplicated(id raft.ServerID, acked seat.Memory) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -51,7 +52,7 @@ func (f *followers) isUnreachable(id raft.ServerID) bool {
 }
 
 // Replicated returns up to which index a follower has acknowledged the log of term. Those
-// entries are durable on this node, too.
+// entries are durable on this node, too. It returns 0 if the latest acknowledgement is of another term.
 func (t *Transport) Replicated(id raft.ServerID, term uint64) uint64 {
 	t.followers.mu.Lock()
 	defer t.followers.mu.Unlock()
@@ -66,7 +67,7 @@ func (t *Transport) Replicated(id raft.ServerID, term uint64) uint64 {
 // up to ten seconds, and does not cut it short when the follower returns. Its heartbeats
 // pause for half a heartbeat timeout at most.
 //
-// The wait also ends when raft wants to stop replicating: with the term, or the membership.
+// The wait also ends when this node no longer leads in term, or the follower is no longer a member.
 //
 // After a wait it returns errOutdated, so that raft makes its request anew.
 func (t *Transport) awaitReachable(id raft.ServerID, term uint64) error {

@@ -29,7 +29,7 @@ func (p *Port) admitConnection(raw net.Conn) {
 	})
 }
 
-// listen reads the preamble of the dialling side.
+// listen performs the TLS handshake, if any, and returns the body of the dialler's greeting.
 func (p *Port) listen(conn *trackedConn) (body []byte, err error) {
 	defer p.connections.removeStranger(conn)
 	if err := conn.SetDeadline(time.Now().Add(firstWords)); err != nil {
@@ -66,9 +66,11 @@ func (p *Port) greet(conn *trackedConn) (h wire.Hello, keep bool) {
 		response.IsMember, response.Answers = p.view.has(h.About)
 		response.Status, response.Reason = p.slotFor(conn, h)
 	}
+	// A cluster wants to talk to this node, which does not take part in raft yet. See Config.Contact.
 	if response.Status == wire.StatusNotReady && !me.Ready && h.Cluster != "" {
 		p.contact(h.Cluster)
 	}
+	// A restore or a recovery has replaced this node's history, so it must not act as a member any more.
 	if response.Status == wire.StatusGeneration && h.Generation > me.Generation {
 		p.outcast(dfs.Errorf(dfs.Conflict, "%s", replacedHistory(h.ID, h.Generation, me.Generation)))
 	}
@@ -78,6 +80,7 @@ func (p *Port) greet(conn *trackedConn) (h wire.Hello, keep bool) {
 	if _, err := conn.Write(response.Marshal()); err != nil {
 		return h, false
 	}
+	// Keep only a welcomed connection for raft, not a probe, and lift the deadline of the handshake.
 	return h, p.connections.responded(conn) && response.Status == wire.StatusOK && h.Kind == wire.KindRaft && conn.SetDeadline(time.Time{}) == nil
 }
 
@@ -87,6 +90,7 @@ func (p *Port) slotFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
 	if err := p.view.checkFloor(h.Info()); err != nil && h.Kind == wire.KindRaft {
 		return wire.StatusLevel, err.Error()
 	}
+	// This node's configuration lacks the dialler, but may be outdated: ask the other members.
 	if is, known := p.view.has(h.ID); h.Kind == wire.KindRaft && known && !is {
 		ctx, cancel := context.WithTimeout(p.ctx, vouchTimeout)
 		defer cancel()

@@ -42,7 +42,7 @@ func (m *moved) any() bool {
 	return len(m.to) > 0
 }
 
-// replace returns what was known before.
+// replace sets the whole map, and returns the previous one.
 func (m *moved) replace(to map[listing]string) (before map[listing]string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -55,7 +55,7 @@ func (m *moved) replace(to map[listing]string) (before map[listing]string) {
 // seat treats such a process like one at the configured address.
 func (p *Port) FindMoved(hosts []string) {
 	if p.view.Leader() != "" && !p.moved.any() {
-		return // members tell a leader where they are
+		return // no search is needed: members that move tell the leader where they are
 	}
 	candidates := make(map[listing][]string) // the listed address first
 	for _, s := range p.view.Members() {
@@ -71,7 +71,7 @@ func (p *Port) FindMoved(hosts []string) {
 		at := slices.IndexFunc(addrs, func(addr string) bool {
 			return found[addr].ID == l.id && found[addr].Ready && found[addr].ClusterID == cluster
 		})
-		if at > 0 {
+		if at > 0 { // 0 is the listed address, and -1 means not found
 			to[l] = addrs[at]
 		}
 	}
@@ -83,9 +83,11 @@ func (p *Port) FindMoved(hosts []string) {
 	}
 }
 
+// candidatesFor returns the configured address of s, and then each of hosts with the same port. It leaves out
+// duplicates, and a host that would give this node's own address.
 func (p *Port) candidatesFor(s raft.Server, hosts []string) []string {
 	addrs := []string{string(s.Address)}
-	_, port, _ := net.SplitHostPort(addrs[0]) // member.Check has seen it
+	_, port, _ := net.SplitHostPort(addrs[0]) // cannot fail: member.Check has validated the address
 	for _, host := range hosts {
 		addr := net.JoinHostPort(host, port)
 		if addr != string(p.address) && !slices.Contains(addrs, addr) {

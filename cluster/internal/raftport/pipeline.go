@@ -13,7 +13,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 	if err != nil {
 		return nil, err
 	}
-	changes := t.changes(id) // the connection is with whoever has the seat now, or closed
+	changes := t.changes(id) // lets accept refuse responses once another process has replaced the follower
 	ctx, cancel := context.WithCancel(t.receiver.ctx)
 	p := newPipeline(inner, func(args *raft.AppendEntriesRequest) error {
 		return t.accept(ctx, id, changes, args)
@@ -32,14 +32,14 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 // response makes. It would wait for ever, go on with heartbeats of an old term and never shut down.
 type pipeline struct {
 	raft.AppendPipeline
-	record    func(*raft.AppendEntriesRequest) error // told what was acknowledged; an error when that does not count
+	record    func(*raft.AppendEntriesRequest) error // takes each acknowledged request; an error hides it from raft
 	believes  func(term uint64) error                // refuses an implausible term; nil accepts all
 	cancel    func()                                 // makes record return, if it waits
-	responses chan raft.AppendFuture
-	ended     chan struct{} // closed by Close
-	closed    func()        // told of Close; nil for nobody
+	responses chan raft.AppendFuture                 // validated, for raft
+	ended     chan struct{}                          // closed by Close
+	closed    func()                                 // told of Close; nil for nobody
 	once      sync.Once
-	relay     sync.WaitGroup
+	relay     sync.WaitGroup // waits for passOn
 }
 
 func newPipeline(inner raft.AppendPipeline, note func(*raft.AppendEntriesRequest) error) *pipeline {
@@ -55,11 +55,13 @@ func (p *pipeline) begin() *pipeline {
 
 // AppendEntries is part of raft.AppendPipeline.
 func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	bound(args)
-	trim(args)
+	bound(args) // limits the commit index to the entries sent
+	trim(args)  // limits the size of the message
 	return p.AppendPipeline.AppendEntries(args, resp)
 }
 
+// passOn hands raft each response that passes validation. It closes the pipeline instead if the term of a response
+// is implausible, or if record refuses an acknowledgement.
 func (p *pipeline) passOn() {
 	for {
 		select {

@@ -18,8 +18,8 @@ import (
 
 const (
 	handshakeTimeout = 5 * time.Second
-	ProbeTimeout     = 2 * time.Second // to find out who is where
-	firstWords       = 2 * time.Second // for a preamble, which comes in one packet
+	ProbeTimeout     = 2 * time.Second // to ask which node is at an address
+	firstWords       = 2 * time.Second // for the dialler's greeting, which comes in one packet
 )
 
 // Port is the raft.StreamLayer: TCP with a handshake, so that a node never
@@ -29,24 +29,24 @@ type Port struct {
 	network     network.Network
 	listener    net.Listener
 	tlsIdentity func() *credential.TLSIdentity
-	address     advertisedAddr
+	address     advertisedAddr // Config.Address
 	view        *View
 	contact     func(dfs.ClusterID)            // Config.Contact
 	outcast     func(error)                    // Config.Outcast
 	learn       func(dfs.ClusterID)            // Config.Learn
 	carry       func(*trackedConn, wire.Hello) // takes over a connection that was welcomed for raft
-	Seats       *seat.Table
-	vouching    vouching
+	Seats       *seat.Table                    // which process may act as each member
+	vouching    vouching                       // asks others about a dialler that is no known member
 	logger      hclog.Logger
 
-	accepted chan net.Conn // welcomed, for Accept
-	ctx      context.Context
+	accepted chan net.Conn   // welcomed, for Accept
+	ctx      context.Context // ends with Close
 	cancel   context.CancelFunc
-	tasks    sync.WaitGroup
+	tasks    sync.WaitGroup // all goroutines; see Wait
 
 	connections *connections
-	addresses   *addresses
-	moved       moved
+	addresses   *addresses // keeps RecordRejection from repeating itself
+	moved       moved      // members that were found at other addresses
 }
 
 type advertisedAddr string
@@ -101,7 +101,7 @@ func New(c Config) *Port {
 	if p.learn == nil {
 		p.learn = func(dfs.ClusterID) {}
 	}
-	p.carry = p.offer
+	p.carry = p.offer // until NewTransport replaces it
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.Seats = seat.New(seat.Config{
 		Address: c.View.AddressOf, Known: c.View.Known, TermLed: c.View.TermLed,

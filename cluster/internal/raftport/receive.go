@@ -32,16 +32,16 @@ const (
 //
 // It has no goroutine besides that of the connection, which waits for raft's response and writes it.
 type receiver struct {
-	consume    chan raft.RPC
+	consume    chan raft.RPC   // to Raft's main loop
 	ctx        context.Context // ends with the port
 	view       *View
 	header     raft.RPCHeader // of this node
-	terms      *terms
+	terms      *terms         // refuses implausible terms
 	contacts   contacts
-	boycott    atomic.Pointer[boycott] // the latest; nil for none
-	reign      atomic.Pointer[reign]   // of the last message of a leader; nil for none
+	boycott    atomic.Pointer[boycott] // the leader whose messages were last barred for a while; nil for none
+	reign      atomic.Pointer[reign]   // leader and term of the last message of a leader; nil for none
 	handedOver atomic.Uint64           // the last term for which a leader has told this node to stand
-	incoming   *raftdir.Incoming
+	incoming   *raftdir.Incoming       // takes snapshots
 	logger     hclog.Logger
 }
 
@@ -92,11 +92,11 @@ type carried struct {
 	*receiver
 	conn      *trackedConn
 	from      *sender
-	paced     *pacedReader
-	r         *bufio.Reader
-	responses chan raft.RPCResponse
-	packed    []byte
-	until     time.Time // the current write deadline
+	paced     *pacedReader          // conn, with deadlines while a message is read
+	r         *bufio.Reader         // on paced
+	responses chan raft.RPCResponse // from raft
+	packed    []byte                // buffer for the encoded response
+	until     time.Time             // the current write deadline
 }
 
 var (
@@ -106,13 +106,13 @@ var (
 
 // next carries one message to raft, and the response back.
 func (c *carried) next() error {
-	c.paced.pause()
+	c.paced.pause() // a connection may be idle between messages
 	kind, err := c.r.ReadByte()
 	if err != nil {
 		return err
 	}
 	c.paced.begin()
-	c.conn.used.Store(c.conn.owner.uses.Add(1))
+	c.conn.used.Store(c.conn.owner.uses.Add(1)) // marks it as the most recently used
 	m, err := wire.ReadMessage(c.r, kind, wire.MaxMessage)
 	if err != nil {
 		return err
@@ -125,14 +125,14 @@ func (c *carried) next() error {
 		c.logger.Warn("refused a message of another NameNode", "node", c.from.id, "from", c.conn.RemoteAddr(), "error", rejection)
 	}
 	switch {
-	case m.Snapshot != nil && rejection == nil:
+	case m.Snapshot != nil && rejection == nil: // a snapshot is always the last message of its connection
 		if err := c.install(m.Snapshot); err != nil {
 			return err
 		}
 		return errResponded
-	case m.Snapshot != nil:
+	case m.Snapshot != nil: // refused, with its bytes unread
 		return errors.Join(c.respond(raft.RPCResponse{Error: rejection}), errResponded)
-	case rejection != nil:
+	case rejection != nil: // refused, but the connection goes on
 		return c.respond(raft.RPCResponse{Error: rejection})
 	}
 	if q, ok := m.Command.(*raft.AppendEntriesRequest); ok && q.Term >= c.view.Term() {
@@ -168,6 +168,8 @@ func (c *carried) ask(rpc raft.RPC) (raft.RPCResponse, error) {
 	}
 }
 
+// respond writes a response. It renews the write deadline only when less than half of responseTimeout is left, so
+// that most responses need no new one.
 func (c *carried) respond(response raft.RPCResponse) error {
 	if now := time.Now(); c.until.Sub(now) < responseTimeout/2 {
 		c.until = now.Add(responseTimeout)

@@ -14,8 +14,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
-// All connections between Raft ports begin here, whichever side opens them. With a secret
-// they are TLS between NameNodes, and the preamble follows inside.
+// All connections between Raft ports begin here, whichever side opens them. If the cluster has a secret
+// (-secret-file), they use TLS with the certificates of NameNodes, and the greeting follows inside TLS.
 
 // Listen opens a Raft port at addr.
 func Listen(ctx context.Context, addr string) (net.Listener, error) {
@@ -41,7 +41,7 @@ func (p *Port) dialSocket(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 // connect opens a connection, with TLS when this node has a secret. While the cluster is
-// being secured, a node that speaks no TLS is dialled again without.
+// being secured (dfs.ModeMixed), a node that speaks no TLS is dialled again without TLS.
 func (p *Port) connect(ctx context.Context, addr string) (*trackedConn, error) {
 	tlsIdentity := p.tlsIdentity()
 	conn, err := p.connectPlain(ctx, addr)
@@ -98,12 +98,13 @@ func (p *Port) respondTLS(conn *trackedConn) error {
 func (p *Port) checkPeer(conn *trackedConn, id dfs.NodeID) error {
 	tlsIdentity := p.tlsIdentity()
 	switch {
+	// In local mode, only processes of this machine may connect.
 	case tlsIdentity.Mode == dfs.ModeLocal && !edge.SameMachine(conn.RemoteAddr().String(), conn.LocalAddr()):
 		return edge.ErrNotLocal
-	case conn.tls != nil:
+	case conn.tls != nil: // the certificate must be that of the NameNode id
 		_, err := tlsIdentity.Verify(conn.tls.PeerCertificates, credential.Identity{Role: dfs.RoleNameNode, ID: id})
 		return err
-	case tlsIdentity.Mode == dfs.ModeSecured:
+	case tlsIdentity.Mode == dfs.ModeSecured: // the only mode that requires TLS
 		return dfs.Errorf(dfs.Unauthenticated, "this Raft port takes only TLS: start every NameNode with the same -secret-file")
 	}
 	return nil

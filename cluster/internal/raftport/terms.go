@@ -18,7 +18,7 @@ const (
 	// as far as sixteen restores go, each of which begins 2^20 terms later.
 	maxTermJump = 1 << 24
 	termPeriod  = time.Hour
-	askEvery    = time.Second // at most, what the members' terms are
+	askEvery    = time.Second // the members are asked for their terms at most this often
 )
 
 // terms validates the terms that other nodes report. A term only grows and is never forgotten, so one near the
@@ -35,8 +35,8 @@ type terms struct {
 	now func() time.Time
 
 	mu          sync.Mutex
-	base        uint64    // that of this node when the period began
-	begun       time.Time // the period
+	base        uint64    // this node's term when the current termPeriod began
+	begun       time.Time // when that period began
 	attested    uint64    // the highest term that ask has reported
 	requestedAt time.Time // of the last call of ask
 }
@@ -58,6 +58,7 @@ func (t *terms) check(term uint64, addr []byte) error {
 	if t.begun.IsZero() || now.Sub(t.begun) >= termPeriod {
 		t.base, t.begun = own, now
 	}
+	// Accept a term at most maxTermJump above the known one. min keeps the subtraction from wrapping around.
 	if known := max(t.base, t.attested); term <= wire.MaxTerm && term-min(term, known) <= maxTermJump {
 		return nil
 	}
@@ -86,7 +87,7 @@ func reachedByMost(terms []uint64, members int) uint64 {
 	return 0
 }
 
-// askTerms asks all members in which term they are.
+// askTerms is terms.ask: it asks all voters for their terms, in the background.
 func (p *Port) askTerms(addr string, told func(uint64)) {
 	p.spawn(func() {
 		voters := slices.DeleteFunc(slices.Clone(p.view.Members()), func(m raft.Server) bool { return m.Suffrage != raft.Voter })

@@ -21,7 +21,8 @@ const (
 	rpcTimeout           = 10 * time.Second
 )
 
-// Transport is raft's own, with eleven changes. One is in pipeline.go, and one in votes.go.
+// Transport wraps raft's NetworkTransport, and changes it in the following ways. pipeline.go and votes.go
+// describe one more change each.
 //
 // The accepting side is replaced. See receiver.
 //
@@ -55,11 +56,11 @@ type Transport struct {
 	receiver  *receiver
 	terms     *terms
 	followers *followers
-	spawn     func(func()) bool // the port's
+	spawn     func(func()) bool // Port.spawn
 
 	clock atomic.Uint64 // counts events; orders them without trusting a wall clock
 	mu    sync.Mutex
-	acks  map[raft.ServerID]ack // guarded by mu
+	acks  map[raft.ServerID]ack // the latest of each peer; guarded by mu
 	next  chan struct{}         // closed at the next acknowledgement; nil when nobody waits for it; guarded by mu
 	lines map[*pipeline]line    // that raft has open; guarded by mu
 }
@@ -113,7 +114,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		if err := t.awaitReachable(id, args.Term); err != nil {
 			return err
 		}
-		// A pipeline needs none: it goes on from a request that has succeeded here.
+		// For the follower's validateContent. A pipeline needs no checksum: it continues a request that succeeded here.
 		wire.SetPrevChecksum(args, t.receiver.view.Checksum(args.PrevLogEntry, args.PrevLogTerm))
 	}
 	sent, changes := t.Now(), t.changes(id)
@@ -134,10 +135,10 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 
 // accept returns nil when raft may see that a follower has carried out args.
 //
-// A leader syncs its log while it replicates, and raft counts its copy from the start. But
-// each commit needs a follower's response, too: held back here, it keeps "committed"
-// meaning durable on a majority and on the leader. A heartbeat names no entry, and passes.
-// A snapshot holds only what is committed.
+// A leader syncs its log while it replicates, and raft counts the leader's copy before that sync has ended. But
+// each commit needs a follower's response, too. accept holds the response back until the sync has ended, so
+// "committed" still means durable on a majority and on the leader. A heartbeat names no entry, and does not wait.
+// A snapshot need not wait either, since it holds only what is committed.
 func (t *Transport) accept(ctx context.Context, id raft.ServerID, changes uint64, args *raft.AppendEntriesRequest) error {
 	t.receiver.contacts.recordFollower(id)
 	acked := appended(args)
@@ -222,6 +223,7 @@ func bound(args *raft.AppendEntriesRequest) {
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
 }
 
+// acknowledge records a, unless id has acknowledged a later request already, and wakes the callers of Heard.
 func (t *Transport) acknowledge(id raft.ServerID, a ack) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -10,6 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// errPreserved refuses every message while this node's log must stay as it is. See View.Preserved.
 var errPreserved = dfs.Errorf(dfs.Conflict, "this NameNode keeps its log as it is, because the others have lost committed entries; see 'dfs status'")
 
 // boycott is the rejection of all messages of a leader that has contradicted a committed entry. It could
@@ -37,6 +38,7 @@ func (rc *receiver) validate(m wire.Message, from *sender) error {
 	if err := rc.terms.check(m.Term, m.Header.Addr); err != nil {
 		return err
 	}
+	// passAsVoter (candidates.go) lets raft consider a candidate whose joining this node has missed.
 	switch q := m.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		if err := rc.validateLeader(reign{from.id, q.Term}); err != nil {
@@ -64,7 +66,7 @@ func (rc *receiver) validate(m wire.Message, from *sender) error {
 		if leader := rc.view.Leader(); leader != "" && leader != from.id {
 			return dfs.Errorf(dfs.Conflict, "%s cannot transfer leadership: the leader is %s", from.id, leader)
 		}
-		rc.handedOver.Store(rc.view.Term() + 1)
+		rc.handedOver.Store(rc.view.Term() + 1) // the term of the election that raft now starts
 	}
 	return nil
 }
@@ -93,6 +95,8 @@ func (rc *receiver) validateLeader(sender reign) error {
 	return nil
 }
 
+// validateSender checks that a message is in the name of the node that has greeted, that this node is a member or
+// was vouched for by members (vouch.go), and that its address is well-formed.
 func (rc *receiver) validateSender(h *raft.RPCHeader, from *sender) error {
 	if string(h.ID) != string(from.id) {
 		return dfs.Errorf(dfs.Conflict, "%s sent a message in the name of %.80q", from.id, h.ID)
@@ -131,7 +135,7 @@ func (rc *receiver) validateEntries(q *raft.AppendEntriesRequest) error {
 		return err
 	}
 	bound(q)
-	committed := uint64(0)
+	committed := uint64(0) // entries up to this index must not be replaced
 	if len(q.Entries) > 0 {
 		committed = rc.view.Committed()
 	}
@@ -152,13 +156,15 @@ func (rc *receiver) validateEntries(q *raft.AppendEntriesRequest) error {
 	return nil
 }
 
+// validateEntry refuses an entry that cannot be decoded, that has another content here under the same index and
+// term, or that would replace an entry at or below the index committed.
 func (rc *receiver) validateEntry(e *raft.Log, committed uint64) error {
 	switch e.Type {
 	case raft.LogCommand:
 		if err := rc.view.CheckEntry(e.Data); err != nil {
 			return dfs.Errorf(dfs.Invalid, "entry %d cannot be read: %w", e.Index, err)
 		}
-	case raft.LogNoop, raft.LogBarrier:
+	case raft.LogNoop, raft.LogBarrier: // no content to check
 	case raft.LogConfiguration:
 		if _, err := wire.ParseConfiguration(e.Data); err != nil {
 			return dfs.Errorf(dfs.Invalid, "entry %d: %w", e.Index, err)

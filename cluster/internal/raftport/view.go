@@ -15,7 +15,7 @@ import (
 // quick.
 type View struct {
 	ID         dfs.NodeID                                // of this node
-	Floor      uint64                                    // the level that another member must support
+	Floor      uint64                                    // the feature level that another member must support
 	Self       func() member.Info                        // what this node says of itself
 	Members    func() []raft.Server                      // the latest configuration, this node included; empty while none is known
 	Term       func() uint64                             // of this node
@@ -24,12 +24,12 @@ type View struct {
 	Committed  func() uint64                             // index of the last entry that is known to be committed
 	Last       func() uint64                             // index of the last entry
 	EntryTerm  func(index uint64) (term uint64, ok bool) // of an entry of the log
-	Checksum   func(index, term uint64) uint32           // of such an entry of the log, or 0
+	Checksum   func(index, term uint64) uint32           // of that entry's content; 0 when it is not known
 	Known      func(id dfs.NodeID) (member.Known, bool)  // what the replicated state says of a member
 	CheckEntry func(data []byte) error                   // whether the state machine can read a command
 
 	// These six may be nil.
-	Proven       func() uint64 // is Committed, with what is known from before a restart
+	Proven       func() uint64 // like Committed, but includes commits known from before a restart
 	Contradicted func(error)   // is told when the present leader contradicts a committed entry
 	Preserved    func() bool   // the log must stay as it is, so all messages are refused
 	NewLeader    func()        // is called before the first message of another leader or term is taken
@@ -42,7 +42,7 @@ type View struct {
 	AwaitDurable func(ctx context.Context, index uint64) error
 }
 
-// noView is that of a node that knows nothing.
+// noView returns the View of a node without a log, a term or members.
 func noView() *View {
 	return &View{
 		Self:       func() member.Info { return member.Info{} },

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	vouchTimeout  = 2 * time.Second // of the five that a handshake may take
+	vouchTimeout  = 2 * time.Second // within handshakeTimeout
 	maxVouching   = 4               // strangers that are asked about at once
 	strangerFor   = 2 * time.Second // how long a refused node is refused without asking the members again
 	maxOfStranger = 64              // strangers that are remembered
@@ -31,11 +31,12 @@ const (
 // reached, everybody of the cluster is taken for a member.
 type vouching struct {
 	mu        sync.Mutex
-	underWay  int
-	strangers map[dfs.NodeID]time.Time // when each was found to be one
+	underWay  int                      // diallers that are being asked about
+	strangers map[dfs.NodeID]time.Time // when each was found to be no member
 }
 
-// begin tells whether a node is to be asked about now.
+// begin starts an inquiry about id, which end must finish. It returns false instead if too many are under way,
+// or if id was refused within strangerFor.
 func (v *vouching) begin(id dfs.NodeID) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -46,6 +47,7 @@ func (v *vouching) begin(id dfs.NodeID) bool {
 	return true
 }
 
+// end finishes an inquiry. good means that id is a member; otherwise id is remembered as a stranger.
 func (v *vouching) end(id dfs.NodeID, good bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -84,7 +86,7 @@ func (p *Port) isVouchedFor(ctx context.Context, h wire.Hello, others []raft.Ser
 		p.spawn(func() {
 			w, err := p.probeAbout(ctx, string(m.Address), dfs.NodeID(m.ID), h.ID)
 			if err != nil {
-				w = wire.Welcome{}
+				w = wire.Welcome{} // not reached: matches no case below
 			}
 			responses <- w
 		})
@@ -96,10 +98,11 @@ func (p *Port) isVouchedFor(ctx context.Context, h wire.Hello, others []raft.Ser
 			case w.IsMember:
 				return true
 			case w.Answers && p.view.Leader() == "" && isAhead(h.Info(), w.Info):
-				// It may have missed the same change as this node, so its denial does not count.
-			case w.Answers:
+				// This member's log is behind the dialler's. It may have missed the same change of
+				// members as this node, so its denial does not count.
+			case w.Answers: // it knows the members, and the dialler is none
 				reached, responded = reached+1, responded+1
-			case w.Info.ID != "":
+			case w.Info.ID != "": // it has no configuration yet
 				reached++
 			}
 		case <-ctx.Done():

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	DialBackTimeout = 2 * time.Second     // of the five that a handshake may take
+	DialBackTimeout = 2 * time.Second     // within the five seconds of a handshake
 	maxClaims       = 4                   // that wait for one dial-back; raft tries a refused one again
 	maxSeats        = 2 * member.MaxPeers // before those of former members are forgotten
 )
@@ -36,12 +36,12 @@ type Table struct {
 
 // Config has the callbacks of a Table. Address, TermLed, HangUp and Spawn are called while the Table is locked.
 type Config struct {
-	Address func(dfs.NodeID) string // in the configuration; "" when it is no other member
-	Known   func(dfs.NodeID) (member.Known, bool)
-	TermLed func() uint64 // the term in which this node leads, 0 when it does not
-	Ask     func(addr string) (member.Info, error)
-	HangUp  func(id dfs.NodeID, but uint64) // closes raft's connections with all processes but one
-	Spawn   func(func()) bool               // runs a function in the background, unless shutting down
+	Address func(dfs.NodeID) string                // in the configuration; "" when it is no other member
+	Known   func(dfs.NodeID) (member.Known, bool)  // what the replicated state says of a member
+	TermLed func() uint64                          // the term in which this node leads, 0 when it does not
+	Ask     func(addr string) (member.Info, error) // dials addr, and asks who is there
+	HangUp  func(id dfs.NodeID, but uint64)        // closes raft's connections with all processes but one
+	Spawn   func(func()) bool                      // runs a function in the background, unless shutting down
 
 	// Ahead tells whether this node has no leader, and an older log than another node. It may be nil.
 	Ahead func(member.Info) bool
@@ -49,16 +49,16 @@ type Config struct {
 
 // seat records which process acts as one Raft member. It is guarded by Table.mu.
 type seat struct {
-	taken    bool
-	instance string // the ID of the holder's meta-dir
-	holder   member.Incarnation
+	taken    bool               // instance and holder name the present holder, not a former one
+	instance string             // the ID of the holder's meta-dir
+	holder   member.Incarnation // the process: its count of starts, and its random nonce
 	said     member.Incarnation // the member's incarnation in the replicated state, when the seat was taken
 	lost     uint64             // nonce of the previous holder, which never gets the seat back
 	doubt    bool               // another process has been heard of
 	changes  uint64             // how often a holder was replaced or removed
-	acked    Memory
-	check    *dialBack // under way
-	waiting  int       // claims that wait for the dial-back
+	acked    Memory             // by the processes of this meta-dir
+	check    *dialBack          // under way
+	waiting  int                // claims that wait for the dial-back
 }
 
 // Memory is what a member has acknowledged, and so must not forget. Its term must never be lower than Term. It
@@ -69,6 +69,7 @@ type Memory struct {
 	LastTerm uint64 // of the entry at index
 }
 
+// dialBack is one attempt to find out which process responds at a member's configured address.
 type dialBack struct {
 	done     chan struct{}
 	response member.Info // set before done is closed
@@ -102,7 +103,7 @@ func (t *Table) Decide(ctx context.Context, c Claim, take bool) (wire.Status, st
 	t.mu.Lock()
 	s := t.seat(c.ID)
 	verdict, reason, sure := s.look(c, said, t.TermLed())
-	if verdict != wire.StatusOK || sure || c.There {
+	if verdict != wire.StatusOK || sure || c.There { // decided without a dial-back
 		if verdict == wire.StatusOK && take {
 			t.give(s, c, said)
 		}
@@ -132,7 +133,7 @@ func (t *Table) Decide(ctx context.Context, c Claim, take bool) (wire.Status, st
 	default:
 		return wire.StatusNotReady, "timed out identifying the process at " + addr
 	}
-	// Somebody else may have come first.
+	// Evaluate again: another process may have taken the seat while mu was released.
 	verdict, reason, sure = s.look(c, said, t.TermLed())
 	if verdict == wire.StatusOK && !sure && t.respondsFor(s, c, check, said) {
 		verdict, reason = wire.StatusSuperseded, string(c.ID)+" already runs at "+addr+": stop it before starting a replacement"
@@ -147,11 +148,12 @@ func (t *Table) Decide(ctx context.Context, c Claim, take bool) (wire.Status, st
 // If so, it gives the seat to that process.
 func (t *Table) respondsFor(s *seat, c Claim, check *dialBack, said member.Known) bool {
 	a := check.response
+	// Nobody responded, or another member did, or the claimant itself.
 	if check.err != nil || a.ID != c.ID || a.Instance == c.Instance && a.Incarnation.Nonce == c.Incarnation.Nonce {
 		return false
 	}
 	if a.Instance != c.Instance && !a.Ready {
-		return false // an empty one, that waits to be let in
+		return false // a new, empty meta-dir that waits to join
 	}
 	there := Claim{Info: a, There: true}
 	if verdict, _, _ := s.look(there, said, t.TermLed()); verdict != wire.StatusOK {
@@ -171,6 +173,7 @@ func (s *seat) look(c Claim, said member.Known, leads uint64) (verdict wire.Stat
 	if s.holds(c) && !news {
 		return wire.StatusOK, "", true
 	}
+	// The replicated state names exactly this process, and the seat knows nothing newer.
 	confirmed := c.Incarnation == said.Incarnation && (news || !s.taken)
 	if !c.Ordered {
 		if again := s.comesAgain(c, said, news); again != "" {
@@ -183,6 +186,7 @@ func (s *seat) look(c Claim, said member.Known, leads uint64) (verdict wire.Stat
 	return wire.StatusOK, "", c.Ordered || confirmed
 }
 
+// holds tells whether the claimant is the present holder.
 func (s *seat) holds(c Claim) bool {
 	return s.taken && s.instance == c.Instance && s.holder.Nonce == c.Incarnation.Nonce
 }
@@ -193,10 +197,11 @@ func (s *seat) comesAgain(c Claim, said member.Known, news bool) string {
 	const advice = ": stop one of the two permanently"
 	id := string(c.ID)
 	switch {
-	case c.Incarnation.Nonce == s.lost:
+	case c.Incarnation.Nonce == s.lost: // the previous holder
 		return "another process has replaced this " + id + advice
 	case said.Instance != "" && said.Instance != c.Instance:
 		return "the Raft group knows " + id + " by another meta-dir than this one; if that is lost, 'dfs admin remove " + id + "', then let it join again"
+	// The holder, or the process in the replicated state, is a later start of the same meta-dir.
 	case s.taken && !news && s.instance == c.Instance && c.Incarnation.ReplacedBy(s.holder),
 		said.Instance == c.Instance && c.Incarnation.ReplacedBy(said.Incarnation):
 		return "a later start of " + id + " is known, so this meta-dir was rolled back or copied; if it runs twice" + advice +
@@ -289,14 +294,15 @@ func (t *Table) dialBack(s *seat, addr string) *dialBack {
 	return check
 }
 
-// Meet is told of every node that was found at an address.
+// Meet is told of every node that was found at an address. A member at its configured address claims its seat.
 func (t *Table) Meet(found member.Info, addr string) {
 	if found.Ready && t.Address(found.ID) == addr {
-		_, _ = t.Admit(context.Background(), Claim{Info: found, There: true}) // needs no dial-back, and who is refused is so again when it matters
+		_, _ = t.Admit(context.Background(), Claim{Info: found, There: true}) // a refusal is repeated when it connects
 	}
 }
 
-// HeardOf is told of a process that has not claimed its seat.
+// HeardOf is told of a process that has not claimed its seat. If another process holds it, the seat is no longer
+// Settled.
 func (t *Table) HeardOf(c member.Info) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -334,7 +340,7 @@ func (t *Table) Remember(id dfs.NodeID, changes uint64, m Memory) error {
 	defer t.mu.Unlock()
 	s := t.held[id]
 	switch {
-	case s == nil:
+	case s == nil: // nobody has claimed the seat
 		return nil
 	case s.changes != changes:
 		return dfs.Errorf(dfs.Conflict, "another process has replaced the %s that responded", id)
@@ -367,7 +373,8 @@ func (t *Table) saidOf(c Claim) member.Known {
 	return k
 }
 
-// seat finds the seat of a member. The caller holds mu.
+// seat returns the seat of a member, and creates it if there is none. When the table is full, it first drops the
+// seats of former members. The caller holds mu.
 func (t *Table) seat(id dfs.NodeID) *seat {
 	if s := t.held[id]; s != nil {
 		return s

@@ -35,7 +35,8 @@ func (l *Log) StartLogs(entries []*raft.Log) error {
 	return nil
 }
 
-// writeLogs returns the sync that entries still need, or nil. The caller holds changes.
+// writeLogs writes entries to the journal, and returns the sync that they still need. It returns nil after an
+// error, or if they went to the store behind and are durable already. The caller holds l.changes.
 func (l *Log) writeLogs(entries []*raft.Log) (*pendingSync, error) {
 	if !l.fitJournal(entries) {
 		return nil, l.storeBehind(entries)

@@ -13,14 +13,14 @@ func (l *Log) run() {
 	defer close(l.ended)
 	for {
 		select {
-		case <-l.wake:
+		case <-l.wake: // entries are pending
 		case <-l.stop:
 			return
 		}
 		timer := time.NewTimer(l.settings.interval)
 		select {
 		case <-timer.C:
-		case <-l.hurry:
+		case <-l.hurry: // enough bytes are pending
 		case <-l.stop:
 			timer.Stop()
 			return
@@ -34,7 +34,7 @@ func (l *Log) run() {
 }
 
 // turn is one round of the mover: it carries the pending entries, and then tidies the journal. Each step has a
-// call of the guard to itself, since each may have to wait for an append.
+// call of l.guard, and so a timeout, to itself, since each may have to wait for an append.
 func (l *Log) turn() error {
 	if err := l.guard("checkpointing log entries", l.carry); err != nil {
 		return err
@@ -93,7 +93,7 @@ func (l *Log) settle(limit uint64) error {
 	if err := l.carry(); err != nil {
 		return err
 	}
-	if !l.file.touched && l.file.head.limit == limit {
+	if !l.file.touched && l.file.head.limit == limit { // empty already, with this limit
 		return nil
 	}
 	return l.file.reset(limit)
@@ -110,6 +110,7 @@ func (l *Log) Close() error {
 // it is opened again.
 func (l *Log) Stop() error { return l.end(func() error { return nil }) }
 
+// end stops the mover, runs finish and closes the file. Later calls return the result of the first.
 func (l *Log) end(finish func() error) error {
 	l.closing.Do(func() {
 		close(l.stop)

@@ -31,12 +31,12 @@ func (f diskFile) SyncData() error { return syncData(f.File) }
 // file is a journal that is written to, by one caller at a time.
 type file struct {
 	storage storage
-	head    head
-	end     int64 // offset of the end of the last record, where its mark lies
-	written int64 // offset up to which the file has been written at least once
-	touched bool  // a write was tried since it was emptied; even one to a full disk may have left a record
-	buffer  []byte
-	failed  error // of the first write that failed, after which there is none
+	head    head   // as last written to the first sector
+	end     int64  // offset of the end of the last record, where its mark lies
+	written int64  // offset up to which the file has been written at least once
+	touched bool   // a write was tried since it was emptied; even one to a full disk may have left a record
+	buffer  []byte // reused to encode records
+	failed  error  // of the first write that failed, after which there is none
 }
 
 var errFailed = errors.New("the journal cannot be written to after a failure")
@@ -60,11 +60,12 @@ func (f *file) writeRecord(entries []*raft.Log) error {
 	record := f.head.appendRecord(f.buffer[:0], f.end, entries)
 	end := f.end + int64(len(record))
 	b := record
+	// If the record and its mark reach unwritten blocks, append zeros up to the next multiple of chunkSize.
 	if need := end + recordHead; need > f.written {
 		ahead := min((need+chunkSize-1)/chunkSize*chunkSize, f.head.size)
 		b = append(b, make([]byte, ahead-end)...)
 	}
-	if cap(record) <= chunkSize {
+	if cap(record) <= chunkSize { // do not keep a huge buffer
 		f.buffer = record[:0]
 	}
 	f.touched = true

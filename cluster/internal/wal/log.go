@@ -10,13 +10,13 @@ import (
 // methods may be called concurrently. Entries that were stored must not be changed
 // any more.
 type Log struct {
-	base     raft.LogStore
-	guard    Guard
+	base     raft.LogStore // the store behind
+	guard    Guard         // runs background writes, and reports those that fail or hang
 	settings settings
 
 	// Locks are taken in this order.
 	changes  changeLock // one change at a time, for as long as it takes, a background sync included
-	file     *file      // under changes
+	file     *file      // the journal; under changes
 	carrying sync.Mutex // one transaction at a time
 	failed   error      // of base, for good; under carrying
 	mu       sync.RWMutex
@@ -28,7 +28,7 @@ type Log struct {
 	wake, hurry chan struct{} // signals to the mover: entries are pending; settings.gathered bytes are pending
 	stop, ended chan struct{} // of the mover
 	closing     sync.Once
-	closed      error
+	closed      error // the result of the first Close or Stop
 }
 
 // changeLock is a mutex made of a channel with one token. It is held during an fsync,
@@ -65,7 +65,7 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 		*entry = *e
 		return nil
 	}
-	return l.base.GetLog(index, entry) // an entry leaves memory after it has come here
+	return l.base.GetLog(index, entry) // an entry leaves memory only after it has reached base
 }
 
 func (l *Log) inMemory(index uint64) *raft.Log {
@@ -122,10 +122,10 @@ func (l *Log) publish(entries []*raft.Log, unsynced *pendingSync) {
 	l.bytes += payload(entries)
 	l.last = entries[len(entries)-1].Index
 	l.unsynced = unsynced
-	much := l.bytes >= l.settings.gathered
+	enoughToCarry := l.bytes >= l.settings.gathered
 	l.mu.Unlock()
 	signal(l.wake)
-	if much {
+	if enoughToCarry {
 		signal(l.hurry)
 	}
 }

@@ -14,14 +14,14 @@ import (
 
 const (
 	fileSize    = 8 << 20  // bytes; also bounds what is held in memory
-	maxFileSize = 64 << 20 // that is read at a start
+	maxFileSize = 64 << 20 // bytes; Open refuses a longer file
 )
 
-// Guard runs a write, and tells others when it fails or takes too long. It may
-// refuse to.
+// Guard runs write, and reports it if it fails or takes too long; what names the write in that report. A Guard
+// may also return an error without running write.
 type Guard func(what string, write func() error) error
 
-// settings are different in tests.
+// settings holds the values and functions that tests replace.
 type settings struct {
 	interval time.Duration // how long the mover waits before it carries pending entries
 	gathered int64         // pending bytes at which it stops waiting
@@ -151,7 +151,7 @@ func compare(base raft.LogStore, h head, entries []*raft.Log) ([]*raft.Log, erro
 	if err != nil {
 		return nil, err
 	}
-	end := h.limit
+	end := h.limit // the last index that base may hold
 	if n := len(entries); n > 0 {
 		end = max(end, entries[n-1].Index)
 	}

@@ -17,9 +17,9 @@ const (
 	recordsFrom = 4096 // where the first record lies
 
 	recordMagic = 0x314c4a52 // "RJL1"
-	recordHead  = 32         // bytes
+	recordHead  = 32         // bytes of a record's header; see record
 	recordAlign = 8          // records begin at multiples of it
-	entryHead   = 25         // bytes
+	entryHead   = 25         // bytes of an entry before its data
 )
 
 // ID tells which journal belongs to which store.
@@ -84,16 +84,16 @@ func decodeHead(b []byte) (head, error) {
 // An entry is its term (8 bytes), its type (1), when it was appended (8, Unix
 // nanoseconds), the lengths of data and extensions (4 each), and those two.
 type record struct {
-	at     int64
-	length int64 // of the entries, in bytes
-	crc    dfs.Checksum
-	first  uint64
-	count  uint32
+	at     int64        // offset in the file
+	length int64        // of the entries, in bytes
+	crc    dfs.Checksum // of the entries
+	first  uint64       // index of the first entry
+	count  uint32       // of entries; 0 for a mark
 }
 
 func (r record) end() int64 { return r.at + sizeOf(r.length) }
 
-// sizeOf returns what a record with so many bytes of entries takes.
+// sizeOf returns the size of a record with length bytes of entries: the header, and length rounded up to recordAlign.
 func sizeOf(length int64) int64 {
 	return recordHead + (length+recordAlign-1)/recordAlign*recordAlign
 }
@@ -183,6 +183,7 @@ func decodeEntries(body []byte, first uint64, count uint32) ([]*raft.Log, error)
 		if len(body) < entryHead {
 			return nil, errNoEntries
 		}
+		// The offsets in an entry: term 0, type 8, time 9, length of data 17, length of extensions 21.
 		data := uint64(binary.LittleEndian.Uint32(body[17:]))
 		extensions := uint64(binary.LittleEndian.Uint32(body[21:]))
 		if uint64(len(body)-entryHead) < data+extensions {
@@ -205,6 +206,7 @@ func decodeEntries(body []byte, first uint64, count uint32) ([]*raft.Log, error)
 	return entries, nil
 }
 
+// noTime encodes the zero time, which Unix nanoseconds cannot express.
 const noTime = math.MinInt64
 
 func unixNano(t time.Time) int64 {

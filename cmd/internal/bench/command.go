@@ -16,22 +16,23 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// benchFlags holds the flags of all subcommands of 'dfs bench'. Each defines only those that it uses.
 type benchFlags struct {
-	dir         string
-	size        arguments.Size
-	count       int64
+	dir         string         // the parent of the working directory
+	size        arguments.Size // of each file
+	count       int64          // operations; 0: as many as fit into duration
 	concurrency int
-	duration    time.Duration
+	duration    time.Duration // 0: until count is reached
 	warmUp      time.Duration
 	replication int
-	replicated  bool // the replication was given
+	replicated  bool // --replication was given
 
 	operations   []string // this and the next two are for 'bench meta'
-	names        int64
+	names        int64    // files to create for operations that need some
 	perDirectory int64
 
-	kill, start, wipe string // failover and recover: commands
-	node              string
+	kill, start, wipe string // shell commands, for 'bench failover' and 'bench recover'
+	node              string // the DataNode that 'bench recover' kills
 }
 
 // subcommands makes the commands of one run.
@@ -84,10 +85,10 @@ func (f *benchFlags) plan() (Plan, error) {
 type measurement struct {
 	*subcommand.Run
 	c       *client.Client
-	field   *Field
+	field   *Field // the working directory in the cluster
 	plan    Plan
 	flags   *benchFlags
-	results []Result
+	results []Result // so far, for print
 }
 
 // run measures one kind of work, and what it cost the servers.
@@ -194,7 +195,7 @@ func (v *subcommands) benchSmall() *cobra.Command {
 			if stored.Operations == 0 {
 				return prepared(stored)
 			}
-			// The files of the warm-up are there, too; those that failed are few.
+			// Read the first stored.Operations files. They exist, from the warm-up or the run, unless an upload failed.
 			m.run(ctx, "get small", m.plan, m.field.Get(stored.Operations))
 			return nil
 		}),
@@ -225,6 +226,7 @@ delete. An operation that needs files and is not preceded by create makes --name
 	return command
 }
 
+// meta measures each of --operations in turn. It first creates files for one that needs some, if none are left.
 func (m *measurement) meta(ctx context.Context) error {
 	if m.flags.names < 1 || m.flags.perDirectory < 1 {
 		return arguments.Errorf("--names and --per-directory must be above 0")
@@ -265,7 +267,7 @@ func (m *measurement) meta(ctx context.Context) error {
 
 // makeNames makes files for the operations that need some.
 func (m *measurement) makeNames(ctx context.Context) (int64, error) {
-	const atLeast = 32 // at once: it is not measured
+	const atLeast = 32 // concurrent creates; they are not measured, so they may go faster than the plan
 	work, err := m.field.Meta("create", 0)
 	if err != nil {
 		return 0, err
@@ -313,6 +315,7 @@ func (m *measurement) print() error {
 	return nil
 }
 
+// shortTime formats seconds, rounded to a few digits.
 func shortTime(seconds float64) string {
 	d := time.Duration(seconds * float64(time.Second))
 	switch {

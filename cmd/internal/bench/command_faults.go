@@ -14,6 +14,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file has 'dfs bench failover' and 'dfs bench recover', which kill daemons with shell commands of the user.
+
 // commandTimeout bounds a command of --kill, --start or --wipe. outputTimeout is how long the processes that
 // it leaves running may keep its output open.
 const (
@@ -56,7 +58,7 @@ says so.`,
 			})
 		}),
 	}
-	flags.add(command, 0, 10, 1, 0)
+	flags.add(command, 0, 10, 1, 0) // no --size yet; count 10, concurrency 1, no duration
 	command.Flags().Lookup("count").Usage = "how often to lose the leader; 0 for as often as fits into --duration"
 	command.Flags().Lookup("concurrency").Usage = "writers, and as many readers, each with one operation in flight"
 	command.Flags().Var(&flags.size, "size", "`size` of the files to write; 0 makes directories, which needs no DataNode")
@@ -64,8 +66,8 @@ says so.`,
 	return command
 }
 
-// failoverLoad is what goes on while leaders are lost. Reads are of the
-// directory that everything happens in.
+// failoverLoad returns the operations that go on while leaders are lost. write stores a file, or makes a directory
+// if --size is 0. read is a Stat of the working directory.
 func (m *measurement) failoverLoad() (write, read Work, err error) {
 	if m.flags.size > 0 {
 		write = m.field.Put(int64(m.flags.size), nil)

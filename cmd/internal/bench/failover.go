@@ -63,7 +63,7 @@ func Failover(ctx context.Context, c *client.Client, plan FailoverPlan, faults F
 	return results, nil
 }
 
-// outages makes a result of a few durations, each of which is kept.
+// outages makes a Result of silences: for each failover, the longest time without an acknowledgement.
 func outages(name string, silences []time.Duration, seconds float64) Result {
 	result := Result{Name: name, Concurrency: 1, Seconds: seconds, Operations: int64(len(silences))}
 	if len(silences) == 0 {
@@ -72,7 +72,7 @@ func outages(name string, silences []time.Duration, seconds float64) Result {
 	sorted := slices.Sorted(slices.Values(silences))
 	result.PerSecond = float64(len(sorted)) / seconds
 	result.P50 = sorted[(len(sorted)-1)/2].Seconds()
-	result.P99 = sorted[(len(sorted)*99+99)/100-1].Seconds()
+	result.P99 = sorted[(len(sorted)*99+99)/100-1].Seconds() // the rank is 99 % of the count, rounded up
 	result.Max = sorted[len(sorted)-1].Seconds()
 	for _, s := range silences {
 		result.Samples = append(result.Samples, s.Seconds())
@@ -112,11 +112,11 @@ func failovers(ctx context.Context, c *client.Client, plan FailoverPlan, faults 
 	return silences, err
 }
 
-// loseLeader returns for how long each pulse got no acknowledgement. What was
-// killed is started again, also when that could not be measured.
+// loseLeader kills the leader victim, or has it transfer leadership, and returns for how long each background load
+// (pulse) got no acknowledgement. With faults.Start it restarts a killed leader, even if the measurement failed.
 func loseLeader(ctx context.Context, c *client.Client, victim string, faults Faults, pulses [2]*pulse) (silence [2]time.Duration, err error) {
 	for _, p := range pulses {
-		p.watch()
+		p.watch() // starts a new measurement
 	}
 	if faults.Kill == nil {
 		err = admin.New(c).Transfer(ctx, "")
@@ -127,7 +127,7 @@ func loseLeader(ctx context.Context, c *client.Client, victim string, faults Fau
 		return silence, err
 	}
 	for _, p := range pulses {
-		p.happened()
+		p.happened() // the next operation that begins and succeeds ends the outage
 	}
 	for i, p := range pulses {
 		if silence[i], err = p.outage(ctx); err != nil {
@@ -145,7 +145,7 @@ func loseLeader(ctx context.Context, c *client.Client, victim string, faults Fau
 func wholeGroup(ctx context.Context, c *client.Client) (leader string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, recovery)
 	defer cancel()
-	target, missing := uint64(0), ""
+	target, missing := uint64(0), "" // the index that all must have applied, and a NameNode that lags
 	for {
 		group, views, err := admin.New(c).Members(ctx)
 		if err == nil && group.Leader != nil {

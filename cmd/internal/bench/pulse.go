@@ -17,22 +17,22 @@ const afterError = 10 * time.Millisecond
 // then call outage.
 type pulse struct {
 	work  Work
-	every time.Duration // of each worker; 0: as fast as it can
+	every time.Duration // the interval between one worker's operations; 0: as fast as it can
 
 	mu      sync.Mutex
-	tally   tally
+	tally   tally         // latencies, errors and bytes of all operations
 	latest  time.Time     // of the last success
 	longest time.Duration // gap between two successes, since watch
-	since   time.Time     // an operation begun after that ends the outage; zero while nothing happened
-	over    chan struct{} // closed at that end
-	next    int64
+	since   time.Time     // set by happened: a success begun after it ends the outage; zero outside an outage
+	over    chan struct{} // closed when the outage ends
+	next    int64         // the number of the next operation
 
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	began  time.Time
 }
 
-// startPulse begins; stop ends it.
+// startPulse starts concurrency workers that repeat work until stop is called.
 func startPulse(ctx context.Context, concurrency int, every time.Duration, work Work) *pulse {
 	ctx, cancel := context.WithCancel(ctx)
 	now := time.Now()
@@ -43,7 +43,7 @@ func startPulse(ctx context.Context, concurrency int, every time.Duration, work 
 	return p
 }
 
-// stop returns what has been measured in all. What is under way counts no more.
+// stop ends the workers, and returns the totals. Operations that are still under way do not count.
 func (p *pulse) stop(name string, concurrency int) Result {
 	p.cancel()
 	p.wg.Wait()

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	loadEvery = 50 * time.Millisecond // of each kind, beside a repair
+	loadEvery = 50 * time.Millisecond // one write and one read this often, during a repair
 	loadSize  = 4 << 10               // bytes written at a time
 	loadPiece = 64 << 10              // bytes read at a time
 )
@@ -21,7 +21,7 @@ const (
 type Repair struct {
 	Node        string  `json:"node"`
 	Chunks      int64   `json:"chunks"`            // of the stored files that lay on it
-	Bytes       int64   `json:"bytes"`             // of these; what else lay there was copied, too
+	Bytes       int64   `json:"bytes"`             // of those chunks; other data on it is copied too, but not counted
 	Down        float64 `json:"down_seconds"`      // from its death until it was taken for dead
 	Copying     float64 `json:"copying_seconds"`   // from then until every file was healthy
 	Total       float64 `json:"total_seconds"`     // the sum
@@ -31,10 +31,10 @@ type Repair struct {
 
 // RecoverPlan says what is stored, and which DataNode is lost.
 type RecoverPlan struct {
-	Files       int64  // to store before
+	Files       int64  // to store before the loss
 	Size        int64  // of each, bytes
 	Node        string // "": the one with the most chunks
-	Concurrency int    // uploads at once, before
+	Concurrency int    // uploads at once, while those files are stored
 }
 
 // Recover stores files, loses a DataNode by faults.Kill, and measures how long
@@ -91,6 +91,7 @@ func choose(nodes []admin.Node, id string) (admin.Node, error) {
 			continue
 		}
 		up++
+		// Take the named node; without a name, the one with the most chunks.
 		if id == n.ID || id == "" && (chosen.ID == "" || n.Chunks > chosen.Chunks) {
 			chosen = n
 		}
@@ -152,7 +153,7 @@ func (r *Repair) lose(ctx context.Context, c *client.Client, faults Faults) erro
 	return err
 }
 
-// letIn allows the new key with which a DataNode that was wiped comes to a secured cluster.
+// letIn admits a wiped DataNode, which has a new key, to a secured cluster. It retries while that is ErrNotFound.
 func letIn(ctx context.Context, operator *admin.Client, id string) error {
 	if who, err := operator.Whoami(ctx, admin.Current); err != nil || dfs.Mode(who.Mode) != dfs.ModeSecured {
 		return err
@@ -190,12 +191,12 @@ func healthyCluster(ctx context.Context, c *client.Client) ([]admin.Node, error)
 	if err := waitHealthy(ctx, c); err != nil {
 		return nil, err
 	}
-	// What a DataNode took last is reported with its next heartbeat. Their times
-	// are of the leader's clock.
-	first := make(map[string]time.Time)
+	// A DataNode reports its latest chunks with its next heartbeat, so wait for one from each that is up. The times
+	// are of the leader's clock, so look for a change instead of comparing them with this machine's.
+	first := make(map[string]time.Time) // each node's last heartbeat when it was first seen
 	for {
 		nodes, err := admin.New(c).Nodes(ctx)
-		current := err == nil
+		current := err == nil // all nodes that are up have sent a heartbeat since
 		for _, n := range nodes {
 			seen, known := first[n.ID]
 			if !known {

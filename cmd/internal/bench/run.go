@@ -24,13 +24,13 @@ type Result struct {
 	Name        string  `json:"name"`
 	Concurrency int     `json:"concurrency"`
 	Seconds     float64 `json:"seconds"`
-	Operations  int64   `json:"operations"`
+	Operations  int64   `json:"operations"` // that succeeded
 	Errors      int64   `json:"errors"`
 	FirstError  string  `json:"first_error,omitempty"`
 	Bytes       int64   `json:"bytes"`
 	PerSecond   float64 `json:"operations_per_second"`
 	BytesPerSec float64 `json:"bytes_per_second"`
-	P50         float64 `json:"p50"`
+	P50         float64 `json:"p50"` // this and the next two are latencies
 	P99         float64 `json:"p99"`
 	Max         float64 `json:"max"`
 	Client      Usage   `json:"client"`
@@ -60,7 +60,7 @@ type tally struct {
 // Run repeats work as planned. What fails is counted and does not end it; only
 // the end of ctx does.
 func Run(ctx context.Context, name string, plan Plan, work Work) Result {
-	var next atomic.Int64
+	var next atomic.Int64 // numbers the operations, on from the warm-up
 	if plan.WarmUp > 0 {
 		warm, cancel := context.WithTimeout(ctx, plan.WarmUp)
 		repeat(warm, plan.Concurrency, 0, &next, work)
@@ -72,7 +72,7 @@ func Run(ctx context.Context, name string, plan Plan, work Work) Result {
 		measured, cancel = context.WithTimeout(ctx, plan.Duration)
 		defer cancel()
 	}
-	limit := int64(0)
+	limit := int64(0) // the first operation not to begin; 0 for no limit
 	if plan.Count > 0 {
 		limit = next.Load() + plan.Count
 	}
@@ -122,6 +122,7 @@ func repeat(ctx context.Context, concurrency int, limit int64, next *atomic.Int6
 	return sum
 }
 
+// one runs operation i, and counts it.
 func (t *tally) one(ctx context.Context, i int64, work Work) {
 	began := time.Now()
 	bytes, err := work(ctx, i)

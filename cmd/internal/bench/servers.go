@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 )
 
-// ownUsage is that of this process so far.
+// ownUsage returns the CPU time and memory of this process so far. Linux gives Maxrss in KiB.
 func ownUsage() Usage {
 	var usage syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
@@ -22,7 +22,7 @@ func ownUsage() Usage {
 	return Usage{CPUSeconds: cpu.Seconds(), Resident: residentNow(), Peak: usage.Maxrss << 10}
 }
 
-// residentNow reads /proc/self/statm; 0 where there is none.
+// residentNow returns the resident bytes of this process, from the second field of /proc/self/statm; 0 without it.
 func residentNow() int64 {
 	content, err := os.ReadFile("/proc/self/statm")
 	if err != nil {
@@ -61,6 +61,7 @@ func Servers(ctx context.Context, c *client.Client) (nameNodes, dataNodes Daemon
 	return nameNodes, dataNodes
 }
 
+// ask adds the usage of the daemon at url to d, if its metrics can be read.
 func (d Daemons) ask(ctx context.Context, operator *admin.Client, url string) {
 	metrics, err := operator.Metrics(ctx, url)
 	if usage := usageOf(metrics); err == nil && usage != (Usage{}) {
@@ -81,7 +82,7 @@ func (d Daemons) Since(before Daemons) (sum Usage) {
 
 // Since returns what was used from before to now, and the memory of now.
 func (u Usage) Since(before Usage) Usage {
-	if u.CPUSeconds >= before.CPUSeconds {
+	if u.CPUSeconds >= before.CPUSeconds { // otherwise it has restarted, and counts from 0
 		u.CPUSeconds -= before.CPUSeconds
 	}
 	return u
@@ -93,7 +94,7 @@ func usageOf(metrics string) (u Usage) {
 		name, text, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
 		value, err := strconv.ParseFloat(text, 64)
 		switch {
-		case err != nil:
+		case err != nil: // a comment, or another line without a plain value
 		case name == "process_cpu_seconds_total":
 			u.CPUSeconds = value
 		case name == "process_resident_memory_bytes":

@@ -53,16 +53,19 @@ func (f *Field) Part(name string) *Field {
 // Remove removes everything that was made.
 func (f *Field) Remove(ctx context.Context) error { return f.c.RemoveAll(ctx, f.root) }
 
+// path returns ROOT/kind/DIR/i for the i-th name of a kind. Each DIR takes perDirectory names.
 func (f *Field) path(kind string, i int64) string {
 	return fmt.Sprintf("%s/%s/%d/%d", f.root, kind, i/f.perDirectory, i)
 }
 
-// content is size bytes, of which no two files have the same.
+// content returns size bytes for file i. Each file starts at another offset of f.data (7919 is a prime), so that
+// their contents differ.
 func (f *Field) content(i, size int64) io.Reader {
 	at := int(uint64(i*7919) % uint64(len(f.data)))
 	return io.LimitReader(&cycle{data: f.data, at: at}, size)
 }
 
+// cycle reads data from the offset at, round and round without end.
 type cycle struct {
 	data []byte
 	at   int
@@ -74,7 +77,7 @@ func (c *cycle) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Put stores files of size bytes.
+// Put stores files of size bytes. A nil replication means the cluster's default.
 func (f *Field) Put(size int64, replication *int) Work {
 	return func(ctx context.Context, i int64) (int64, error) {
 		_, err := f.c.Upload(ctx, f.path("files", i), f.content(i, size), client.UploadOptions{Size: size, Replication: replication})
@@ -94,7 +97,7 @@ func (f *Field) Get(count int64) Work {
 // from places all over them.
 func (f *Field) GetRange(count, size, length int64) Work {
 	return func(ctx context.Context, i int64) (int64, error) {
-		at := int64(uint64(i*7919*4096) % uint64(max(size-length, 0)+1))
+		at := int64(uint64(i*7919*4096) % uint64(max(size-length, 0)+1)) // a prime number of pages further each time
 		return f.c.ReadRange(ctx, f.path("files", i%count), io.Discard, at, length)
 	}
 }
@@ -145,6 +148,6 @@ func (f *Field) meta(ctx context.Context, kind, name string) error {
 	case "delete":
 		return f.c.Remove(ctx, name)
 	}
-	_, err := f.c.Stat(ctx, name)
+	_, err := f.c.Stat(ctx, name) // the kind "stat"
 	return err
 }

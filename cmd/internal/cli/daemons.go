@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/server/roles/settings"
 )
 
+// nameNode returns 'dfs namenode'. Like 'dfs datanode', it leaves its single-dash flags to the daemon to parse.
 func (a *app) nameNode() *cobra.Command {
 	return &cobra.Command{
 		Use:                "namenode [-flags]",
@@ -57,7 +58,8 @@ func (a *app) gateway() *cobra.Command {
 		}
 		return a.console.Gateway(command.Context(), g)
 	}
-	// single makes the subcommand that serves one protocol, like 'dfs gateway s3'.
+	// single makes the subcommand that serves one protocol, like 'dfs gateway s3'. usual is the default of --listen,
+	// whose value is stored in address; flags adds the flags of that protocol.
 	single := func(name, protocol, usual string, address *string, flags func(*pflag.FlagSet, string)) *cobra.Command {
 		command := &cobra.Command{
 			Use:     name,
@@ -66,7 +68,7 @@ func (a *app) gateway() *cobra.Command {
 			Args:    cobra.NoArgs,
 		}
 		listen := command.Flags().String("listen", usual, "`ADDRESS` to listen on")
-		flags(command.Flags(), "")
+		flags(command.Flags(), "") // without a prefix in their names
 		command.RunE = func(command *cobra.Command, args []string) error {
 			*address = *listen
 			return run(command, args)

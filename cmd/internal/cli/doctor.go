@@ -50,7 +50,7 @@ there is no daemon, directory or cluster to check.`,
 			exam.Daemons = append(exam.Daemons, a.daemonsOf("", file)...)
 		}
 		note := a.examineCluster(ctx, &exam)
-		if exam.Status == nil && len(exam.Daemons)+len(exam.Dirs) == 0 {
+		if exam.Status == nil && len(exam.Daemons)+len(exam.Dirs) == 0 { // there is nothing to check
 			if dfs.Unanswered(exam.NoStatus) {
 				return subcommand.NoResponse(fmt.Errorf("there is no config file in %s, and no cluster responds; name a file or a --dir: %w", filepath.Dir(installedConfigs), exam.NoStatus))
 			}
@@ -76,7 +76,7 @@ func (a *app) daemonsOf(server, file string) (daemons []doctor.Daemon) {
 		return []doctor.Daemon{{Name: "the daemon of " + cmp.Or(file, server), Check: func() error { return err }}}
 	}
 	for _, d := range described {
-		if d.Role == settings.Gateway && d.URL != "" { // a server's: it runs if the DataNode before it does
+		if d.Role == settings.Gateway && d.URL != "" { // in a server, it shares the ID of the DataNode before it
 			daemons = append(daemons, doctor.Daemon{Name: "gateway", ID: daemons[len(daemons)-1].ID, Listen: d.Listen, SecretFile: d.SecretFile, Check: d.Check})
 			continue
 		}
@@ -89,7 +89,7 @@ func (a *app) daemonsOf(server, file string) (daemons []doctor.Daemon) {
 }
 
 // examineCluster stores the status of the cluster in exam, or the reason why there is none. It returns the lines
-// of subcommand.AdminNote for the advice in that status.
+// that subcommand.AdminNote adds to the advice in that status, to be printed after the findings.
 func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) (note []string) {
 	c, err := a.Client(subcommand.Unannounced)
 	if err != nil {
@@ -97,7 +97,7 @@ func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) (note []str
 		return nil
 	}
 	defer c.Close()
-	// A status is shared for a moment, so it may be a little older than the request.
+	// A NameNode reuses a status for a moment, so the status may be a little older than the request.
 	exam.Asked = time.Now().Add(-time.Second)
 	status, err := subcommand.SettledStatus(ctx, admin.New(c))
 	if exam.Answered, exam.NoStatus = time.Now(), err; err == nil {
@@ -124,7 +124,7 @@ func (a *app) printFindings(findings []doctor.Finding, note []string) error {
 		}
 		lines = append(lines, fmt.Sprintf("%-7s  %-10s  %s", result, f.Check, f.Message))
 		for _, advice := range f.Advice {
-			lines = append(lines, fmt.Sprintf("%21s> %s", "", advice))
+			lines = append(lines, fmt.Sprintf("%21s> %s", "", advice)) // indented to the column of the message
 		}
 	}
 	lines = append(lines, note...)

@@ -26,10 +26,11 @@ type Program func(ctx context.Context, args []string, stdin io.Reader, stdout, s
 // context, so that it can stop in good order; the second ends the process. One
 // that was ignored when the process began stays ignored.
 func Execute(program Program) int {
-	hideSecretArguments()
-	relaxTimers()
+	hideSecretArguments() // from ps
+	relaxTimers()         // sets Linux's timer slack
 	signalled, stop := endingContext(os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	// ownsProcess tells subcommands that they may catch further signals, which they must not inside a test.
 	ctx, end := context.WithCancelCause(context.WithValue(context.Background(), ownsProcess{}, true))
 	defer end(nil)
 	context.AfterFunc(signalled, func() {
@@ -39,8 +40,7 @@ func Execute(program Program) int {
 	return subcommand.CloseOutput(os.Stdout, os.Stderr, program(ctx, os.Args[1:], subcommand.StandardInput(os.Stdin), os.Stdout, os.Stderr))
 }
 
-// endingContext returns a context that ends with the first of these signals that
-// is not ignored.
+// endingContext returns a context that ends when one of these signals arrives. Ignored signals stay ignored.
 func endingContext(signals ...os.Signal) (context.Context, context.CancelFunc) {
 	signals = slices.DeleteFunc(signals, signal.Ignored)
 	if len(signals) == 0 { // for NotifyContext that would mean all there are
@@ -90,7 +90,7 @@ func DataNodeMain(ctx context.Context, args []string, stdin io.Reader, stdout, s
 // app is a run of a program that may be a daemon.
 type app struct {
 	*subcommand.Run
-	console *daemon.Console // the same stdout and stderr
+	console *daemon.Console // runs daemons, with the stdout and stderr of Run
 }
 
 func newApp(name string, stdin io.Reader, stdout, stderr io.Writer) *app {
@@ -99,6 +99,8 @@ func newApp(name string, stdin io.Reader, stdout, stderr io.Writer) *app {
 	return a
 }
 
+// addClientSubcommands adds the subcommands that only need a client, in the groups that the help shows. SIGHUP
+// stops them cleanly (endingAtHangup). OwnChecks marks those that accept empty or repeated arguments and flags.
 func (a *app) addClientSubcommands(root *cobra.Command) {
 	add := func(title string, subcommands ...*cobra.Command) {
 		subcommand.AddGroup(root, title, endingAtHangup(subcommands...)...)

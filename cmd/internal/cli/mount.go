@@ -52,7 +52,7 @@ func fromFstab(args []string) []string {
 		case option == "rw" || option == "exec": // as for mount(8), the last one counts
 			opposite := map[string]string{"rw": "--read-only", "exec": "--noexec"}[option]
 			translated = slices.DeleteFunc(translated, func(flag string) bool { return flag == opposite })
-		case mounts.IgnoresOption(name):
+		case mounts.IgnoresOption(name): // dropped: it has no flag
 		case option == "ro":
 			translated = append(translated, "--read-only")
 		case name == "namenodes": // commas separate options, so each NameNode has an option of its own
@@ -67,7 +67,7 @@ func fromFstab(args []string) []string {
 	return translated
 }
 
-// mountFlags are those of dfs mount.
+// mountFlags are the flags of 'dfs mount', whose help texts below explain them.
 type mountFlags struct {
 	mount.Config
 	foreground       bool
@@ -78,7 +78,7 @@ type mountFlags struct {
 	cacheSize        arguments.Size
 }
 
-// mount is given all arguments, to run them again in the background.
+// mount returns 'dfs mount'. all is the whole command line, which the background process is started with again.
 func (a *app) mount(all []string) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "mount DIR",
@@ -143,6 +143,7 @@ See docs/connect/mount.md.`,
 		if m.keyFile != "" && a.SecretFile != "" {
 			return arguments.Errorf("--key-file and --secret-file cannot be used together")
 		}
+		// The flags are valid.
 		m.Dir, a.SecretFile = args[0], cmp.Or(m.keyFile, a.SecretFile)
 		switch {
 		case m.placeholder:
@@ -151,7 +152,7 @@ See docs/connect/mount.md.`,
 			return a.remount(command, m)
 		case m.foreground:
 			return a.serveMount(command.Context(), m, func() error { return daemon.Notify(daemon.NotifyReady) })
-		case os.Getenv(backgroundVariable) != "":
+		case os.Getenv(backgroundVariable) != "": // this is the process that startInBackground has started
 			return a.serveInBackground(command.Context(), m)
 		}
 		return a.startInBackground(command.Context(), m, all)
@@ -244,7 +245,9 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 	}
 	stopWarning := warnOfExpiry(ctx, c, expires, m.Logger)
 	defer stopWarning()
-	m.Standalone = true
+	m.Standalone = true // this process does nothing but serve the mount
+	// The first signal ends ctx. The second makes the mount refuse writes and commit what it has. The third makes
+	// it save the remaining writes in local files.
 	second, third, stopWatching := laterSignals(ctx)
 	defer stopWatching()
 	m.Stop, m.Hurry = second, third

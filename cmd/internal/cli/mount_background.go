@@ -40,28 +40,30 @@ func (a *app) startInBackground(ctx context.Context, m mountFlags, args []string
 	child := exec.Command(program, args...)
 	child.Env = append(os.Environ(), backgroundVariable+"=1")
 	child.Stderr = logFile
-	word, bad := child.StdoutPipe()
-	if err = cmp.Or(err, bad); err == nil {
+	report, pipeErr := child.StdoutPipe()
+	if err = cmp.Or(err, pipeErr); err == nil {
 		err = child.Start()
 	}
 	if err != nil {
 		return dfs.Errorf(dfs.Internal, "the mount cannot be started in the background (%w); try --foreground", err)
 	}
 	defer context.AfterFunc(ctx, func() { _ = child.Process.Signal(syscall.SIGTERM) })() // it may have ended
-	line, err := bufio.NewReader(word).ReadString('\n')
-	if line == "\n" {
+	line, err := bufio.NewReader(report).ReadString('\n')
+	if line == "\n" { // the mount works
 		return child.Process.Release()
 	}
 	if ended := child.Wait(); err != nil {
 		return dfs.Errorf(dfs.Internal, "the mount process exited before the mount was ready (%v); try --foreground", ended)
 	}
 	err = errors.New(strings.TrimSpace(line))
-	if child.ProcessState.ExitCode() == subcommand.ExitHeld {
+	if child.ProcessState.ExitCode() == subcommand.ExitHeld { // another --exclusive mount holds the lock
 		return subcommand.Held(err)
 	}
 	return err
 }
 
+// serveInBackground is the side of the mount process. It serves the mount, and writes the one line that
+// startInBackground waits for.
 func (a *app) serveInBackground(ctx context.Context, m mountFlags) error {
 	if m.logFile == "" {
 		a.Stderr = new(syslogWriter)

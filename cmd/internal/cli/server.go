@@ -55,6 +55,7 @@ that has its cluster and works with these flags already.
 Run it as root or as the server's user. --master-key is not stored: it unlocks the
 directory, or encrypts an empty one.`
 
+// server returns 'dfs server'. This file has only flags and output; package server does the work.
 func (a *app) server() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "server",

@@ -28,8 +28,8 @@ const maxFile = 1 << 20
 // run is a run of one of the subcommands.
 type run struct {
 	*subcommand.Run
-	root     string // the directory of the buckets
-	settings s3bucket.Settings
+	root     string            // the directory of the buckets
+	settings s3bucket.Settings // the cluster's S3 settings; read by With
 }
 
 // Command returns 'dfs bucket'.
@@ -67,7 +67,7 @@ func (r *run) readFile(ctx context.Context, name string) (string, error) {
 // takes what any of these commands prints. Any other text stays as it is.
 func withoutChanged(text string) (string, error) {
 	var fields map[string]json.RawMessage
-	if json.Unmarshal([]byte(text), &fields) != nil || fields["changed"] == nil {
+	if json.Unmarshal([]byte(text), &fields) != nil || fields["changed"] == nil { // no object, or nothing to remove
 		return text, nil
 	}
 	delete(fields, "changed")
@@ -185,7 +185,7 @@ func (r *run) create() *cobra.Command {
 }
 
 // checkExisting is for create --if-not-exists. It returns an error if the existing bucket differs from the flags
-// that are given.
+// that are given. A flag that is left out demands nothing, but --versioning=false demands that it is not enabled.
 func (r *run) checkExisting(ctx context.Context, c *client.Client, name string, given func(flag string) bool, versioning, lock bool) error {
 	bucket, err := r.find(ctx, c, name)
 	if err != nil {
@@ -226,6 +226,7 @@ A bucket that has objects or versions is refused.`,
 	return command
 }
 
+// remove removes one empty bucket. With ifExists, a missing one is reported as unchanged.
 func (r *run) remove(ctx context.Context, c *client.Client, arg string, ifExists bool) error {
 	name, _ := r.split(arg)
 	report := func(changed bool) error {
@@ -239,7 +240,7 @@ func (r *run) remove(ctx context.Context, c *client.Client, arg string, ifExists
 	if !found {
 		return report(false)
 	}
-	grants, err := s3bucket.Grants(ctx, c, bucket.Path)
+	grants, err := s3bucket.Grants(ctx, c, bucket.Path) // of keys on this bucket, for the notice below
 	if err != nil {
 		return err
 	}

@@ -19,9 +19,9 @@ import (
 
 // corsFlags are those of 'dfs bucket cors'.
 type corsFlags struct {
-	allow, remove, file string
+	allow, remove, file string // two origins, and a file name; "" if not given
 	readOnly, clear     bool
-	ifExists            *bool
+	ifExists            *bool // --remove of an unknown origin is no error
 }
 
 func (r *run) cors() *cobra.Command {
@@ -103,7 +103,7 @@ func (r *run) changeCORS(ctx context.Context, rules []s3meta.CORSRule, f corsFla
 		rules = append(withoutOrigin(rules, f.allow), wanted)
 		return rules, s3doc.CheckCORS(rules)
 	}
-	text, err := r.readFile(ctx, f.file)
+	text, err := r.readFile(ctx, f.file) // only --file is left
 	if err != nil {
 		return nil, err
 	}
@@ -125,6 +125,7 @@ func withoutOrigin(rules []s3meta.CORSRule, origin string) (kept []s3meta.CORSRu
 	return kept
 }
 
+// corsDocument returns the rules as aws prints them; no rules become [], not null.
 func corsDocument(rules []s3meta.CORSRule) s3doc.CORSJSON {
 	return s3doc.CORSJSON{Rules: append([]s3meta.CORSRule{}, rules...)}
 }

@@ -29,13 +29,13 @@ type ruleChange func([]dfs.LifecycleRule) ([]dfs.LifecycleRule, error)
 
 // lifecycleFlags are those of 'dfs bucket lifecycle'.
 type lifecycleFlags struct {
-	set *pflag.FlagSet
+	set *pflag.FlagSet // tells which flags were given
 
-	expire, noncurrent, uploads time.Duration
-	keep                        uint16
-	prefix, id                  string
+	expire, noncurrent, uploads time.Duration // --expire, --expire-noncurrent, --abort-uploads
+	keep                        uint16        // --keep-noncurrent
+	prefix, id                  string        // select the rule that those actions change
 
-	file, remove string
+	file, remove string // a file name, and the ID of a rule
 	clear        bool
 	ifExists     *bool
 }
@@ -89,7 +89,7 @@ which --json prints.`,
 	return command
 }
 
-// changeOfRules returns nil if the flags ask for no change.
+// changeOfRules validates the flags, and returns the change that they ask for; nil if they ask for none.
 func (r *run) changeOfRules(ctx context.Context, f *lifecycleFlags) (ruleChange, error) {
 	hasAction := slices.ContainsFunc([]string{"expire", "expire-noncurrent", "keep-noncurrent", "abort-uploads"}, f.set.Changed)
 	switch {
@@ -104,7 +104,7 @@ func (r *run) changeOfRules(ctx context.Context, f *lifecycleFlags) (ruleChange,
 		return f.removeRule, nil
 	case f.clear:
 		return func([]dfs.LifecycleRule) ([]dfs.LifecycleRule, error) { return nil, nil }, nil
-	case f.file == "":
+	case f.file == "": // no flag at all; --file goes on below
 		return nil, nil
 	}
 	text, err := r.readFile(ctx, f.file)
@@ -118,6 +118,7 @@ func (r *run) changeOfRules(ctx context.Context, f *lifecycleFlags) (ruleChange,
 	return func([]dfs.LifecycleRule) ([]dfs.LifecycleRule, error) { return rules, nil }, nil
 }
 
+// count returns how many of the conditions are true.
 func count(conditions ...bool) (n int) {
 	for _, holds := range conditions {
 		if holds {
@@ -150,7 +151,7 @@ func (f *lifecycleFlags) setRule(rules []dfs.LifecycleRule) ([]dfs.LifecycleRule
 		rule.Prefix = f.prefix
 	}
 	if f.set.Changed("expire") {
-		rule.Date = 0
+		rule.Date = 0 // an age replaces a date of expiry
 	}
 	if f.set.Changed("keep-noncurrent") {
 		rule.NewerNoncurrentVersions = f.keep
@@ -209,6 +210,7 @@ func (r *run) printRules(bucket string, rules []dfs.LifecycleRule) error {
 	return t.Flush()
 }
 
+// scopeOf describes to which objects a rule applies. MinSize is inclusive, so "over" is one byte less.
 func scopeOf(rule dfs.LifecycleRule) string {
 	parts := []string{"all"}
 	if rule.Prefix != "" {

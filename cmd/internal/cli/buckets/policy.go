@@ -20,7 +20,7 @@ import (
 type policyFlags struct {
 	file, prefix           string
 	public, private, clear bool
-	ifExists               *bool
+	ifExists               *bool // nothing to remove is no error
 }
 
 func (r *run) policy() *cobra.Command {
@@ -61,7 +61,7 @@ takes what 'aws s3api get-bucket-policy' prints.`,
 	return command
 }
 
-// printPolicy prints nothing else on standard output, so that it can be saved and edited.
+// printPolicy prints the policy, and nothing else, on standard output, so that it can be saved and edited.
 func (r *run) printPolicy(ctx context.Context, c *client.Client, bucket client.Entry) error {
 	policy, err := s3bucket.Policy(ctx, c, bucket.Path)
 	if err != nil {
@@ -77,13 +77,13 @@ func (r *run) printPolicy(ctx context.Context, c *client.Client, bucket client.E
 }
 
 func (r *run) changePolicy(ctx context.Context, c *client.Client, bucket client.Entry, f policyFlags) (err error) {
-	var policy string
+	var policy string // the new one; with --clear it stays "", which removes the policy
 	switch {
 	case f.file != "":
 		policy, err = r.readFile(ctx, f.file)
 		policy = unwrapPolicy(policy)
 	case f.public, f.private:
-		r.doubtPrefix(f.prefix)
+		r.doubtPrefix(f.prefix) // warns of a likely mistake
 		if policy, err = s3bucket.Policy(ctx, c, bucket.Path); err == nil {
 			policy, err = s3bucket.WithPublicRead(policy, bucket.Name, f.prefix, f.public, *f.ifExists)
 		}
@@ -97,6 +97,7 @@ func (r *run) changePolicy(ctx context.Context, c *client.Client, bucket client.
 	if err != nil {
 		return err
 	}
+	// The policy is set. Warn if ACLs or grants still let everybody in.
 	public, objects, err := r.isPublic(ctx, c, bucket)
 	if err != nil {
 		return err

@@ -20,9 +20,9 @@ import (
 // presigner is one run of 'dfs bucket presign'.
 type presigner struct {
 	*run
-	link  s3bucket.Link
-	valid time.Duration
-	keyID string
+	link  s3bucket.Link // what to sign, and with which credential
+	valid time.Duration // --expire
+	keyID string        // --key; "" for the caller's own credential
 }
 
 func (r *run) presign() *cobra.Command {
@@ -64,7 +64,7 @@ func (p *presigner) print(ctx context.Context, c *client.Client, arg string) err
 		return err
 	}
 	switch {
-	case p.keyID != "":
+	case p.keyID != "": // go on as that key
 		if p.link.Signer, err = cluster.RevealKey(ctx, p.keyID); err != nil {
 			return err
 		}
@@ -75,9 +75,9 @@ func (p *presigner) print(ctx context.Context, c *client.Client, arg string) err
 			return err
 		}
 		defer c.Close()
-	case who.Key == nil && dfs.Mode(who.Mode).HasSecret():
+	case who.Key == nil && dfs.Mode(who.Mode).HasSecret(): // a secured cluster, and the caller is no key
 		return arguments.Errorf("only a key can sign a URL, and you have not given one; name one with --key, like --key admin")
-	case who.Temporary != nil && who.Temporary.Expires.Before(expires):
+	case who.Temporary != nil && who.Temporary.Expires.Before(expires): // the login ends before the URL would
 		expires = who.Temporary.Expires
 		p.Notice("the URL ends with your login, at " + display.Time(expires))
 	}
@@ -96,7 +96,7 @@ func (p *presigner) findGateway(ctx context.Context, cluster *admin.Client) erro
 		return nil
 	}
 	status, err := cluster.Status(ctx)
-	if err != nil && !dfs.Hidden(err) {
+	if err != nil && !dfs.Hidden(err) { // Hidden: the key lacks the grant
 		return err
 	}
 	endpoint, region := p.settings.Endpoint(&status)

@@ -33,6 +33,7 @@ type summary struct {
 	DefaultRetention client.DefaultRetention `json:"default_retention,omitzero"`
 }
 
+// summarize reads the size and the settings of a bucket. What the key may not read (dfs.Hidden) stays empty.
 func summarize(ctx context.Context, c *client.Client, bucket client.Entry) (summary, error) {
 	s := summary{Name: bucket.Name, Path: bucket.Path, Created: s3bucket.Created(bucket)}
 	used, err := c.Usage(ctx, bucket.Path)
@@ -59,9 +60,10 @@ func (s summary) size() string {
 	return health.Size(*s.Bytes)
 }
 
+// lock describes the object lock and its default retention.
 func (s summary) lock() string {
 	switch retention := s.DefaultRetention; {
-	case s.Versioning == "":
+	case s.Versioning == "": // the caller may not read the settings
 		return ""
 	case !s.ObjectLock:
 		return "off"

@@ -13,15 +13,15 @@ import (
 )
 
 const (
-	barWidth     = 20
-	sparkWidth   = 36 // samples: six minutes
-	recentEvents = 8
+	barWidth     = 20 // characters of a DataNode's usage bar
+	sparkWidth   = 36 // samples in a sparkline of traffic: six minutes
+	recentEvents = 8  // that 'dfs top' shows
 )
 
 // Screen builds the text of 'dfs status' and 'dfs top'. It escapes what is not printable, since the status comes
 // from other machines.
 type Screen struct {
-	Colour bool
+	Colour bool // use ANSI colours
 	text   strings.Builder
 }
 
@@ -54,6 +54,7 @@ func word(state health.State) string {
 	return strings.ToUpper(strings.ReplaceAll(dfs.Printable(string(state)), "_", " "))
 }
 
+// paint makes text bold, and green (32), yellow (33) or red (31) by the state.
 func (s *Screen) paint(state health.State, text string) string {
 	colour := map[health.State]string{health.Healthy: "32", health.Repairing: "33", health.AtRisk: "31", health.NoQuorum: "31"}[state]
 	if !s.Colour || colour == "" {
@@ -66,6 +67,7 @@ func (s *Screen) paint(state health.State, text string) string {
 func (s *Screen) Status(status *health.Status) {
 	s.headline(status)
 	findings := status.MainFindings()
+	// The problems come first. From the first finding that leaves the cluster healthy on, they are only notices.
 	notices := slices.IndexFunc(findings, func(f health.Finding) bool { return f.State == health.Healthy })
 	if notices < 0 {
 		notices = len(findings)
@@ -81,7 +83,7 @@ func (s *Screen) Status(status *health.Status) {
 
 func (s *Screen) headline(status *health.Status) {
 	s.text.WriteString(s.paint(status.State, word(status.State)))
-	if status.Open {
+	if status.Open { // it needs no credentials
 		s.text.WriteString(", " + s.paint(health.AtRisk, "OPEN"))
 	}
 	s.line(": %s", status.Reason)
@@ -123,6 +125,7 @@ func (s *Screen) summary(status *health.Status) {
 	for _, rack := range status.Racks {
 		rows = append(rows, []string{"Rack", fmt.Sprintf("%s: %s", cmp.Or(rack.Name, "(none)"), rack.Loss)})
 	}
+	// A margin is how many more servers, or disks, the least protected chunk can lose.
 	if status.Margin != nil && status.DiskMargin != nil && *status.Margin >= 0 {
 		rows = append(rows, []string{"Coded", fmt.Sprintf("%s; the lowest margin of all chunks, coded or not, is %d in servers and %d in disks", health.Size(status.Totals.Coded), *status.Margin, *status.DiskMargin)})
 	} else if status.Margin != nil && status.Totals.Coded > 0 {
@@ -133,7 +136,7 @@ func (s *Screen) summary(status *health.Status) {
 	}
 	for _, c := range status.Offsite {
 		text := fmt.Sprintf("%s to %s: %s", c.Dir, c.Target, c.Progress())
-		if c.Point != "" && c.IsOld() {
+		if c.Point != "" && c.IsOld() { // it has a restore point, but an old one
 			text += ", which is old"
 		}
 		if c.Gaps != nil {
@@ -153,20 +156,20 @@ func (s *Screen) summary(status *health.Status) {
 }
 
 func nameNodes(status *health.Status) string {
-	answer, leads := 0, "no leader"
+	up, leads := 0, "no leader"
 	for _, n := range status.NameNodes {
 		if n.Reachable && !n.Loading {
-			answer++
+			up++
 		}
 		if n.ID == status.Leader {
 			leads = fmt.Sprintf("%s is the leader in term %d, version %s, feature level %d", n.ID, n.Term, n.Version, status.Level)
 		}
 	}
-	return fmt.Sprintf("%d of %d up; %s", answer, len(status.NameNodes), leads)
+	return fmt.Sprintf("%d of %d up; %s", up, len(status.NameNodes), leads)
 }
 
 func dataNodes(status *health.Status) string {
-	if status.Leader == "" { // which alone hears heartbeats
+	if status.Leader == "" { // only a leader hears heartbeats
 		return fmt.Sprintf("%d, in a state that is not known without a leader", len(status.DataNodes))
 	}
 	counts := make(map[string]int)
@@ -185,7 +188,7 @@ func dataNodes(status *health.Status) string {
 // Capacity says how much fits, and for how long.
 func Capacity(c *health.Capacity, now time.Time) string {
 	text := fmt.Sprintf("%s; %s of %s raw are used", c.Room(), health.Size(c.RawUsed), health.Size(c.Raw))
-	if c.Fullness != health.Roomy {
+	if c.Fullness != health.Roomy { // nearly full, or full
 		text = word(health.State(c.Fullness)) + ": " + text
 	}
 	if !c.FullAt.IsZero() {
@@ -194,6 +197,7 @@ func Capacity(c *health.Capacity, now time.Time) string {
 	return text
 }
 
+// backup describes the newest backup of the namespace on any NameNode, correcting for each one's clock offset.
 func backup(status *health.Status) string {
 	var newest time.Time
 	keeper := ""
@@ -219,7 +223,8 @@ func incompleteBackups(status *health.Status) string {
 	return fmt.Sprintf("; those from %s ago or earlier are incomplete, and may not restore files that have changed since", age(status.BackupLoss.Until, status.Time))
 }
 
-// lacksMarginInRebuild tells whether files are under a code with one parity shard.
+// lacksMarginInRebuild tells whether files are under a code with one parity shard: it is the default redundancy,
+// or a healthy cluster with coded data can lose only one more. During a rebuild, such files survive no further loss.
 func lacksMarginInRebuild(status *health.Status) bool {
 	if strings.HasSuffix(status.Capacity.Redundancy, "+1") {
 		return true
@@ -280,6 +285,7 @@ func (s *Screen) Top(status *health.Status, history *health.History) {
 	}
 }
 
+// scrubbed says how much of a DataNode's chunks the scrub has verified; at most 99 % until it is done.
 func scrubbed(n *health.DataNode) string {
 	switch {
 	case n.Scrub.Done:
@@ -290,6 +296,7 @@ func scrubbed(n *health.DataNode) string {
 	return fmt.Sprintf("%.0f %%", min(99, 100*float64(n.Scrub.Chunks)/float64(n.Chunks)))
 }
 
+// bar draws the used share of a disk, rounded to the nearest character.
 func bar(used, free int64) string {
 	filled := 0
 	if used > 0 && free >= 0 {
@@ -338,6 +345,7 @@ func Frame(text string, rows int) string {
 	if rows > 0 && len(lines) > rows {
 		lines = append(lines[:rows-1], fmt.Sprintf("... and %d more lines", len(lines)-rows+1))
 	}
+	// The escapes: H moves to the top left, K clears the rest of a line, and J the rest of the screen.
 	return "\x1b[H" + strings.Join(lines, "\x1b[K\n") + "\x1b[K\x1b[J"
 }
 

@@ -28,7 +28,7 @@ func attrGetCommand(r *subcommand.Run) *cobra.Command {
 		Args: cobra.RangeArgs(1, 2),
 	}
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		name := strings.Join(args[1:], "")
+		name := strings.Join(args[1:], "") // KEY, or "" for all
 		if len(args) > 1 && name == "" {
 			return arguments.Errorf("KEY is empty; leave it out to print all attributes")
 		}

@@ -41,7 +41,7 @@ or "extra" (only DST has it). --verbose and --json say what differs. The exit co
 	command.Flags().BoolVar(&options.OneWay, "one-way", false, "ignore what only DST has")
 	command.Flags().BoolVarP(&options.RecurseFiles, "recursive", "r", false, "directories in --files-from stand for all that is below them")
 	contentOnly := command.Flags().Bool("content-only", false, "compare only names, types, link targets and content")
-	addKept(command, &options.NoOwner, &options.NoXattrs, &options.HardLinks)
+	addKept(command, &options.NoOwner, &options.NoXattrs, &options.HardLinks) // the metadata to compare
 	filters.addPatterns(command)
 	filters.addScope(command, &options.Filter)
 	command.PreRunE = func(*cobra.Command, []string) error { return filters.load(command, &options.Filter) }
@@ -81,7 +81,7 @@ func showDifferences(r *subcommand.Run, steps []transfer.Step) error {
 	slices.SortStableFunc(steps, func(a, b transfer.Step) int { return strings.Compare(a.Path, b.Path) })
 	for _, s := range steps {
 		var err error
-		if r.Verbose && s.What != "" {
+		if r.Verbose && s.What != "" { // What says in which respect they differ
 			err = r.Show(stepOf(s), "%s %s (%s)", s.Action, display.Quoted(s.Path), s.What)
 		} else if r.JSON || s.Err == nil {
 			err = showStep(r, stepOf(s))

@@ -33,6 +33,7 @@ to a new path without filters appears atomically, as a point-in-time copy.
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		p := c.Preflight(ctx)
 		return eachPair(ctx, &bulk{r: r, c: c, dry: flags.DryRun}, args, func(r *subcommand.Run, from, _ dfs.Path, o operands) error {
+			// placeTree chooses the target, so that a repetition of an interrupted command goes to the same place.
 			return placeTree(r, o, flags, func(text string, flags *treeFlags) error {
 				to, err := arguments.RemotePath(text)
 				if err != nil {
@@ -57,6 +58,7 @@ func eachPair(ctx context.Context, b *bulk, args []string, f func(r *subcommand.
 	if err != nil {
 		return err
 	}
+	// look tells together which sources may be copied concurrently: regular files that replace nothing else.
 	look := func(ctx context.Context, source string) (client.Entry, error) {
 		file, err := b.source(ctx, source)
 		if err != nil {
@@ -91,7 +93,7 @@ func eachPair(ctx context.Context, b *bulk, args []string, f func(r *subcommand.
 // must be merged into an existing target, and to list the steps of a dry run.
 func copyPath(ctx context.Context, r *subcommand.Run, c *client.Client, p *client.Preflight, from, to dfs.Path, flags *treeFlags) error {
 	stat := c.Stat
-	if flags.SourceAsIs { // as cp(1) does
+	if flags.SourceAsIs { // with -r a symbolic link is copied, not followed, as cp(1) does
 		stat = c.Lstat
 	}
 	source, err := stat(ctx, from.String())
@@ -106,8 +108,9 @@ func copyPath(ctx context.Context, r *subcommand.Run, c *client.Client, p *clien
 			err = c.CopyAll(ctx, source.Path, to.String(), client.Placing{Replace: replace})
 		}
 		switch {
-		case err == nil && !flags.DryRun:
+		case err == nil && !flags.DryRun: // done
 			return printPath(r, to)
+		// Any failure is final, except that the target of a directory exists: then the two are merged below.
 		case err != nil && (!source.IsDir() || dfs.CodeOf(err) != dfs.Exists):
 			return hintForce(to, err)
 		}

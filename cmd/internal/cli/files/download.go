@@ -19,13 +19,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
+// downloadFlags are the flags of 'dfs download'.
 type downloadFlags struct {
 	treeFlags
-	partial bool
+	partial bool // keep what has arrived of an interrupted file
 }
 
 func downloadCommand(r *subcommand.Run) *cobra.Command {
-	var chunks int
+	var chunks int // --parallel; 0 for the default
 	flags := downloadFlags{Existing: transfer.Overwrite, Checksum: true}
 	command := &cobra.Command{
 		Use:     "download SRC... [DST]",
@@ -52,7 +53,7 @@ that Ctrl-C has stopped.
 	f.IntVar(&chunks, "parallel", 0, "most chunks fetched at once (default 4)")
 	f.BoolVar(&flags.partial, "partial", false, "keep what has arrived of a file when the download is interrupted")
 	flags.add(command)
-	flags.addKept(command)
+	flags.addKept(command) // --no-owner, --no-xattrs, --hard-links
 	command.ValidArgsFunction = completeMixed(r, func(n int, _ string) bool { return n == 0 })
 	command.RunE = func(command *cobra.Command, args []string) error {
 		atOnce, err := parallel(command, chunks)
@@ -60,7 +61,7 @@ that Ctrl-C has stopped.
 			return err
 		}
 		return r.With(func(ctx context.Context, c *client.Client, args []string) error {
-			last := max(1, len(args)-1)
+			last := max(1, len(args)-1) // the last argument is DST, unless it is the only one
 			return downloadAll(ctx, r, c, args[:last], args[last:], &flags)
 		}, atOnce)(command, args)
 	}
@@ -73,10 +74,12 @@ func downloadAll(ctx context.Context, r *subcommand.Run, c *client.Client, args,
 	if dst == "" {
 		return arguments.Errorf("DST is empty: name a file or directory, or leave it out")
 	}
-	if err := checkLocal(dst, prefixLike); err != nil {
+	if err := checkLocal(dst, prefixLike); err != nil { // refuses a DST like dfs:/x
 		return err
 	}
-	flags.IgnoreTimes = flags.IgnoreTimes || !flags.recursive && !flags.conditional() // so the dry run does not compare either
+	// Without -r or a flag that selects files, a download replaces its target without comparing. Its dry run goes
+	// through the transfer of trees, which would skip an equal file unless IgnoreTimes is set.
+	flags.IgnoreTimes = flags.IgnoreTimes || !flags.recursive && !flags.conditional()
 	sources, err := expandAll(ctx, r, c, args)
 	if err != nil {
 		return err
@@ -85,9 +88,10 @@ func downloadAll(ctx context.Context, r *subcommand.Run, c *client.Client, args,
 		return arguments.Errorf("%s is not a directory, and several sources need one", dst)
 	}
 	b := &bulk{r: r, c: c, dry: flags.DryRun, transfers: true, downloads: true, noProgress: flags.noProgress}
+	// look tells together which sources may be downloaded concurrently. An empty Entry makes a source run alone.
 	look := func(ctx context.Context, source string) (client.Entry, error) {
 		file, err := b.source(ctx, source)
-		if old, missing := os.Lstat(localTarget(posix.Unescape(file.Name), rest)); missing == nil && !old.Mode().IsRegular() {
+		if old, statErr := os.Lstat(localTarget(posix.Unescape(file.Name), rest)); statErr == nil && !old.Mode().IsRegular() {
 			return client.Entry{}, err // the local target is no regular file: run alone
 		}
 		return file, err
@@ -98,7 +102,7 @@ func downloadAll(ctx context.Context, r *subcommand.Run, c *client.Client, args,
 			return err
 		}
 		local := localTarget(posix.Unescape(name), rest)
-		if flags.recursive || flags.compares() {
+		if flags.recursive || flags.compares() { // -r, a dry run or a filter needs the transfer of trees
 			if err := checkTarget(ctx, c, path, local, &flags.treeFlags); err != nil {
 				return err
 			}
@@ -134,7 +138,7 @@ func checkTarget(ctx context.Context, c *client.Client, path dfs.Path, local str
 		return err
 	case entry.IsDir() && !flags.recursive:
 		return needsRecursion(path.String())
-	case entry.Type != client.TypeFile:
+	case entry.Type != client.TypeFile: // only a file needs an existing local directory
 		return nil
 	}
 	dir := local[:strings.LastIndexByte(local, '/')+1] + "."
@@ -164,13 +168,15 @@ func localTarget(name string, rest []string) string {
 	return local
 }
 
+// fetch downloads one file to local, or to standard output for "-". It shows no progress bar if the content goes
+// to the terminal.
 func fetch(ctx context.Context, r *subcommand.Run, c *client.Client, path dfs.Path, local string, flags *downloadFlags) (file client.Layout, err error) {
 	if path.IsRoot() {
 		return file, dfs.Errorf(dfs.IsDirectory, "/ is a directory; name a file")
 	}
 	var bar *progress
 	defer func() { bar.end(err) }()
-	var saving thrift
+	var saving thrift // collects garbage early during a long transfer
 	defer saving.end()
 	options := client.DownloadOptions{Progress: func(n int64) { bar.add(n); saving.add(n) }}
 	options.Resumed, options.KeepPartial, options.Preserve = options.Progress, flags.partial, flags.Preserve

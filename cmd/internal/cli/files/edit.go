@@ -16,6 +16,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file has the small subcommands that change files: ln, touch, truncate and append.
+
 func lnCommand(r *subcommand.Run) *cobra.Command {
 	var symbolic bool
 	var options client.SymlinkOptions
@@ -41,6 +43,7 @@ itself, or with a trailing slash its directory.`,
 		if err != nil {
 			return err
 		}
+		// With a trailing slash, the link goes into that directory, under the base name of TARGET.
 		path, err = remoteLocation{path, strings.HasSuffix(args[1], "/")}.of(args[0])
 		if err != nil {
 			return err
@@ -118,6 +121,7 @@ func checkHardLink(ctx context.Context, c *client.Client, link, target dfs.Path)
 	return err
 }
 
+// leadsTo returns the absolute path that a symbolic link at link with this target would lead to.
 func leadsTo(link dfs.Path, target string) string {
 	if path.IsAbs(target) {
 		return path.Clean(target)
@@ -139,6 +143,7 @@ func touchCommand(r *subcommand.Run) *cobra.Command {
 	return command
 }
 
+// touch creates an empty file, or else sets the modification time of what is there. It follows symbolic links.
 func touch(ctx context.Context, c *client.Client, name string) error {
 	name, err := c.RealPath(ctx, name)
 	if err != nil {

@@ -23,7 +23,7 @@ import (
 // extent is how much of a file the subcommands head and tail print. If both -n and -c are given, the last one
 // counts.
 type extent struct {
-	count   int64
+	count   int64 // of lines, or of bytes if inBytes
 	inBytes bool
 	sign    byte // before the count, or 0: head -n -5 omits the last 5 lines, and tail -n +5 starts at line 5
 }
@@ -31,7 +31,7 @@ type extent struct {
 // extentFlag is -n or -c.
 type extentFlag struct {
 	*extent
-	bytes bool
+	bytes bool // it is -c
 }
 
 func (f extentFlag) Type() string {
@@ -59,6 +59,7 @@ func (f extentFlag) Set(text string) (err error) {
 	return err
 }
 
+// add adds -n and -c to a command. signed is the help on what a sign before the number means.
 func (e *extent) add(command *cobra.Command, signed string) {
 	e.count = 10
 	command.Flags().VarP(extentFlag{e, false}, "lines", "n", "print `N` lines; "+signed)
@@ -138,11 +139,11 @@ func (e *extent) headRange(size int64) client.Range {
 func (e *extent) printHead(w io.Writer, f openFile) (err error) {
 	length := min(e.count, f.Size())
 	switch {
-	case e.sign == '-':
+	case e.sign == '-': // all but the last count
 		length, err = e.lastBegin(f)
 	case !e.inBytes && f.isWhole():
 		return copyLines(w, bufio.NewReader(f), e.count)
-	case !e.inBytes:
+	case !e.inBytes: // lines, and only the beginning is open
 		return printFirstLines(w, f, e.count)
 	}
 	if err != nil {
@@ -159,7 +160,7 @@ func printFirstLines(w io.Writer, f openFile, count int64) error {
 	if err := copyLines(&lines, bufio.NewReaderSize(start, dfs.BlockSize), count); err != nil {
 		return err
 	}
-	if int64(lines.Len()) == f.readable.Length {
+	if int64(lines.Len()) == f.readable.Length { // the last line may go on beyond the range
 		return errBeyondRange
 	}
 	_, err := lines.WriteTo(w)
@@ -216,9 +217,9 @@ func tailCommand(r *subcommand.Run) *cobra.Command {
 func (e *extent) tailRange(size int64) client.Range {
 	length := int64(glance)
 	switch {
-	case e.sign == '+' && e.inBytes:
+	case e.sign == '+' && e.inBytes: // from byte count on, counted from 1
 		length = max(0, size-max(0, e.count-1))
-	case e.sign == '+':
+	case e.sign == '+': // lines must be counted from the start
 		length = size
 	case e.inBytes:
 		length = e.count
@@ -310,7 +311,7 @@ func followFile(ctx context.Context, r *subcommand.Run, c *client.Client, printe
 		for _, err = range c.Watch(ctx, path, since) { // wait for one event
 			break
 		}
-		if err != nil && !errors.Is(err, client.ErrTooLate) {
+		if err != nil && !errors.Is(err, client.ErrTooLate) { // ErrTooLate: events were missed
 			return err
 		}
 	}

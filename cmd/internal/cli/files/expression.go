@@ -31,9 +31,9 @@ type predicate func(*client.Entry) bool
 
 // parser reads the terms of find by the grammar of find(1): -not binds tightest, then -and, then -or.
 type parser struct {
-	rest  []term
-	c     *client.Client // for the files that -newer and -older name
-	print func(e *client.Entry, nul bool)
+	rest  []term                          // not yet read
+	c     *client.Client                  // for the files that -newer and -older name
+	print func(e *client.Entry, nul bool) // nul ends the path with NUL, for -print0
 }
 
 // parseExpression returns a predicate that calls print for the entries that are to be printed. As in find(1), an
@@ -43,7 +43,7 @@ func parseExpression(ctx context.Context, c *client.Client, conditions []term, p
 		p := parser{conditions, c, print}
 		passes, err := p.whole(ctx)
 		return both(passes, p.action("print")), err
-	} else if i < 0 {
+	} else if i < 0 { // an empty expression prints everything
 		conditions = []term{{name: "print"}}
 	}
 	p := parser{conditions, c, print}
@@ -54,6 +54,7 @@ func both(a, b predicate) predicate { return func(e *client.Entry) bool { return
 
 func (p *parser) at(name string) bool { return len(p.rest) > 0 && p.rest[0].name == name }
 
+// accept consumes the next term if it has this name.
 func (p *parser) accept(name string) bool {
 	if !p.at(name) {
 		return false
@@ -88,7 +89,7 @@ func (p *parser) and(ctx context.Context) (predicate, error) {
 	if printed { // find(1) would print every path, and the next command may be rm
 		return nil, arguments.Errorf("%s comes after the path is printed, and so has no effect; put -print or -print0 last", p.rest[0])
 	}
-	p.accept("and")
+	p.accept("and") // optional between two tests
 	right, err := p.and(ctx)
 	return both(left, right), err
 }
@@ -172,13 +173,14 @@ func sizeTest(t term) (predicate, error) {
 	return func(e *client.Entry) bool { return e.Size < size }, err
 }
 
+// patternTest is -name, -path, or their forms -iname and -ipath that ignore case.
 func patternTest(t term) (predicate, error) {
 	pattern, err := compileWildcard(t.value, t.name[0] == 'i')
 	wholePath := strings.HasSuffix(t.name, "path")
 	switch {
 	case err != nil:
 		return nil, arguments.Errorf("%s %s is not a valid pattern: %s", t, t.value, err)
-	case t.value == "/":
+	case t.value == "/": // valid: the name and the path of the root
 	case !wholePath && strings.Contains(t.value, "/"):
 		return nil, arguments.Errorf("%s %s can match nothing, because a name has no slash; use -path", t, t.value)
 	case wholePath && (!strings.ContainsAny(t.value[:1], `/*?[\`) || strings.HasSuffix(t.value, "/")):
@@ -198,6 +200,7 @@ func (p *parser) timeTest(ctx context.Context, t term) (predicate, error) {
 	return func(e *client.Entry) bool { return e.MTime.Before(at) }, err
 }
 
+// when reads the value of -newer or -older: an age, a time, or else the path of a file whose time counts.
 func (p *parser) when(ctx context.Context, t term) (time.Time, error) {
 	if age, err := arguments.ParseDuration(t.value); err == nil && age < 0 {
 		return time.Time{}, arguments.Errorf("%s %s is in the future; write an age without a minus sign", t, t.value)

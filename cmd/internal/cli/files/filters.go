@@ -24,10 +24,11 @@ unless it is an exception to a later --exclude; then the first match decides.`
 // filterFlags are the flags that make up a transfer.Filter.
 type filterFlags struct {
 	rules     []ruleArgument // in the order of the command line
-	fileLists []string
+	fileLists []string       // --files-from
 	from0     bool
 }
 
+// ruleArgument is one use of a ruleFlag. text is its pattern, or the name of a file of patterns.
 type ruleArgument struct {
 	ruleFlag
 	text string
@@ -37,7 +38,7 @@ type ruleArgument struct {
 type ruleFlag struct {
 	into            *filterFlags
 	name            string
-	include, isFile bool
+	include, isFile bool // isFile: one of the -from flags
 }
 
 func (f ruleFlag) String() string { return "" }
@@ -111,6 +112,7 @@ func appendRule(rules []transfer.Rule, line string, include bool) []transfer.Rul
 	return append(rules, transfer.Rule{Pattern: line, Include: include})
 }
 
+// listReader reads the files of --files-from, --exclude-from and --include-from. "-" is standard input.
 type listReader struct {
 	stdin io.Reader // nil once it has been read
 	from0 bool

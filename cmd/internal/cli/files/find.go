@@ -35,6 +35,7 @@ WHEN is an age like 36h or 30d, a date like 2030-01-31, a time like
 	pathsBefore := 0 // how many PATH arguments came before the first term of the expression
 	f := command.Flags()
 	f.SortFlags = false
+	// Each test and operator is a flag, whose setter appends it to conditions, so their order is kept.
 	add := func(name string) func(string) error {
 		return func(value string) error {
 			if len(conditions) == 0 {
@@ -44,7 +45,7 @@ WHEN is an age like 36h or 30d, a date like 2030-01-31, a time like
 			return nil
 		}
 	}
-	for _, test := range [][2]string{
+	for _, test := range [][2]string{ // name, help
 		{"name", "the name matches `GLOB`"},
 		{"iname", "the name matches `GLOB` in any case"},
 		{"path", "the whole path matches `GLOB`, in which * also matches /"},
@@ -59,7 +60,7 @@ WHEN is an age like 36h or 30d, a date like 2030-01-31, a time like
 	} {
 		f.Func(test[0], test[1], add(test[0]))
 	}
-	for _, word := range [][3]string{
+	for _, word := range [][3]string{ // name, short name, help; these take no value
 		{"not", "", "negate the next test"},
 		{"and", "a", "both tests pass (the default)"},
 		{"or", "o", "either test passes"},
@@ -79,7 +80,7 @@ WHEN is an age like 36h or 30d, a date like 2030-01-31, a time like
 	f.Var(&maxDepth, "maxdepth", "descend at most `N` levels below PATH")
 	f.Var(&minDepth, "mindepth", "skip what is less than `N` levels below PATH")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		if 0 < pathsBefore && pathsBefore < len(args) {
+		if 0 < pathsBefore && pathsBefore < len(args) { // there are paths both before and after the first test
 			return arguments.Errorf("unexpected %q after a test; put paths first, and quote patterns so that the shell does not expand them", args[pathsBefore])
 		}
 		if r.JSON && f.Changed("print0") {
@@ -106,8 +107,8 @@ type search struct {
 	c                  *client.Client
 	expression         predicate
 	minDepth, maxDepth int64
-	outputErr          error
-	closed             closedDirectories
+	outputErr          error             // of the last print
+	closed             closedDirectories // that the caller may not enter; reported at the end
 }
 
 func (s *search) print(e *client.Entry, nul bool) {
@@ -120,7 +121,7 @@ func (s *search) print(e *client.Entry, nul bool) {
 
 func (s *search) visit(e client.Entry, depth int64) error {
 	if depth >= s.minDepth {
-		s.expression(&e)
+		s.expression(&e) // its actions print
 	}
 	return s.outputErr
 }
@@ -157,6 +158,7 @@ func (s *search) descend(ctx context.Context, dir string, depth int64) error {
 			return err
 		}
 		e.Path = path.Join(dir, e.Name)
+		// In a deep walk, e.Name is a path relative to dir, and each slash in it is one more level.
 		if err := s.visit(e, depth+1+int64(strings.Count(strings.TrimSuffix(e.Name, "/"), "/"))); err != nil {
 			return err
 		}

@@ -59,8 +59,8 @@ func endFlagsAtCommand(command *cobra.Command, args []string) []string {
 		switch {
 		case takesValue(command, args[i]):
 			i++
-		case len(args[i]) > 1 && args[i][0] == '-':
-		case operands == before:
+		case len(args[i]) > 1 && args[i][0] == '-': // a flag without a separate value
+		case operands == before: // this is COMMAND
 			return slices.Insert(args, i, "--")
 		default:
 			operands++
@@ -73,7 +73,7 @@ func endFlagsAtCommand(command *cobra.Command, args []string) []string {
 type count int64
 
 func (n *count) Set(text string) error {
-	value, err := strconv.ParseUint(text, 10, 62)
+	value, err := strconv.ParseUint(text, 10, 62) // 62 bits fit an int64
 	if errors.Is(err, strconv.ErrRange) {
 		return errors.New("the number is too large")
 	} else if err != nil {

@@ -65,9 +65,9 @@ func literalDepth(ctx context.Context, c *client.Client, named dfs.Path, rule gl
 // glob returns the existing paths that match a pattern. literal is the number of its leading components that are
 // taken as plain names; see literalDepth.
 func glob(ctx context.Context, c *client.Client, pattern dfs.Path, literal int, rule globRule) ([]dfs.Path, error) {
-	found := []dfs.Path{dfs.Root}
+	found := []dfs.Path{dfs.Root} // the paths that match the components so far
 	for i, component := range pattern.Names() {
-		var matches func(string) bool
+		var matches func(string) bool // nil if the component is a plain name
 		var err error
 		if i >= literal && rule(component) {
 			if matches, err = compileComponent(component); err != nil {
@@ -79,7 +79,7 @@ func glob(ctx context.Context, c *client.Client, pattern dfs.Path, literal int, 
 			names, err := []string{component}, error(nil)
 			if matches != nil {
 				names, err = matchingNames(ctx, c, dir, matches)
-			} else if i > literal {
+			} else if i > literal { // a plain name below a wildcard must exist
 				_, err = c.Lstat(ctx, path.Join(dir.String(), component))
 			}
 			// Skip what does not exist. Below the first wildcard, also skip what the caller may not read.
@@ -124,7 +124,7 @@ func expand(ctx context.Context, r *subcommand.Run, c *client.Client, arg string
 	if err != nil {
 		return nil, false, err
 	}
-	if literal == len(named.Names()) {
+	if literal == len(named.Names()) { // no pattern
 		suggestGlob(ctx, r, c, named)
 		if strings.HasSuffix(arg, "/") && !named.IsRoot() {
 			err = requireDirectory(ctx, c, named)

@@ -96,7 +96,7 @@ type restoreSource struct {
 type finder struct {
 	*client.Client
 	name    string
-	records []client.Departure
+	records []client.Departure // its recorded deletions and moves, also of parents and children
 }
 
 // sources returns the places that it has found, even along with an error. A place that the caller's key may not
@@ -118,7 +118,7 @@ func (f finder) inTrash(ctx context.Context) (found []restoreSource, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	top := f.name
+	top := f.name // the highest directory that was deleted or moved with the path
 	for _, d := range f.records {
 		if len(d.Path) < len(top) {
 			top = d.Path
@@ -130,14 +130,14 @@ func (f finder) inTrash(ctx context.Context) (found []restoreSource, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		if who.Key == nil && item.Key != "" || who.Key != nil && item.Key != who.Key.ID {
+		if who.Key == nil && item.Key != "" || who.Key != nil && item.Key != who.Key.ID { // another key deleted it
 			command = "dfs trash restore --all"
 		}
 		switch {
-		case item.Files == 0:
-		case within(item.Path, f.name):
+		case item.Files == 0: // only empty directories
+		case within(item.Path, f.name): // at or below the path
 			found = []restoreSource{{"trash", item.Deleted, command + " -r " + literalPath(f.name)}}
-		case within(f.name, item.Path) && item.Type == client.TypeDirectory:
+		case within(f.name, item.Path) && item.Type == client.TypeDirectory: // a directory above it
 			found = []restoreSource{{"trash", item.Deleted, command + " --id " + item.ID + " " + literalPath(item.Path)}}
 		}
 	}

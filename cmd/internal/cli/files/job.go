@@ -45,6 +45,7 @@ func (j job) find(first int) {
 		if len(fields) < 4 || fields[3] != j.session {
 			continue
 		}
+		// Never the group of dfs itself, nor 0 or 1: to kill(2), -1 means all processes.
 		if group, _ := strconv.Atoi(fields[2]); group > 1 && group != syscall.Getpgrp() {
 			parentOf[dir], groupOf[dir] = "/proc/"+fields[1], group
 			if environment, _ := os.ReadFile(dir + "/environ"); bytes.Contains(environment, []byte(j.mark)) { // unreadable if it is another user's
@@ -62,7 +63,7 @@ func (j job) find(first int) {
 		}
 	}
 	for group := range j.groups {
-		if syscall.Kill(-group, 0) != nil {
+		if syscall.Kill(-group, 0) != nil { // signal 0 only tests whether the group exists
 			delete(j.groups, group)
 		}
 	}

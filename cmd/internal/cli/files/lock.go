@@ -74,6 +74,8 @@ environment. Start a program that is to outlive the lock with setsid. Ctrl-Z has
 			child := exec.CommandContext(ctx, args[1], args[2:]...)
 			r.Attach(child)
 			child.Env = append(os.Environ(), fmt.Sprint("DFS_LOCK_TOKEN=", lease.Token))
+			// If renewals fail, Hold ends ctx a sixth of the TTL before the lock may be lost. That is the time
+			// that the programs have between SIGTERM and SIGKILL.
 			err := runInGroup(child, lease.TTL/6)
 			if code := child.ProcessState.ExitCode(); code > 0 {
 				return subcommand.ChildExit(code)

@@ -42,9 +42,10 @@ mode, owner and group; an owner that is no number is a key.`,
 	command.Flags().BoolVarP(&recursive, "recursive", "R", false, "list subdirectories recursively")
 	command.Flags().BoolVarP(&recursive, "recurse", "r", false, "the same as -R")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		gap := ""
+		gap := "" // an empty line before each heading but the first
 		return eachPath(ctx, r, c, orRoot(args), func(path dfs.Path) error {
 			heading := ""
+			// Directories get a heading if there are several arguments, or a pattern.
 			if named, _ := arguments.RemotePath(orRoot(args)[0]); (len(args) > 1 || path != named) && !r.JSON {
 				heading, gap = gap+display.Quoted(path.String())+":\n", "\n"
 			}
@@ -65,7 +66,7 @@ func list(ctx context.Context, r *subcommand.Run, c *client.Client, path dfs.Pat
 		entries = closed.noting(c.Walk(ctx, path.String(), client.WalkOptions{GrantedOnly: true}))
 		defer func() { err = cmp.Or(err, closed.report(ctx, r)) }()
 	}
-	if entry.Type != client.TypeDirectory {
+	if entry.Type != client.TypeDirectory { // list just that entry
 		entry.Name = path.String()
 		entries = func(yield func(client.Entry, error) bool) { yield(entry, nil) }
 	} else if _, err := io.WriteString(r.Stdout, heading); err != nil {
@@ -109,7 +110,7 @@ func listJSON(r *subcommand.Run, entries iter.Seq2[client.Entry, error]) error {
 		between = ",\n    "
 	}
 	end := "\n  ]"
-	if between != ",\n    " {
+	if between != ",\n    " { // there was no entry
 		end = begin + "]"
 	}
 	_, err := w.WriteString(end + ",\n  \"cursor\": \"\"\n}\n")

@@ -16,6 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// missing tells whether err says that a path does not exist. unlessMissing drops such an error.
 func missing(err error) bool {
 	return dfs.CodeOf(err) == dfs.NotFound || dfs.CodeOf(err) == dfs.NotDirectory
 }
@@ -156,7 +157,7 @@ func completePath(r *subcommand.Run, command *cobra.Command, typed string) (foun
 		if err != nil || len(found) == maxCompletions {
 			break
 		}
-		if display.Line(entry.Name) == entry.Name {
+		if display.Line(entry.Name) == entry.Name { // no name that needs escaping
 			found = append(found, dir+entry.Name)
 		}
 		if entry.IsDir() {

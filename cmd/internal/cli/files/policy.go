@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	policyPoll         = 500 * time.Millisecond
-	policyNoticeEvery  = 5 * time.Second // between two progress notices of 'policy wait'
-	policyBlockedPolls = 3               // polls in a row that find only blocked bytes, before 'policy wait' gives up
+	policyPoll         = 500 * time.Millisecond // the least time between two polls of 'policy wait'
+	policyNoticeEvery  = 5 * time.Second        // between two progress notices of 'policy wait'
+	policyBlockedPolls = 3                      // polls in a row that find only blocked bytes, before 'policy wait' gives up
 	weakerHelp         = "also lower the replication of files that have a higher one"
 )
 
@@ -153,8 +153,10 @@ func policyWaitCommand(r *subcommand.Run) *cobra.Command {
 	}
 }
 
+// waitForPolicy polls until no bytes below path are being converted or blocked. It fails if policyBlockedPolls
+// polls in a row find only blocked ones.
 func waitForPolicy(ctx context.Context, r *subcommand.Run, c *client.Client, path string) (client.Policy, error) {
-	for blocked, told := 0, time.Now(); ; {
+	for blocked, told := 0, time.Now(); ; { // such polls so far; the time of the last notice
 		began := time.Now()
 		policy, err := c.Policy(ctx, path)
 		converting := policy.Has(client.PolicyConverting)
@@ -204,7 +206,7 @@ func printPolicy(r *subcommand.Run, p client.Policy) error {
 		}
 		t.Row(s.Name, fmt.Sprintf("%s (%s)", s.Value, source))
 	}
-	if p.Pairs {
+	if p.Pairs { // a server may hold two shards of a chunk
 		describePairs(t, p)
 	} else {
 		describeRedundancy(t, p)
@@ -213,7 +215,7 @@ func printPolicy(r *subcommand.Run, p client.Policy) error {
 	if saved := p.SavedByCompression + p.SavedByDedup; saved > 0 {
 		t.Row("reduced", fmt.Sprintf("from %s: compression saves %s, dedup %s", health.Size(p.Bytes+saved), health.Size(p.SavedByCompression), health.Size(p.SavedByDedup)))
 	}
-	if p.NoMatches {
+	if p.NoMatches { // this key cannot deduplicate here
 		t.Row("no matches", "uploads with this key are stored whole: dedup needs the grant read on the directory that has the setting")
 	}
 	for _, w := range p.Waiting {
@@ -223,12 +225,13 @@ func printPolicy(r *subcommand.Run, p client.Policy) error {
 }
 
 func describeRedundancy(t *display.Table, p client.Policy) {
-	form, coded := p.InUse, strings.Contains(p.InUse, "+")
+	form, coded := p.InUse, strings.Contains(p.InUse, "+") // like "3" or "4+2"
 	if !coded {
 		form = "replication " + form
 	}
 	t.Row("in use", fmt.Sprintf("%s on %s; large files take %.3g times their size", form, dataNodes(p.DataNodes), p.Cost))
 	t.Row("survives", survival(p, coded))
+	// losses is how many DataNodes the files can lose.
 	if losses := min(p.Replication, p.DataNodes) - 1; losses < 1 {
 		t.Row("advice", "use RAID or ZFS: one dead disk makes most large files unreadable")
 	} else if losses == 1 {

@@ -13,11 +13,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// This file serves 'dfs lock run'. No program that its command starts may outlive the lock, even if dfs is killed.
+// So the command runs in a process group of its own, whose leader is a small shell: the guard.
+
 const (
 	// guardScript is run by the guard: a shell that leads the process group, and cleans up if dfs dies. It
 	// prints a line when it is ready, and waits for its input to end, as that does if dfs is killed. Then it
 	// kills each group of the session $1 in which a process has the variable $2 (job.mark), and last its own
-	// group.
+	// group. Within the loop, "set" makes $3 the group and $4 the session of the process, from /proc/PID/stat.
 	guardScript = `trap '' HUP INT QUIT TERM; echo; read line; session=$1 mark=$2
 for p in /proc/[0-9]*; do
 	read -r stat <$p/stat && set -- ${stat##*) } && [ "$4" = "$session" ] && [ "$3" -gt 1 ] && [ "$3" != $$ ] &&
@@ -31,11 +34,11 @@ done; kill -s KILL 0`
 
 // processGroup holds a command and all programs that it starts, so that they can be ended together.
 type processGroup struct {
-	job      job
-	id       int
+	job      job           // also finds the groups that the command's programs create
+	id       int           // of the group, which is the guard's PID; 0 without a guard
 	lifeline *os.File      // the input of the guard; nil on a system without a shell
 	watched  chan struct{} // closed when the guard has ended
-	terminal *os.File      // nil until the group asks for it
+	terminal *os.File      // /dev/tty; nil until a program of the group uses it
 }
 
 // runInGroup runs a command that was made by exec.CommandContext, and returns when none of its programs is left.
@@ -47,11 +50,11 @@ func runInGroup(child *exec.Cmd, grace time.Duration) error {
 
 	g := processGroup{job: newJob()}
 	child.Env = append(child.Environ(), g.job.mark)
-	if err := g.startGuard(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := g.startGuard(); err != nil && !errors.Is(err, fs.ErrNotExist) { // without /bin/sh, go on unguarded
 		return err
 	}
 	defer g.takeTerminalBack()
-	var canceled time.Time
+	var canceled time.Time // when the context ended; zero if the command ended by itself
 	child.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: g.id}
 	child.WaitDelay = grace
 	child.Cancel = func() error {
@@ -61,10 +64,12 @@ func runInGroup(child *exec.Cmd, grace time.Duration) error {
 	}
 	err := child.Run()
 	g.stopGuard()
-	if child.Process == nil {
+	if child.Process == nil { // it could not be started
 		return err
 	}
-	id := cmp.Or(g.id, child.Process.Pid)
+	id := cmp.Or(g.id, child.Process.Pid) // without a guard, the command leads the group
+	// The grace period covers both waits. If the command ended by itself, its programs get up to half of it to end
+	// too, and the other half after SIGTERM. After a cancellation they have had SIGTERM, and get the rest.
 	if canceled.IsZero() {
 		if g.job.await(id, min(flushTime, grace/2)) {
 			return err
@@ -80,12 +85,13 @@ func runInGroup(child *exec.Cmd, grace time.Duration) error {
 	return err
 }
 
-// signalGroup also wakes the programs that are stopped.
+// signalGroup sends s to a process group, and wakes its stopped programs so that they act on it.
 func signalGroup(id int, s syscall.Signal) {
 	_ = syscall.Kill(-id, s) // they may all have ended
 	_ = syscall.Kill(-id, syscall.SIGCONT)
 }
 
+// startGuard starts guardScript as the leader of a new group, and waits until it is ready.
 func (g *processGroup) startGuard() error {
 	input, lifeline, err := os.Pipe()
 	if err != nil {
@@ -110,6 +116,7 @@ func (g *processGroup) startGuard() error {
 	return guard.Process.Release()
 }
 
+// stopGuard kills the guard before it closes the lifeline, so that the guard kills nothing.
 func (g *processGroup) stopGuard() {
 	if g.lifeline == nil {
 		return
@@ -160,6 +167,6 @@ func (g *processGroup) takeTerminalBack() {
 		return
 	}
 	defer g.terminal.Close()
-	signal.Ignore(syscall.SIGTTOU)
+	signal.Ignore(syscall.SIGTTOU)                                                       // dfs is in the background now, and would be stopped
 	_ = unix.IoctlSetPointerInt(int(g.terminal.Fd()), unix.TIOCSPGRP, syscall.Getpgrp()) // it may have hung up
 }

@@ -37,7 +37,7 @@ and snapshots do not count. This needs the own grant on a directory above DIR.`,
 		if !f.Changed("bytes") && !f.Changed("raw-bytes") && !f.Changed("files") {
 			return arguments.Errorf("give a limit: --bytes, --raw-bytes or --files")
 		}
-		given := func(flag string, value, old int64) int64 {
+		given := func(flag string, value, old int64) int64 { // the value of the flag if given, else the old limit
 			if f.Changed(flag) {
 				return value
 			}

@@ -38,7 +38,7 @@ then they use space, but count toward no quota. --permanent bypasses the trash.`
 	command.Flags().BoolVarP(&force, "force", "f", false, "ignore paths that do not exist")
 	dryRunFlag(command, &dry)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		forgive := func(err error) error {
+		forgive := func(err error) error { // with -f, a missing path is no error
 			if force && missing(err) {
 				return nil
 			}
@@ -60,6 +60,7 @@ then they use space, but count toward no quota. --permanent bypasses the trash.`
 			}
 			return paths, nil
 		}
+		// Delete several files at once; see together.go.
 		b := &bulk{r: r, c: c, dry: dry}
 		return b.eachPath(ctx, args, expand, func(r *subcommand.Run, path dfs.Path) error {
 			if path.IsRoot() {
@@ -89,7 +90,7 @@ func pathsToRemove(ctx context.Context, r *subcommand.Run, c *client.Client, arg
 	switch {
 	case err != nil:
 		return nil, err
-	case isPattern:
+	case isPattern: // was it a name before an earlier run deleted it?
 		items, real, err := trashAt(ctx, c, named, false)
 		if err != nil && !errors.Is(err, client.ErrConflict) && !missing(err) { // a cluster without a trash
 			return nil, err
@@ -98,7 +99,7 @@ func pathsToRemove(ctx context.Context, r *subcommand.Run, c *client.Client, arg
 			r.Notice(named.String() + " is the name of something in your trash, so it is not expanded; --glob makes it a pattern")
 			return nil, dfs.Errorf(dfs.NotFound, "there is no %s", named)
 		}
-	case permanent && starred(named.Name()):
+	case permanent && starred(named.Name()): // an existing name with a *: what would a second run match?
 		matches, err := glob(ctx, c, named, len(named.Names())-1, starred)
 		if err != nil && !errors.As(err, new(*arguments.Error)) { // an invalid pattern matches nothing
 			return nil, err
@@ -110,6 +111,7 @@ func pathsToRemove(ctx context.Context, r *subcommand.Run, c *client.Client, arg
 	return paths, nil
 }
 
+// explainRemoval adds to an error the flag that would help.
 func explainRemoval(path dfs.Path, options client.DeleteOptions, err error) error {
 	switch code := dfs.CodeOf(err); {
 	case code == dfs.NotEmpty && !options.Recursive:

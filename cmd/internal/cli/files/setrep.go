@@ -75,10 +75,10 @@ func setReplication(ctx context.Context, r *subcommand.Run, c *client.Client, pa
 // setReplicationBelow goes through a directory tree, and begins no file after a failure. A file that
 // disappears meanwhile is passed over.
 func setReplicationBelow(ctx context.Context, b *bulk, top dfs.Path, replication int) error {
-	const mostListed = 32 * filesAtOnce
-	var files []dfs.Path
+	const mostListed = 32 * filesAtOnce // files that are collected before they are changed, several at once
+	var files []dfs.Path                // listed, and not yet changed
 	var failed atomic.Bool
-	inodes := make(map[dfs.Path]uint64)
+	inodes := make(map[dfs.Path]uint64) // so that hard links of one file are not changed concurrently
 	look := func(_ context.Context, file dfs.Path) (client.Entry, error) {
 		return client.Entry{Type: client.TypeFile, Inode: inodes[file]}, nil
 	}
@@ -95,14 +95,14 @@ func setReplicationBelow(ctx context.Context, b *bulk, top dfs.Path, replication
 			return nil
 		})
 	}
-	for open := []dfs.Path{top}; len(open) > 0; {
-		dir := open[len(open)-1]
-		open = open[:len(open)-1]
+	for toList := []dfs.Path{top}; len(toList) > 0; {
+		dir := toList[len(toList)-1]
+		toList = toList[:len(toList)-1]
 		for entry, err := range b.c.List(ctx, dir.String()) {
 			if gone := dfs.CodeOf(err) == dfs.NotFound && dir != top; gone {
 				break
 			}
-			if unanswered(err) {
+			if unanswered(err) { // the cluster is down, so the listed files are not tried
 				return err
 			}
 			if err != nil {
@@ -113,7 +113,7 @@ func setReplicationBelow(ctx context.Context, b *bulk, top dfs.Path, replication
 				return err
 			}
 			if entry.IsDir() {
-				open = append(open, child)
+				toList = append(toList, child)
 			}
 			if entry.Type == client.TypeFile { // a link may lead out of the directory
 				files, inodes[child] = append(files, child), entry.Inode

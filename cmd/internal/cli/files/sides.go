@@ -22,8 +22,8 @@ const remotePrefix = "dfs:"
 // side is an operand of sync or check.
 type side struct {
 	transfer.Location
-	typed string
-	slash bool // it is written as a directory
+	typed string // the argument as it was typed, for messages
+	slash bool   // it is written as a directory
 }
 
 var (
@@ -49,7 +49,7 @@ func parseSide(text string) (side, error) {
 	if !s.Remote {
 		return s, checkLocal(text, hostLike)
 	}
-	if s.Path == "" {
+	if s.Path == "" { // a bare "dfs:", which parseSides refuses
 		return s, nil
 	}
 	path, _, err := remoteSource(s.Path)

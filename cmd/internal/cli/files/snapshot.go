@@ -94,6 +94,8 @@ snapshots of /, which count as older than all others, and for 'dfs df' as held b
 	return command
 }
 
+// listSnapshots prints the snapshots of one directory. A snapshot "holds" the bytes that deleting it would free
+// once all older ones are gone; nil if the key may not know.
 func listSnapshots(ctx context.Context, r *subcommand.Run, c *client.Client, path dfs.Path) error {
 	above, err := c.SnapshotsAbove(ctx, path.String())
 	if err != nil {
@@ -162,7 +164,7 @@ func noteSnapshotsAbove(r *subcommand.Run, held dfs.Path, above []client.Snapsho
 	var names []string
 	for i, s := range above {
 		names = append(names, display.Quoted(s.Name))
-		if i+1 < len(above) && above[i+1].Dir == s.Dir {
+		if i+1 < len(above) && above[i+1].Dir == s.Dir { // more of the same directory follow
 			continue
 		}
 		list := strings.Join(names[max(0, len(names)-mostNamed):], ", ")
@@ -192,7 +194,7 @@ func snapshotDiffCommand(r *subcommand.Run) *cobra.Command {
 				return err
 			}
 		}
-		for d, err := range c.Diff(ctx, paths[0], paths[1]) {
+		for d, err := range c.Diff(ctx, paths[0], paths[1]) { // with one NAME, paths[1] is DIR as it is now
 			if err != nil {
 				return err
 			}
@@ -251,7 +253,8 @@ Only the directories above that path guard it; missing ones let in only its owne
 	return command
 }
 
-// noteKeptRedundancies names the directories of a restored tree whose redundancy is not that of the snapshot.
+// noteKeptRedundancies prints a notice for each directory of a restored tree that has kept its redundancy setting
+// instead of getting that of the snapshot.
 func noteKeptRedundancies(ctx context.Context, r *subcommand.Run, c *client.Client, dir, name string) error {
 	snapshot, err := client.FindSnapshot(ctx, c, dir, name)
 	if err != nil {
@@ -307,6 +310,7 @@ func hintQuota(err error) error {
 	return dfs.Errorf(dfs.OverQuota, "%w ('dfs snapshot diff' lists the changed files)", err)
 }
 
+// restoreTo is 'snapshot restore --to': it copies the snapshot to target, and leaves dir as it is.
 func restoreTo(ctx context.Context, r *subcommand.Run, c *client.Client, dir, name, target string, dry bool) error {
 	snapshot, err := client.FindSnapshot(ctx, c, dir, name)
 	if err != nil {
@@ -330,6 +334,7 @@ func restoreTo(ctx context.Context, r *subcommand.Run, c *client.Client, dir, na
 	return showStep(r, step{Action: "copy", Path: to.String()})
 }
 
+// previewRestore is 'snapshot restore --dry-run': it checks each planned step, and then prints them all.
 func previewRestore(ctx context.Context, r *subcommand.Run, c *client.Client, dir dfs.Path, name string) error {
 	steps, err := c.PlanRestore(ctx, dir.String(), name)
 	if err != nil {
@@ -343,7 +348,7 @@ func previewRestore(ctx context.Context, r *subcommand.Run, c *client.Client, di
 			err = p.Delete(s.Path, client.DeleteOptions{Recursive: true})
 		}
 		switch {
-		case s.Copy:
+		case s.Copy: // from the snapshot, after what is in the way has gone to the trash
 			err = cmp.Or(err, p.Put(s.Path, client.Amount{}, false))
 		case s.Trash:
 			line.Action = "delete"

@@ -91,7 +91,7 @@ func printChunks(r *subcommand.Run, file client.Layout) error {
 	t := display.NewTable(r.Stdout)
 	head := []any{"CHUNK", "SIZE", "CRC32C", "DATANODES", "SHA256"}
 	if !slices.ContainsFunc(file.Chunks, func(c client.Chunk) bool { return c.SHA256 != "" }) {
-		head = head[:4]
+		head = head[:4] // without the column SHA256
 	}
 	t.Row(head...)
 	for _, chunk := range file.Chunks {

@@ -52,10 +52,10 @@ that vanish are reported and skipped. A download fails for a device.
 	return uploading(r, command, &flags, func(ctx context.Context, c *client.Client, args []string) error {
 		from, to, isDir, err := parseSides(ctx, c, args)
 		switch {
-		case err != nil:
+		case err != nil: // returned below
 		case isDir && !flags.recursive:
 			err = needsRecursion(from.typed)
-		case isDir && flags.Delete && flags.Files == nil:
+		case isDir && flags.Delete && flags.Files == nil: // --delete without --files-from
 			err = refuseAmbiguous(ctx, c, from, to)
 		}
 		if err != nil {
@@ -64,7 +64,7 @@ that vanish are reported and skipped. A download fails for a device.
 		if from.Remote && (f.Changed("replication") || f.Changed("chunk-size")) {
 			r.Notice("--replication and --chunk-size apply only to uploads, and are ignored")
 		}
-		flags.RecurseFiles = f.Changed("recursive") && flags.recursive
+		flags.RecurseFiles = f.Changed("recursive") && flags.recursive // only an explicit -r applies to --files-from
 		move := transfer.CopyTree
 		if !from.Remote {
 			move = transfer.UploadTree
@@ -86,16 +86,16 @@ func refuseAmbiguous(ctx context.Context, c *client.Client, from, to side) error
 	if from.slash || !to.slash || from.name() == to.name() {
 		return nil
 	}
-	there, err := to.visibleNames(ctx, c)
-	if err != nil || len(there) == 0 {
+	inTarget, err := to.visibleNames(ctx, c)
+	if err != nil || len(inTarget) == 0 {
 		return err
 	}
-	here, err := from.visibleNames(ctx, c)
-	if err != nil || len(here) == 0 { // an empty source has a guard of its own
+	inSource, err := from.visibleNames(ctx, c)
+	if err != nil || len(inSource) == 0 { // an empty source has a guard of its own
 		return err
 	}
-	for name := range here {
-		if there[name] {
+	for name := range inSource {
+		if inTarget[name] {
 			return nil
 		}
 	}

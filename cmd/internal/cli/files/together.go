@@ -134,7 +134,7 @@ func sizesOf[T any](ctx context.Context, b *bulk, args []T, look lookup[T]) ([]i
 	err := group.Wait()
 	seen := make(map[uint64]bool)
 	for i, inode := range inodes {
-		if inode != 0 && seen[inode] {
+		if inode != 0 && seen[inode] { // 0: a local file, or one that was not looked up
 			sizes[i] = alone
 		}
 		seen[inode] = true

@@ -36,7 +36,8 @@ func trashAt(ctx context.Context, c *client.Client, named dfs.Path, all bool) (i
 			return nil, real, err
 		}
 	}
-	// For a key that is no admin, everything that it may restore is its trash.
+	// First list all that the key may restore. RestoreOnly items (deleted by an admin) show that the key is no admin,
+	// and then that list is its trash. Otherwise, without --all, list again only what the key itself deleted.
 	items, err = collect(c.Trash(ctx, real.String(), true))
 	if err == nil && !all && !slices.ContainsFunc(items, func(item client.Trashed) bool { return item.RestoreOnly }) {
 		items, err = collect(c.Trash(ctx, real.String(), false))
@@ -63,7 +64,7 @@ func selectTrash(ctx context.Context, r *subcommand.Run, c *client.Client, arg s
 	if err != nil {
 		return nil, err
 	}
-	start := named
+	start := named // the part of the path before its first wildcard
 	for range len(components) - literal {
 		start = start.Parent()
 	}
@@ -98,6 +99,7 @@ func selectTrash(ctx context.Context, r *subcommand.Run, c *client.Client, arg s
 	}
 	for _, item := range items {
 		top := "/" + path.Join(strings.Split(item.Path, "/")[1:depth+1]...)
+		// A trailing slash matches only directories.
 		if top != item.Path || !strings.HasSuffix(arg, "/") || item.Type == client.TypeDirectory {
 			selected = append(selected, trashed{item, top})
 		}
@@ -200,7 +202,7 @@ func trashEmptyCommand(r *subcommand.Run) *cobra.Command {
 // snapshotLoss says which snapshots are destroyed along with an item.
 func snapshotLoss(item client.Trashed) string {
 	text := fmt.Sprintf("deleting %s from the trash destroys its snapshots (%d)", display.Quoted(item.Path), item.Snapshots)
-	if item.SnapshotNames == "" { // a large tree
+	if item.SnapshotNames == "" { // the names are left out for a large tree
 		return text
 	}
 	if named := int64(strings.Count(item.SnapshotNames, dfs.SnapshotDir+"/")); named < item.Snapshots {

@@ -18,14 +18,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// trashRestore is one run of the command.
+// trashRestore is one run of 'dfs trash restore'. It first selects items for all arguments, and then restores them.
 type trashRestore struct {
 	r      *subcommand.Run
 	client *client.Client
 
-	all, recursive, dry bool
-	id                  string
-	since               time.Time
+	all, recursive, dry bool      // --all, -r, --dry-run
+	id                  string    // --id; "" for the most recent item
+	since               time.Time // --since; zero for no limit
 
 	selected map[string][]client.Trashed // at and below each path that an argument means, oldest first
 }
@@ -95,18 +95,19 @@ func (t *trashRestore) add(ctx context.Context, arg string) error {
 	if err != nil {
 		return err
 	}
-	byTop := make(map[string][]client.Trashed)
+	byTop := make(map[string][]client.Trashed) // by the path that the argument matched
 	for _, item := range items {
 		if !item.Deleted.Before(t.since) {
 			byTop[item.top] = append(byTop[item.top], item.Trashed)
 		}
 	}
+	// Without -r, a path counts only if an item was deleted at exactly that path.
 	maps.DeleteFunc(byTop, func(top string, items []client.Trashed) bool { return !t.recursive && t.itemAt(top, items) == "" })
 	maps.Copy(t.selected, byTop)
 	switch {
 	case len(byTop) > 0:
 		return nil
-	case len(items) > 0 && t.recursive:
+	case len(items) > 0 && t.recursive: // --since has excluded them all
 		return dfs.Errorf(dfs.NotFound, "nothing at or below %s was deleted since %s; 'dfs trash ls' shows the times", arg, display.Time(t.since))
 	case len(items) > 0 && t.id == "":
 		return dfs.Errorf(dfs.NotFound, "%s is not in your trash, but has %s below it; -r restores what is below", arg, countItems(len(items)))
@@ -134,9 +135,10 @@ func (t *trashRestore) paths() []string {
 	})
 }
 
+// restoreOne restores the item at from to target, without -r.
 func (t *trashRestore) restoreOne(ctx context.Context, from string, target dfs.Path) error {
 	items := t.selected[from]
-	below := 0
+	below := 0 // items under from that stay in the trash
 	for _, item := range items {
 		if item.Path != from && t.selected[item.Path] == nil {
 			below++
@@ -153,6 +155,7 @@ func (t *trashRestore) restoreOne(ctx context.Context, from string, target dfs.P
 	return printPath(t.r, target)
 }
 
+// restoreBelow is -r: it restores the newest item of each path at and below from, under target.
 func (t *trashRestore) restoreBelow(ctx context.Context, from string, target dfs.Path) error {
 	parent, err := realPath(ctx, t.client, target.Parent())
 	if err == nil && !target.IsRoot() && target.String() != from {

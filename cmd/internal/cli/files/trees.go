@@ -35,7 +35,7 @@ type treeFlags struct {
 	filters                  filterFlags
 	mirror                   bool // the subcommand is sync
 	recursive, noProgress    bool
-	overwrite, skip, ifNewer bool
+	overwrite, skip, ifNewer bool // what to do with a target that exists; at most one is set
 }
 
 func (t *treeFlags) add(command *cobra.Command) {
@@ -46,7 +46,7 @@ func (t *treeFlags) add(command *cobra.Command) {
 		f.BoolVarP(&t.DryRun, "dry-run", "n", false, "only print what would be done")
 	} else { // to cp, -n means --skip-existing
 		dryRunFlag(command, &t.DryRun)
-		t.Permanent = true // as for a single file
+		t.Permanent = true // a replaced file skips the trash, as when a single file is copied
 	}
 	f.BoolVarP(&t.recursive, "recursive", "r", t.recursive, recursion)
 	f.Lookup("recursive").DefValue = "false" // sync is recursive anyway, but --files-from is not
@@ -117,17 +117,17 @@ func needsRecursion(name string) error {
 	return dfs.Errorf(dfs.IsDirectory, "%s is a directory; -r takes it with all that is in it", name)
 }
 
-// mover is one of the functions of package transfer.
+// mover is transfer.UploadTree, DownloadTree or CopyTree. Despite its name, it leaves the source in place.
 type mover func(ctx context.Context, c *client.Client, from, to string, o transfer.Options) (transfer.Summary, error)
 
 // step is a line of --json.
 type step struct {
 	Action string `json:"action"`
 	Path   string `json:"path"`
-	To     string `json:"to,omitempty"`
+	To     string `json:"to,omitempty"` // where a restore puts it, if not at Path
 	Bytes  int64  `json:"bytes,omitempty"`
 	Error  string `json:"error,omitempty"`
-	What   string `json:"what,omitempty"`
+	What   string `json:"what,omitempty"` // in which respect two files differ
 }
 
 func stepOf(s transfer.Step) step {
@@ -150,7 +150,7 @@ func moveTree(ctx context.Context, r *subcommand.Run, c *client.Client, move mov
 	var bar *progress
 	var troubles []transfer.Step // printed at the end, where the user sees them
 	o := flags.Options
-	listed := r.JSON || o.DryRun || r.Verbose
+	listed := r.JSON || o.DryRun || r.Verbose // each step is printed, instead of a progress bar
 	if !flags.noProgress && !listed {
 		o.Start = func(bytes int64) { bar = newProgress(ctx, r, path.Base(from), bytes) }
 		o.Progress = func(bytes int64) { bar.add(bytes) }
@@ -181,12 +181,14 @@ func moveTree(ctx context.Context, r *subcommand.Run, c *client.Client, move mov
 	return err
 }
 
+// tellTroubles prints the notices and failures of a transfer, sorted by path.
 func tellTroubles(r *subcommand.Run, troubles []transfer.Step) {
 	slices.SortStableFunc(troubles, func(a, b transfer.Step) int { return strings.Compare(a.Path, b.Path) })
 	for _, s := range troubles {
 		switch {
 		case s.Action == transfer.Noticed:
 			r.Notice(s.Err.Error())
+		// The message names the file already.
 		case strings.Contains(dfs.Printable(s.Err.Error()), dfs.Printable("/"+path.Base(s.Path))):
 			r.Complain(s.Err)
 		default:
@@ -212,13 +214,15 @@ func placeTree(r *subcommand.Run, o operands, flags treeFlags, move func(to stri
 	if _, err := os.Stat(note); err == nil {
 		o.inside = o.itself
 	}
+	// SourceAsIs and TargetAsIs keep the transfer from following a symbolic link there. Only a run that goes to
+	// DST itself needs the note.
 	flags.SourceAsIs = flags.recursive && !strings.HasSuffix(o.source, "/") && !strings.HasSuffix(o.source, "/.")
 	if flags.TargetAsIs = o.inside != o.itself; flags.TargetAsIs || note == "" || flags.DryRun {
 		return move(o.inside, &flags)
 	}
 	flags.Report = func(s transfer.Step) {
 		if s.Action == transfer.Made && s.Path == path.Clean(o.itself) {
-			_ = os.WriteFile(note, nil, 0o600) // without it, only another try is affected
+			_ = os.WriteFile(note, nil, 0o600) // a failure affects only a repetition of the command
 		}
 	}
 	err := move(o.itself, &flags)

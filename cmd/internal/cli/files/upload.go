@@ -21,6 +21,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// uploadFlags are the flags of 'dfs upload' and 'dfs sync'. For the three numbers, 0 selects the default.
 type uploadFlags struct {
 	replication int
 	chunkSize   arguments.Size
@@ -103,6 +104,7 @@ func parallel(command *cobra.Command, n int) (func(*client.Config), error) {
 	return func(config *client.Config) { config.Parallelism = n }, nil
 }
 
+// uploadAll uploads the sources to target, several files at once.
 func uploadAll(ctx context.Context, r *subcommand.Run, c *client.Client, sources []string, target string, flags uploadFlags) error {
 	if err := checkDistinctNames(sources, filepath.Base); err != nil {
 		return err
@@ -112,6 +114,7 @@ func uploadAll(ctx context.Context, r *subcommand.Run, c *client.Client, sources
 		return err
 	}
 	b := &bulk{r: r, c: c, dry: flags.DryRun, transfers: true, noProgress: flags.noProgress}
+	// look tells together which sources may run concurrently. An empty Entry makes a source run alone.
 	look := func(ctx context.Context, source string) (client.Entry, error) {
 		info, err := os.Stat(source)
 		if err != nil || !info.Mode().IsRegular() {
@@ -133,6 +136,7 @@ func uploadAll(ctx context.Context, r *subcommand.Run, c *client.Client, sources
 				return err
 			}
 		}
+		// -r, --preserve, a filter or a dry run needs the transfer of trees. A plain upload goes on below.
 		switch info, err := os.Stat(source); {
 		case source == "-" && (flags.compares() || flags.Preserve):
 			return arguments.Errorf("standard input has no name, time or permissions to go by; of the flags for files only --overwrite fits it")
@@ -239,13 +243,13 @@ func uploadOne(ctx context.Context, r *subcommand.Run, c *client.Client, source 
 		bar = newProgress(ctx, r, path.Name(), from.Size())
 		defer func() { bar.end(err) }()
 	}
-	var saving thrift
+	var saving thrift // collects garbage early during a long transfer
 	defer saving.end()
 	options := flags.Upload
 	options.Size, options.Overwrite, options.Check = from.Size(), flags.overwrite, from.Check
 	options.ExactSize = true
 	options.Progress = func(n int64) { bar.add(n); saving.add(n) }
-	options.Journal = transfer.Journal(source, path.String(), options)
+	options.Journal = transfer.Journal(source, path.String(), options) // lets an interrupted upload resume
 	result, err = c.Upload(ctx, path.String(), from, options)
 	return result, hintForce(path, err)
 }
@@ -253,8 +257,8 @@ func uploadOne(ctx context.Context, r *subcommand.Run, c *client.Client, source 
 // source is the content to upload: a local file or standard input.
 type source interface {
 	io.ReadCloser
-	Size() int64 // -1 when nobody knows
-	Check() error
+	Size() int64  // -1 when nobody knows
+	Check() error // fails if the file has changed since it was opened
 }
 
 // openSource opens a local file, or the standard input under any of its names.

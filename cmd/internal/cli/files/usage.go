@@ -19,7 +19,7 @@ import (
 
 // sizeFlag adds -h, and returns a function that formats a size as that flag says.
 func sizeFlag(command *cobra.Command) func(int64) string {
-	command.Flags().Bool("help", false, "help for "+command.Name()) // without its -h
+	command.Flags().Bool("help", false, "help for "+command.Name()) // keeps cobra from taking -h for help
 	human := command.Flags().BoolP("human-readable", "h", false, "print sizes like 4.0 MiB")
 	return func(bytes int64) string {
 		if *human {
@@ -81,7 +81,8 @@ redundancy. A deleted directory counts for the nearest one above it.`,
 	return command
 }
 
-// noteUndo tells an admin how many bytes the cluster's undo snapshots hold, since those count for no directory.
+// noteUndo tells an admin how many bytes the undo snapshots hold, which the cluster itself takes of /. Those bytes
+// count for no directory.
 func noteUndo(ctx context.Context, r *subcommand.Run, c *client.Client) error {
 	_, snapshots, err := c.SnapshotBytes(ctx, "/")
 	if dfs.Hidden(err) {
@@ -200,7 +201,7 @@ It needs the metrics grant; 'dfs quota show' needs none.`,
 			if err != nil && !dfs.Hidden(err) {
 				return err
 			}
-			if err == nil && freeSpace.QuotaBytes < math.MaxInt64 {
+			if err == nil && freeSpace.QuotaBytes < math.MaxInt64 { // / has a quota
 				usable = min(usable, freeSpace.FreeBytes)
 			}
 		}

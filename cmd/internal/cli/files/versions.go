@@ -46,7 +46,7 @@ write adds a version, and rm adds a delete marker. Versions count toward quotas.
 type versioned struct {
 	client.Bucket
 	client   *client.Client
-	dir, key string
+	dir, key string // the bucket's directory, and the rest of the path: "" for the whole bucket
 }
 
 // findVersioned splits a path into the directory of its versioned bucket and an object key. It does not clean
@@ -60,14 +60,14 @@ func findVersioned(ctx context.Context, c *client.Client, arg string) (versioned
 	if err != nil {
 		return versioned{}, err
 	}
-	if config.Path == "" {
+	if config.Path == "" { // no directory above it has versioning
 		return versioned{}, dfs.Errorf(dfs.Invalid, "%s is not in a versioned bucket; see 'dfs versions enable --help'", display.Quoted(arg))
 	}
 	dir := strings.TrimSuffix(config.Path, "/")
 	return versioned{c.Bucket(config.Path), c, dir, strings.TrimPrefix(strings.TrimPrefix("/"+text, dir), "/")}, nil
 }
 
-// own yields the versions of the key itself.
+// own yields the versions of exactly v.key, newest first. They come first among the keys with that prefix.
 func (v versioned) own(ctx context.Context) iter.Seq2[client.Object, error] {
 	return func(yield func(client.Object, error) bool) {
 		for o, err := range v.List(ctx, client.ListObjectsOptions{Prefix: v.key, Versions: true}) {
@@ -85,7 +85,7 @@ func (v versioned) all(ctx context.Context) iter.Seq2[client.Object, error] {
 		if below != "" && !strings.HasSuffix(below, "/") {
 			below += "/"
 			for o, err := range v.own(ctx) {
-				if !dfs.Hidden(err) && (!yield(o, err) || err != nil) { // a grant may begin at this directory
+				if !dfs.Hidden(err) && (!yield(o, err) || err != nil) { // the caller may be allowed only below the key
 					return
 				}
 			}
@@ -197,6 +197,8 @@ restore again, to a time just before it. After an interruption, run it again.`,
 	return command
 }
 
+// checkNothingLost refuses a restore that would overwrite the version "null", as each write does while versioning
+// is suspended.
 func (v versioned) checkNothingLost(ctx context.Context, restored string) error {
 	lost, err := s3bucket.LostByRestore(ctx, v.Bucket, v.key, restored)
 	if err == nil && lost != nil {
@@ -257,7 +259,7 @@ it becomes current. A version with a retention or a legal hold is refused.`,
 	command.Flags().BoolVar(&permanent, "permanent", false, "do not use the trash")
 	command.Flags().BoolVar(&options.BypassGovernance, "bypass-governance", false, "also versions that are retained in governance mode; needs the grant own")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		if (noncurrent || all) == (len(args) > 1) || noncurrent && all {
+		if (noncurrent || all) == (len(args) > 1) || noncurrent && all { // exactly one of the three
 			return arguments.Errorf("name versions, or give one of --noncurrent and --all")
 		}
 		if err := checkVersionIDs(args[1:]...); err != nil {

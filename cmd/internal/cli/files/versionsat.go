@@ -18,7 +18,8 @@ import (
 // keysAtOnce is how many keys are restored side by side, so that they share log entries.
 const keysAtOnce = 32
 
-// restoreAt returns keys to their state at a time. It reports a key that is refused, and goes on.
+// restoreAt is 'dfs versions restore --at': it returns the object keys at or below v.key to their state at a time.
+// It reports a key that is refused, and goes on.
 func (v versioned) restoreAt(ctx context.Context, r *subcommand.Run, at time.Time, recursive, dry bool) error {
 	steps, err := v.PlanRestore(ctx, v.key, recursive, at)
 	if dfs.CodeOf(err) == dfs.NotFound && !recursive {
@@ -36,7 +37,7 @@ func (v versioned) restoreAt(ctx context.Context, r *subcommand.Run, at time.Tim
 	}
 	var mu sync.Mutex // guards the output and failed
 	failed := 0
-	needed := directoriesOf(restores)
+	needed := directoriesOf(restores)                                  // must stay, even if the removals empty them
 	for _, phase := range [][]client.VersionStep{removals, restores} { // a new file may have the name of an old directory
 		for batch := range slices.Chunk(phase, keysAtOnce) {
 			var group errgroup.Group
@@ -79,13 +80,13 @@ func (v versioned) restoreAt(ctx context.Context, r *subcommand.Run, at time.Tim
 // the key are removed first, unless they are in needed: other steps restore files into those.
 func (v versioned) takeStep(ctx context.Context, s client.VersionStep, needed map[string]bool, dry bool) (line step, err error) {
 	line = step{Action: "restore", Path: v.dir + "/" + s.Key}
-	if s.VersionID == "" {
+	if s.VersionID == "" { // the key did not exist at that time
 		line.Action = "delete"
 	} else if err := v.checkNoSymlink(ctx, s.Key); err != nil {
 		return line, err
 	}
 	switch {
-	case dry:
+	case dry: // only print
 	case s.VersionID == "":
 		_, err = v.Delete(ctx, s.Key, client.DeleteObjectOptions{})
 	default:

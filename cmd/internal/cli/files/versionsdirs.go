@@ -27,7 +27,8 @@ func directoriesOf(steps []client.VersionStep) map[string]bool {
 	return dirs
 }
 
-// removeEmptied removes the directories that removals have left empty, but for the needed ones.
+// removeEmptied removes the directories that removals have left empty, deepest first. It keeps those in needed,
+// into which files are restored, and those above v.key.
 func (v versioned) removeEmptied(ctx context.Context, removals []client.VersionStep, needed map[string]bool) error {
 	top := strings.TrimSuffix(v.key, "/")
 	for _, key := range slices.Backward(slices.Sorted(maps.Keys(directoriesOf(removals)))) {
@@ -79,7 +80,7 @@ func (v versioned) freeName(ctx context.Context, key string) error {
 		case e.Type == client.TypeSymlink:
 			symlink = e.Path
 		default:
-			return nil // the key lies beside other keys that begin with it
+			return nil // the directory holds a file, so it stays
 		}
 	}
 	if symlink != "" {

@@ -58,6 +58,7 @@ file gets an alias, as after an upload through S3. After an interruption, run it
 		if out.lines > 0 {
 			return out.failure
 		}
+		// Nothing was undeleted. One look at the versions tells whether the path has any at all.
 		for _, err := range v.all(ctx) {
 			if err == nil {
 				r.Notice(fmt.Sprintf("there is nothing to undelete at %s; 'dfs versions ls' shows its versions", display.Quoted(args[0])))
@@ -72,8 +73,8 @@ file gets an alias, as after an upload through S3. After an interruption, run it
 // restoreLog prints a line for each file of a restore, and remembers how the command must end.
 type restoreLog struct {
 	r       *subcommand.Run
-	lines   int
-	failure error
+	lines   int   // files reported, whether restored or not
+	failure error // nil while all went well
 }
 
 func (l *restoreLog) add(line step, rejection error) {

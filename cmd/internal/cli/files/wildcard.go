@@ -58,7 +58,7 @@ func compileSet(text []rune) (set string, length int, err error) {
 	if len(text) > 0 && (text[0] == '!' || text[0] == '^') {
 		i, set = 1, "[^"
 	}
-	next := func() rune {
+	next := func() rune { // consumes one character, which may be escaped
 		if text[i] == '\\' && i+1 < len(text) {
 			i++
 		}
@@ -66,7 +66,7 @@ func compileSet(text []rune) (set string, length int, err error) {
 		return text[i-1]
 	}
 	for first := i; i < len(text); {
-		if text[i] == ']' && i > first {
+		if text[i] == ']' && i > first { // a ] in first place is a member of the set
 			return set + "]", i + 1, err
 		}
 		if name, ok := className(text[i:]); ok {
