@@ -22,11 +22,11 @@ import (
 //   - Its last quarter is never held for long, however slow clients are. It serves copies, and uploads that
 //     need larger chunks than they can own. Those borrow the buffer of each chunk in turn.
 const (
-	leanBytes        = admission.TransferBuffer
-	mediumBytes      = 1 << 20
-	maxBuffers       = 3               // of one transfer; they keep the DataNodes busy
-	loanTimeout      = 5 * time.Second // of an upload that waits for borrowed buffers to come back
-	allowanceTimeout = 30 * time.Second
+	leanBytes        = admission.TransferBuffer // what every transfer is guaranteed
+	mediumBytes      = 1 << 20                  // what a transfer can reach with the reserve
+	maxBuffers       = 3                        // of one transfer; they keep the DataNodes busy
+	loanTimeout      = 5 * time.Second          // of an upload that waits for borrowed buffers to come back
+	allowanceTimeout = 30 * time.Second         // of waiting for a transfer slot or for memory
 )
 
 // UnknownSizeChunk is the least size of chunks for an upload that may have any size. It allows 128 GiB.
@@ -36,7 +36,7 @@ var errNoMemory = dfs.Errorf(dfs.OverLimit, "this gateway has no memory for anot
 
 // Allowance is the memory of one upload.
 type Allowance struct {
-	Chunks    int
+	Chunks    int   // how many chunk buffers the upload owns
 	ChunkSize int64 // bytes
 
 	lender     *sharedMemory // lends further buffers; nil if the upload borrows none
@@ -83,15 +83,16 @@ func (g *Gateway) Allowance(ctx context.Context, remote string, size, least int6
 // AllowanceFor is Exchange.AllowanceFor for a protocol without HTTP. It passes cleanup functions to later. The
 // caller must run them when the transfer is over, also after an error.
 func (g *Gateway) AllowanceFor(ctx context.Context, user User, remote string, size, least int64, later func(undo func())) (Allowance, error) {
+	// The default chunk size, or least rounded up to a multiple of mediumBytes if that is more.
 	chunk := max(dfs.DefaultChunkSize, (least+mediumBytes-1)/mediumBytes*mediumBytes)
 	whole := Allowance{Chunks: 1, ChunkSize: chunk}
-	if size >= 0 && size <= dfs.BlockSize {
+	if size >= 0 && size <= dfs.BlockSize { // so small that it needs no transfer slot
 		return whole, nil
 	}
 	if err := g.admitTransfer(ctx, remote, later); err != nil {
 		return Allowance{}, err
 	}
-	buffer := chunk
+	buffer := chunk // the bytes that one chunk of this upload really takes
 	if size >= 0 {
 		buffer = min(size, chunk)
 	}
@@ -101,15 +102,16 @@ func (g *Gateway) AllowanceFor(ctx context.Context, user User, remote string, si
 	if large := user.chunkSize(); large > chunk && g.ownLargeChunk(ctx, large, size, later) {
 		return Allowance{Chunks: 1, ChunkSize: large, lender: g.shared}, nil
 	}
-	own := g.ownChunk(ctx, buffer, least, later)
+	owned := g.ownChunk(ctx, buffer, least, later)
 	switch {
-	case own == buffer && buffer <= mediumBytes:
+	case owned == buffer && buffer <= mediumBytes: // it owns its buffer, and is too small to borrow more
 		return whole, nil
-	case own < buffer && own >= least:
-		return Allowance{Chunks: 1, ChunkSize: own}, nil
+	case owned < buffer && owned >= least: // memory is short: smaller chunks
+		return Allowance{Chunks: 1, ChunkSize: owned}, nil
 	}
+	// Otherwise it borrows: further buffers for speed, or every buffer if it could not own one.
 	whole.lender = g.shared
-	whole.borrowsAll = own < buffer
+	whole.borrowsAll = owned < buffer
 	return whole, nil
 }
 
@@ -135,13 +137,13 @@ func (g *Gateway) ownChunk(ctx context.Context, buffer, least int64, later func(
 	}
 	giveReserve := func() { g.reserve.release(medium - leanBytes) }
 	switch {
-	case buffer == medium:
-	case g.shared.takeBeforeLoans(ctx, g.shared.size/4*3, buffer-medium):
+	case buffer == medium: // the reserve covers all of it
+	case g.shared.takeBeforeLoans(ctx, g.shared.size/4*3, buffer-medium): // up to the third quarter
 		later(func() { g.shared.release(buffer - medium) })
-	case least > medium:
+	case least > medium: // a medium chunk would be too small for this upload
 		giveReserve()
 		return leanBytes
-	default:
+	default: // make do with a medium chunk
 		buffer = medium
 	}
 	later(giveReserve)
@@ -177,6 +179,7 @@ func (g *Gateway) borrowForDownload(size int64) (memory int64, giveBack func()) 
 	if size <= mediumBytes {
 		return dfs.DefaultChunkSize, giveReserve
 	}
+	// Try for maxBuffers chunks if the download has more than one, and then for a single chunk.
 	for _, chunks := range []int64{maxBuffers, 1} {
 		bytes := chunks * dfs.DefaultChunkSize
 		if (chunks == 1 || size > dfs.DefaultChunkSize) && g.shared.takeSpare(bytes-mediumBytes) {

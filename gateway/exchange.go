@@ -88,7 +88,7 @@ func (g *Gateway) serve(ctx context.Context, listener net.Listener, handler http
 	if server.Shutdown(stopping) != nil {
 		_ = server.Close() // the listener is closed already
 	}
-	serving.Lock()
+	serving.Lock() // waits for the handlers that still run
 	defer serving.Unlock()
 	if err := group.Wait(); !errors.Is(err, http.ErrServerClosed) {
 		return err
@@ -109,8 +109,8 @@ type Exchange struct {
 
 	gateway *Gateway
 	serving context.Context // ends when the gateway is to stop
-	cleanup []func()
-	objects []audit.Object
+	cleanup []func()        // see Defer; run in reverse order
+	objects []audit.Object  // see RecordObject
 
 	reading          iolock.Mutex // guards body, bodyErr and Record.In
 	body             admission.Body
@@ -129,6 +129,7 @@ type Exchange struct {
 // with that error instead.
 func (x *Exchange) run(protocol Protocol, rejection error) {
 	var err error
+	// A body gets no size limit and no account here: Read applies both, to documents only.
 	if x.whole.Store(x.Request.ContentLength == 0); !x.whole.Load() {
 		x.body, err = pace.Body(x.w, x.Request, math.MaxInt64-1, nil, 0)
 	} else if x.Request.ProtoAtLeast(1, 1) && strings.EqualFold(x.Request.Header.Get("Expect"), "100-continue") {
@@ -148,15 +149,16 @@ func (x *Exchange) run(protocol Protocol, rejection error) {
 	}
 	if err != nil {
 		if x.Err = err; x.responded.Load() {
-			panic(http.ErrAbortHandler)
+			panic(http.ErrAbortHandler) // the response has begun, so only cutting it off shows the failure
 		}
+		// Drop the headers of the failed response, except those that let a browser read the error.
 		maps.DeleteFunc(x.Header(), func(name string, _ []string) bool {
 			return name != "Vary" && !strings.HasPrefix(name, "Access-Control-")
 		})
 		protocol.Refuse(x, err)
 	}
 	if x.WriteHeader(http.StatusOK); !x.whole.Load() {
-		admission.Linger(x.w, x.Request)
+		admission.Linger(x.w, x.Request) // reads on briefly, or closing would take the response from the client
 	}
 }
 
@@ -227,8 +229,8 @@ func (x *Exchange) Read(p []byte) (int, error) {
 		x.stalled.Store(true)
 	case err != nil && err != io.EOF:
 		x.bodyErr = dfs.Errorf(dfs.Invalid, "%s", err) // not wrapped: libraries take io.ErrUnexpectedEOF for the end
-	case x.streams || x.In <= freeDocument:
-	case !x.expected:
+	case x.streams || x.In <= freeDocument: // file content and small documents cost no budget
+	case !x.expected: // a larger document from an anonymous caller
 		x.bodyErr = dfs.Errorf(dfs.TooLarge, "without a key, a body may have %d bytes at most", freeDocument)
 	case x.In > maxDocument:
 		x.bodyErr = dfs.Errorf(dfs.TooLarge, "the body of this request may have %d bytes at most", maxDocument)

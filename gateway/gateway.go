@@ -61,15 +61,15 @@ type Gateway struct {
 	Anonymous User // a caller without a key
 
 	config      Config
-	mode        dfs.Mode
-	hosts       []string
+	mode        dfs.Mode        // whether the cluster is secured
+	hosts       []string        // the names of this machine
 	certificate *edge.CertFiles // nil without TLS
 
 	users       lru.Cache[[sha256.Size]byte, User] // by the hash of the key
 	signers     lru.Cache[string, signers]         // by access key ID
 	missed      lru.Cache[string, time.Time]       // when an access key ID was not found
-	lookups     singleflight.Group
-	lookupSlots *semaphore.Weighted // bounds the concurrent lookups of keys that are not known yet
+	lookups     singleflight.Group                 // merges lookups of one access key ID
+	lookupSlots *semaphore.Weighted                // bounds the concurrent lookups of keys that are not known yet
 
 	unknownNames, unknownTemporary *rate.Limiter // see lookups.go
 
@@ -81,19 +81,19 @@ type Gateway struct {
 	encryptionRequired atomic.Bool // see EncryptionRequired
 
 	connections   *admission.Connections
-	budget        *admission.Budget
-	transfers     *admission.Slots
-	subscriptions *admission.Slots
-	reserve       *sharedMemory // see allowance.go
-	shared        *sharedMemory
-	turnedAway    atomic.Int64 // requests; the connections count themselves
+	budget        *admission.Budget // memory for documents and listings
+	transfers     *admission.Slots  // for large uploads, downloads and copies
+	subscriptions *admission.Slots  // for streams of events
+	reserve       *sharedMemory     // see allowance.go
+	shared        *sharedMemory     // likewise
+	turnedAway    atomic.Int64      // requests; the connections count themselves
 
 	registry        *prometheus.Registry
 	requests, bytes *prometheus.CounterVec
 	seconds         *prometheus.HistogramVec
-	s3              s3Meter
-	audit           *audit.Log // may be nil
-	auditStrangers  *rate.Limiter
+	s3              s3Meter       // counts S3 requests for the cluster's history
+	audit           *audit.Log    // may be nil
+	auditStrangers  *rate.Limiter // limits the audit lines of anonymous requests
 
 	ctx   context.Context // ends with Close
 	end   context.CancelFunc
@@ -156,6 +156,7 @@ func (g *Gateway) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	// The anonymous user gets no key, only the fingerprint by which it recognizes the cluster.
 	fingerprint := ""
 	if len(tlsIdentity.Believed) > 0 {
 		fingerprint = string(tlsIdentity.Believed[0])
@@ -174,12 +175,12 @@ func (g *Gateway) open(ctx context.Context) (err error) {
 	}
 	who, err := admin.New(g.Own.Client).Whoami(ctx, admin.Current)
 	if g.mode = dfs.Mode(who.Mode); errors.Is(err, client.ErrUnauthenticated) && !g.HasCredential() {
-		g.mode, err = dfs.ModeSecured, nil
+		g.mode, err = dfs.ModeSecured, nil // only a secured cluster refuses a caller without a credential
 	}
 	if err == nil {
 		g.hearsOfLeader() // so that the first response can say whether objects are encrypted
 	}
-	g.trusted = who.Role != "" || who.Key != nil && slices.Contains(who.Key.Grants, "admin")
+	g.trusted = who.Role != "" || who.Key != nil && slices.Contains(who.Key.Grants, "admin") // the secret, or an admin key
 	if err == nil && g.mode != dfs.ModeSecured && g.config.Insecure {
 		edge.LogMode(g.Logger, dfs.ModeOpen)
 	}
@@ -247,7 +248,7 @@ type Record struct {
 	Code                string // of the response; also a label
 	ID                  string // the trace ID
 	Key                 string // the name of the authenticated key; "" for none
-	Address, Subject    string
+	Address, Subject    string // of the client; the path that it has named
 	Began               time.Time
 	In, Out             int64 // bytes
 	Err                 error

@@ -51,6 +51,7 @@ func (g *Gateway) notReady() string {
 // Problem says why the gateway cannot serve, in a sentence that everybody may read; "" if it can.
 func (g *Gateway) Problem() string { return g.currentProblem() }
 
+// currentProblem asks the cluster, at most once in healthCacheTTL, and logs a change of the result.
 func (g *Gateway) currentProblem() string {
 	if g.outage.Load() != nil {
 		return noLeader
@@ -63,7 +64,7 @@ func (g *Gateway) currentProblem() string {
 	}
 	problem, cause := g.findProblem()
 	switch {
-	case problem == h.problem:
+	case problem == h.problem: // only changes are logged
 	case problem == "":
 		g.Logger.Info("the gateway can serve again")
 	default:

@@ -16,9 +16,9 @@ import (
 
 const (
 	quorumInterval = 2 * time.Second // between two polls of the leader
-	shortestOutage = 5 * time.Second
+	shortestOutage = 5 * time.Second // least time without a leader that counts as an outage
 	retryPause     = 50 * time.Millisecond
-	usualTimeout   = 20 * time.Second
+	usualTimeout   = 20 * time.Second // assumed if Config.Client has none
 	// recoveryWait is how long a request waits for an outage to end. The leader may be back although the gateway
 	// has not noticed it yet.
 	recoveryWait = 2 * time.Second
@@ -28,6 +28,7 @@ var errNoQuorum = dfs.Errorf(dfs.Unavailable, "the cluster has no quorum: no Nam
 
 // watchQuorum sets and clears g.outage until the gateway is closed.
 func (g *Gateway) watchQuorum() {
+	// An outage begins after half the time that a request would wait for a leader.
 	timeout := max(cmp.Or(g.config.Client.Timeout, usualTimeout)/2, shortestOutage)
 	for {
 		select {
@@ -53,7 +54,8 @@ func (g *Gateway) watchQuorum() {
 }
 
 // hearsOfLeader tells whether a NameNode knows of a leader, or at least responds with a rejection. Unlike
-// leaderResponds, it leaves no line in the audit log of a NameNode.
+// leaderResponds, it leaves no line in the audit log of a NameNode. It also notes whether the cluster requires
+// encryption.
 func (g *Gateway) hearsOfLeader() bool {
 	ctx, cancel := context.WithTimeout(g.ctx, quorumInterval)
 	defer cancel()

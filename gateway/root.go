@@ -75,7 +75,7 @@ func (r Root) ReachFile(ctx context.Context, user User, name string) (full dfs.P
 		entry, err = user.Lstat(direct, full.Parent().String())
 		free = err == nil && entry.IsDir()
 	}
-	if dfs.Unanswered(err) || err == nil && entry.Type != client.TypeSymlink {
+	if dfs.Unanswered(err) || err == nil && entry.Type != client.TypeSymlink { // no response, or no link on the way
 		return full, free, err
 	}
 	full, err = r.Reach(ctx, user, name, true)

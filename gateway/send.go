@@ -39,7 +39,7 @@ func (x *Exchange) Send(status int, file *client.File, offset, length int64) err
 		return err
 	}
 	w := &download{x: x, status: status}
-	defer w.header.Do(func() { w.over = true })
+	defer w.header.Do(func() { w.over = true }) // keeps a late Write from sending the status
 	for w.sent < length {
 		if err := w.round(file, offset+w.sent, length-w.sent); err != nil {
 			return replaced(err)
@@ -82,9 +82,9 @@ type download struct {
 	header sync.Once
 	over   bool // Send has returned before anything was written
 
-	sent     int64
-	borrowed bool // this round has more than leanBytes
-	slow     bool
+	sent     int64 // bytes, in all rounds
+	borrowed bool  // this round has more than leanBytes
+	slow     bool  // the client was below slowRate when last measured
 
 	waited time.Duration // for the client, since its rate was last measured
 	taken  int64         // bytes in that time

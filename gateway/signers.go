@@ -31,7 +31,7 @@ const (
 type Signer struct {
 	Key    string // its name
 	secret string
-	behalf string // a protocol.Behalf without a context
+	behalf string // names the key in calls that are made for it: a protocol.Behalf without a context
 	token  string // the session token of a temporary credential
 	person audit.Person
 }
@@ -79,7 +79,7 @@ func (g *Gateway) signersOf(accessKey string, maxAge time.Duration) ([]Signer, e
 	if err := dfs.CheckAccessKeyID(accessKey); err != nil {
 		return nil, dfs.Errorf(dfs.NotFound, "%w", err)
 	}
-	if g.staysMissing(accessKey) {
+	if g.staysMissing(accessKey) { // it was not found a moment ago
 		return nil, dfs.Errorf(dfs.NotFound, "there is no key or credential %s", accessKey)
 	}
 	accessKey = strings.Clone(accessKey)
@@ -98,7 +98,7 @@ func (g *Gateway) signersOf(accessKey string, maxAge time.Duration) ([]Signer, e
 
 func (g *Gateway) askSigners(accessKey string, known bool) (all []Signer, err error) {
 	if !known {
-		done, rejection := g.admitLookup(accessKey)
+		done, rejection := g.admitLookup(accessKey) // limits the rate of lookups of unknown IDs
 		if rejection != nil {
 			return nil, rejection
 		}
@@ -125,6 +125,7 @@ func withShortSecret(all []Signer) []Signer {
 	return all
 }
 
+// nobody makes a call with the gateway's client count as anonymous.
 var nobody = protocol.Behalf{Key: dfs.Anonymous}.String()
 
 // ActFor returns the user for a signer, and the context that each call of that user must have. The user shares the
@@ -134,7 +135,7 @@ func (g *Gateway) ActFor(ctx context.Context, signer Signer, facts string) (cont
 	switch {
 	case signer.behalf != "":
 		return dfs.OnBehalf(ctx, signer.behalf+facts), User{Client: g.Own.Client, Name: signer.Key, Person: signer.person}
-	case g.mode != dfs.ModeSecured:
+	case g.mode != dfs.ModeSecured: // unsigned, in a cluster that requires no key
 		return ctx, g.Anonymous
 	}
 	return dfs.OnBehalf(ctx, nobody+facts), User{Client: g.Own.Client}

@@ -45,7 +45,7 @@ type process struct {
 	server string // its name; "" for a separate daemon
 	dir    string // of the server; "" if unknown
 
-	silence silence // of the NameNode on its machine
+	silence silence // why the NameNode on its machine does not respond, if that is known
 }
 
 func (j *evaluator) ofDataNode(n *DataNode) process {
@@ -67,7 +67,7 @@ func (j *evaluator) ofNameNode(n *NameNode) process {
 	p := process{role: "namenode", id: n.ID, host: hostOf(n.ID, n.URL), silence: j.silenceOf(n)}
 	for _, s := range j.servers {
 		switch {
-		case s.NameNode != n:
+		case s.NameNode != n: // another server
 		case s.DataNode != nil:
 			beside := j.ofDataNode(s.DataNode)
 			p.server, p.dir = beside.server, beside.dir

@@ -36,31 +36,31 @@ func (j *evaluator) lostChunks() {
 // the cases in its switch, only the first that applies becomes a finding.
 func (j *evaluator) repair() {
 	c := &j.Chunks
-	if !c.Surveyed {
+	if !c.Surveyed { // no replication scan has ended yet
 		j.add(NotSurveyed, Repairing, "", "The leader is new and has not finished its first replication scan.", "Try again in a moment.")
 	}
-	absent, lacking := j.absent(), c.UnderReplicated-c.Missing-c.Delayed
+	absent, lacking := j.absent(), c.UnderReplicated-c.Missing-c.Delayed // lacking: under repair now
 	onTooFewRacks := c.Misplaced - c.OnTooFewServers - c.OnTooFewDisks
 	because := ""
 	if len(absent) > 0 {
 		because = "With " + listed(absent) + " down, "
 	}
-	lacks := because + counted(lacking, "chunk lacks", "chunks lack") + " a replica"
+	lackText := because + counted(lacking, "chunk lacks", "chunks lack") + " a replica"
 	if j.Totals.Coded > 0 && j.Margin != nil && *j.Margin >= 0 {
-		lacks += " or a shard (margin " + j.marginText() + ")"
+		lackText += " or a shard (margin " + j.marginText() + ")"
 	}
-	another := j.moreMachines("Add a DataNode with `dfs datanode` on another machine, or free space on the existing ones.")
+	addCapacity := j.moreMachines("Add a DataNode with `dfs datanode` on another machine, or free space on the existing ones.")
 	if diskless := j.diskless(); len(absent) == 0 && len(diskless) > 0 {
-		another = fmt.Sprintf("Mount or replace the failed disks of %s; repair then goes on by itself.", listed(diskless))
+		addCapacity = fmt.Sprintf("Mount or replace the failed disks of %s; repair then goes on by itself.", listed(diskless))
 	}
 	switch {
 	case c.Partition && len(absent) > 0:
 		j.add(Partition, AtRisk, "", fmt.Sprintf("%s are down at once, so the leader assumes a network partition. It re-replicates only chunks that have a single replica left.", listed(absent)),
 			"Check the network and the power of their machines; `dfs nodes` shows when they are back. If they are lost, "+j.either("add as many machines, and remove each as advised for it.", "start as many new DataNodes."))
 	case lacking > 0 && c.Stuck:
-		j.add(RepairStuck, AtRisk, "", lacks+", and no DataNode can take another.", another)
+		j.add(RepairStuck, AtRisk, "", lackText+", and no DataNode can take another.", addCapacity)
 	case lacking > 0:
-		j.add(UnderReplicated, Repairing, "", lacks+"; the cluster is re-replicating"+j.left(RepairQueue)+".", "`dfs top` shows the progress, and `dfs fsck` names the files.")
+		j.add(UnderReplicated, Repairing, "", lackText+"; the cluster is re-replicating"+j.left(RepairQueue)+".", "`dfs top` shows the progress, and `dfs fsck` names the files.")
 	case c.Delayed > 0:
 		j.add(UnderReplicated, Repairing, "", because+counted(c.Delayed, "chunk lacks", "chunks lack")+" a replica; repair waits for the end of the maintenance.", "`dfs fsck` names the files.")
 	case onTooFewRacks > 0 && c.Stuck && len(j.downRacks()) > 0:
@@ -74,10 +74,10 @@ func (j *evaluator) repair() {
 	case c.OnTooFewServers > 0:
 		j.add(Misplaced, Repairing, "", counted(c.OnTooFewServers, "chunk is", "chunks are")+" coded on too few servers; the cluster is moving or re-encoding them.", "`dfs fsck` names the files.")
 	case c.Draining > 0 && c.Stuck:
-		j.add(DrainStuck, AtRisk, "", "A drain cannot finish: no DataNode can take "+counted(c.Draining, "chunk", "chunks")+".", another, "`dfs admin undrain NODE` cancels the drain.")
+		j.add(DrainStuck, AtRisk, "", "A drain cannot finish: no DataNode can take "+counted(c.Draining, "chunk", "chunks")+".", addCapacity, "`dfs admin undrain NODE` cancels the drain.")
 	}
 	if c.RecodeLacks > 0 {
-		j.add(RecodeStuck, AtRisk, "", "Coded files must be re-encoded, and the cluster lacks "+Size(c.RecodeLacks)+" of free space for that.", another)
+		j.add(RecodeStuck, AtRisk, "", "Coded files must be re-encoded, and the cluster lacks "+Size(c.RecodeLacks)+" of free space for that.", addCapacity)
 	}
 	if c.IndexFull {
 		j.add(DedupIndexFull, Healthy, "", "The dedup index is full, so some uploads are stored whole.", "Free it with `dfs policy set DIR --dedup off` where `dfs policy show DIR` reports small savings.")

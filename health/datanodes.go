@@ -37,9 +37,11 @@ func (j *evaluator) dataNodes() {
 	}
 }
 
+// dataNode adds at most one finding about the state of a DataNode: the first case that applies. Healed means that
+// the node is down and all its chunks have their replicas elsewhere.
 func (j *evaluator) dataNode(n *DataNode) {
 	p := j.ofDataNode(n)
-	lost := p.either(p.replaceServer(), fmt.Sprintf("If it is permanently lost, remove it with %s.", p.removal()))
+	ifLost := p.either(p.replaceServer(), fmt.Sprintf("If it is permanently lost, remove it with %s.", p.removal()))
 	switch {
 	case n.Service == "drained":
 		j.add(DataNodeDrained, Healthy, n.ID, fmt.Sprintf("DataNode %s is drained: it holds nothing that is needed.", n.ID),
@@ -49,9 +51,9 @@ func (j *evaluator) dataNode(n *DataNode) {
 		j.add(DataNodeCutOff, AtRisk, n.ID, fmt.Sprintf("DataNode %s sends heartbeats, but cannot be reached: %s.", n.ID, n.Unreachable),
 			fmt.Sprintf("Open its port in the firewall, or set its %s that every node can reach; `dfs nodes` shows the result.", p.either("--advertise to a host", "-self to a URL")))
 	case n.State == "down" && n.Healed:
-		j.add(DataNodeHealed, Healthy, n.ID, fmt.Sprintf("DataNode %s is down, and its chunks are fully re-replicated.", n.ID), p.start(), lost)
+		j.add(DataNodeHealed, Healthy, n.ID, fmt.Sprintf("DataNode %s is down, and its chunks are fully re-replicated.", n.ID), p.start(), ifLost)
 	case n.State == "down" && p.server != "":
-		j.add(DataNodeDown, Repairing, n.ID, fmt.Sprintf("DataNode %s is down.", n.ID), p.start(), lost)
+		j.add(DataNodeDown, Repairing, n.ID, fmt.Sprintf("DataNode %s is down.", n.ID), p.start(), ifLost)
 	case n.State == "down": // a separate daemon can be removed only once its chunks are re-replicated
 		j.add(DataNodeDown, Repairing, n.ID, fmt.Sprintf("DataNode %s is down.", n.ID), p.start())
 	case n.Unreported:
@@ -198,7 +200,7 @@ func (j *evaluator) loading(n *DataNode) {
 func (j *evaluator) drainingDisks(n *DataNode) {
 	for _, d := range n.Disks {
 		switch {
-		case !d.Draining || d.Loading || d.Fault() != "":
+		case !d.Draining || d.Loading || d.Fault() != "": // no drain, or another finding covers the disk
 		case d.DrainProblem != "":
 			j.add(DrainStuck, AtRisk, n.ID, fmt.Sprintf("On DataNode %s, the drain of %s is held up: %s.", n.ID, quoted(d.Dir), d.DrainProblem),
 				"It goes on by itself once the other disks of that server have room. docs/runbooks/disks.md says how to add one, and how to cancel the drain.")

@@ -67,18 +67,18 @@ func (j *evaluator) foldRack(name string, servers []*ServerStatus) (names []stri
 		fmt.Sprintf("Check the power and the network of rack %s; `dfs nodes` shows when its machines are back.", name),
 		"If they are permanently lost, remove each with " + j.either("`dfs admin server remove NAME`.", "`dfs admin forget NAME`."),
 	}
-	alone := !slices.ContainsFunc(j.absent(), func(id string) bool { return !slices.Contains(names, id) })
+	onlyThisRack := !slices.ContainsFunc(j.absent(), func(id string) bool { return !slices.Contains(names, id) })
 	for i := range j.found {
 		f := &j.found[i]
 		ofServer := f.Cause == NameNodeDown && slices.Contains(nameNodes, f.Subject) ||
 			slices.Contains(names, f.Subject) && slices.Contains([]Cause{DataNodeDown, DataNodeHealed, Maintenance}, f.Cause)
-		follows := alone && !healed && slices.Contains([]Cause{UnderReplicated, RepairStuck, Partition}, f.Cause) ||
+		consequence := onlyThisRack && !healed && slices.Contains([]Cause{UnderReplicated, RepairStuck, Partition}, f.Cause) ||
 			f.Cause == Misplaced && f.State == AtRisk
-		if f.PartOf != "" || !ofServer && !follows {
+		if f.PartOf != "" || !ofServer && !consequence { // folded already, or unrelated
 			continue
 		}
 		f.PartOf = name
-		if follows {
+		if consequence {
 			main.include(f, true)
 		}
 	}

@@ -88,7 +88,7 @@ func (s *Status) LockedOutByReboot(nameNodes, dataNodes []string) string {
 			nodes = nameNodes
 		}
 		switch {
-		case !slices.Contains(nodes, d.Node):
+		case !slices.Contains(nodes, d.Node): // of a node that is not rebooted
 		case d.Encryption.KeyLost():
 			lost = append(lost, d.String())
 		case d.Encryption.KeyFileProblem != "":

@@ -32,14 +32,14 @@ func (s *Status) Lacks(server *ServerStatus) string {
 	if server.NameNode != nil {
 		return s.lacks(needs, server.NameNode)
 	}
-	needs.Applied = 0
+	needs.Applied = 0 // it has no log and no links yet
 	needs.Voters = nil
 	return needs.Explain(eligibility.Member{Facts: &eligibility.Facts{StateLimit: server.Report.StateLimit, Free: server.Report.Free}})
 }
 
 // follows tells whether a NameNode works, and is the leader or hears it.
 func (s *Status) follows(n *NameNode) bool {
-	cutOff := n.Term > 0 && n.Follows != s.Leader
+	cutOff := n.Term > 0 && n.Follows != s.Leader // term 0: it has seen no election yet
 	return n.Reachable && n.Problem == "" && !cutOff
 }
 
@@ -125,6 +125,7 @@ func (j *evaluator) ineligible(n *NameNode) {
 		advice = fmt.Sprintf("They all run. Check the network and the firewall from %s to %s.", p.host, listed(j.raftAddrs(needs.Unreached(member))))
 	}
 	switch {
+	// Behind: a voter that lacks progress, or any member beyond maxLag that lacks progress or reports no Fitness.
 	case lack == eligibility.Progress && n.Role != "nonvoter", n.Lag > maxLag && (n.Fitness == nil || lack == eligibility.Progress):
 		j.add(NameNodeBehind, Repairing, n.ID, fmt.Sprintf("NameNode %s is %d log entries behind.", n.ID, n.Lag),
 			fmt.Sprintf("It catches up by itself. If the lag in `dfs admin members` does not shrink, check the disk and the network of %s.", p.host))

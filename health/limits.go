@@ -109,7 +109,7 @@ func (j *evaluator) memoryBeforeDisks(l Limit) {
 	}
 	diskShare := used / (used + free)
 	memoryShare := float64(l.Used) / float64(l.Max)
-	shareThen := diskShare / memoryShare
+	shareThen := diskShare / memoryShare // how full the disks will be when the memory is
 	if shareThen >= NearFullShare {
 		return
 	}

@@ -65,7 +65,7 @@ func (j *evaluator) quorum() {
 			progress += fmt.Sprintf(" NameNode %s is starting: %s.", n.ID, n.Problem)
 		}
 	}
-	if running := all - len(down); running > all/2 && running-loading <= all/2 {
+	if running := all - len(down); running > all/2 && running-loading <= all/2 { // a majority runs, but too many still load
 		j.add(NoElection, NoQuorum, "", "There is no leader yet. Nothing can be changed."+progress, waitForLoad)
 		return
 	}
@@ -96,13 +96,13 @@ func (j *evaluator) quorum() {
 
 // recovery returns the advice to recover the cluster from the NameNode that has produced this status.
 func (j *evaluator) recovery() string {
-	own := &NameNode{ID: j.AnsweredBy}
+	survivor := &NameNode{ID: j.AnsweredBy}
 	if i := slices.IndexFunc(j.NameNodes, func(n NameNode) bool { return n.ID == j.AnsweredBy }); i >= 0 {
-		own = &j.NameNodes[i]
+		survivor = &j.NameNodes[i]
 	}
-	p := j.ofNameNode(own)
+	p := j.ofNameNode(survivor)
 	return fmt.Sprintf("Only if their disks are permanently lost, continue from %s, as docs/runbooks/recovery.md describes. On %s, run %s, `%s` and %s.",
-		own.ID, p.host, p.systemctl("stop"), j.recoverCommand(own), p.systemctl("start"))
+		survivor.ID, p.host, p.systemctl("stop"), j.recoverCommand(survivor), p.systemctl("start"))
 }
 
 func (j *evaluator) recoverCommand(n *NameNode) string {
@@ -123,7 +123,7 @@ func (j *evaluator) spareVotes() int {
 			}
 		}
 	}
-	return fitVoters - (voters/2 + 1)
+	return fitVoters - (voters/2 + 1) // those beyond a majority; may be negative
 }
 
 // voteMargin says in a sentence how many more voters may fail.
@@ -145,7 +145,7 @@ func (j *evaluator) failedNameNode(s *ServerStatus) {
 }
 
 func (j *evaluator) nameNodes() {
-	explained := make(map[*NameNode]bool)
+	explained := make(map[*NameNode]bool) // those that failedNameNode has reported
 	for i := range j.servers {
 		s := &j.servers[i]
 		isMemberAndRuns := s.NameNode != nil && (s.NameNode.Reachable || s.NameNode.Conflict)
@@ -167,6 +167,8 @@ func (j *evaluator) nameNodes() {
 	}
 }
 
+// nameNode adds at most one finding about the state of a NameNode. If it responds, findings about its disk and its
+// snapshots may follow.
 func (j *evaluator) nameNode(n *NameNode) {
 	p := j.ofNameNode(n)
 	host := p.host
@@ -175,7 +177,7 @@ func (j *evaluator) nameNode(n *NameNode) {
 		return
 	case n.Outdated: // it has a finding of its own
 		return
-	case p.silence.what != "":
+	case p.silence.what != "": // it does not respond, and the network is known to be why
 		j.add(NameNodeDown, AtRisk, n.ID, fmt.Sprintf("NameNode %s %s %s", n.ID, p.silence.what, j.voteMargin()), p.start())
 		return
 	case !n.Reachable:

@@ -65,7 +65,7 @@ func (j *evaluator) rack(name string, servers []*ServerStatus) Rack {
 	}
 	slices.SortFunc(rack.Servers, compareNames)
 	rack.Down = !slices.ContainsFunc(servers, func(s *ServerStatus) bool { return s.DataNode.responds() })
-	rack.KeepsQuorum = fitVoters <= j.spareVotes()
+	rack.KeepsQuorum = fitVoters <= j.spareVotes() // spareVotes: how many more voters may fail
 	rack.KeepsFiles = j.chunksWithout(rack.Servers) == "" || j.spreadOverRacks()
 	effect := "stops nothing"
 	switch {

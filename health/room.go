@@ -32,7 +32,7 @@ func CapacityOf(nodes []DataNode, replication int, usage []Usage, now time.Time)
 	c := Capacity{Replication: replication, Fullness: Roomy}
 	nodes = withSharedDisks(nodes)
 	offering := make([]capacity.Node, len(nodes))
-	shares, counted := FreeShares(nodes), make(map[string]bool)
+	shares, counted := FreeShares(nodes), make(map[string]bool) // free bytes of each node; file systems seen
 	for i := range nodes {
 		n := &nodes[i]
 		offering[i] = capacity.Node{State: n.State, Reason: n.Reason, Writable: n.Writable, Free: shares[i]}
@@ -47,11 +47,11 @@ func CapacityOf(nodes []DataNode, replication int, usage []Usage, now time.Time)
 	if len(racks) == 0 {
 		return c // other findings say why
 	}
-	fit := racks.Fits(1, replication-1, capacity.NoLimit)
+	fit := racks.Fits(1, replication-1, capacity.NoLimit) // replicas are a code with one data shard
 	copies := fit.Parity + 1
 	c.Replication = copies
 	c.UsableFree = fit.Bytes
-	left := float64(c.UsableFree) * float64(copies)
+	left := float64(c.UsableFree) * float64(copies) // raw bytes that files can still take
 	switch {
 	case c.UsableFree < usualChunk:
 		c.Fullness = Full

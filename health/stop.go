@@ -54,7 +54,7 @@ func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting boo
 			stopping++
 		case lack == "":
 			remaining++
-		case !s.follows(n) || n.MetaFull || n.Fitness == nil:
+		case !s.follows(n) || n.MetaFull || n.Fitness == nil: // listed without a reason
 			absent = append(absent, n.ID)
 		default:
 			ineligible = append(ineligible, fmt.Sprintf("; %s does not count: %s", n.ID, lack))
@@ -72,7 +72,7 @@ func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting boo
 		obstacle += "; no vote yet: " + strings.Join(joining, ", ")
 	}
 	members := voters + len(joining)
-	return obstacle, members-stopping <= members/2
+	return obstacle, members-stopping <= members/2 // no majority even if all others voted
 }
 
 // chunksWithout says why chunks might be unreadable if these DataNodes stopped; "" if none would be. It assumes the
@@ -81,7 +81,7 @@ func (s *Status) chunksWithout(dataNodes []string) string {
 	stopping, unresponsive := 0, s.Chunks.NewlyDown
 	for _, n := range s.DataNodes {
 		switch {
-		case n.Chunks == 0 || n.State == "down" || n.Service == "drained":
+		case n.Chunks == 0 || n.State == "down" || n.Service == "drained": // it holds nothing that the margin counts on
 		case slices.Contains(dataNodes, n.ID):
 			stopping++
 		case n.State == "suspect" || n.Reason == "reading" || n.Unreported:
@@ -89,7 +89,7 @@ func (s *Status) chunksWithout(dataNodes []string) string {
 		}
 	}
 	switch {
-	case stopping == 0:
+	case stopping == 0: // no replica stops
 	case !s.Chunks.Surveyed:
 		return "the replicas are not counted yet"
 	case s.Margin != nil && *s.Margin < stopping+unresponsive:
@@ -169,11 +169,11 @@ func (s *Status) MayStop() string {
 	if s.Servers {
 		kind = "server"
 	}
-	var free, needed []string
+	var stoppable, needed []string
 	obstacle := ""
 	for _, m := range s.Machines {
 		if m.MayStop {
-			free = append(free, m.Name)
+			stoppable = append(stoppable, m.Name)
 			continue
 		}
 		needed = append(needed, m.Name)
@@ -186,7 +186,7 @@ func (s *Status) MayStop() string {
 		return ""
 	case len(needed) == 0:
 		return "any one " + kind + s.writesWithout()
-	case len(free) == 0:
+	case len(stoppable) == 0:
 		return "no " + kind + ": " + obstacle
 	}
 	return fmt.Sprintf("one %s, but not %s: %s", kind, listed(needed), obstacle)

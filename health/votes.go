@@ -36,7 +36,7 @@ func (j *evaluator) votes() {
 	}
 	switch {
 	case keptOut > 0 && all+keptOut >= max(wanted, 3): // no machine is missing, and their findings have the advice
-	case all < 3:
+	case all < 3: // fewer than three voters survive no failure
 		advice := j.either(j.moreMachines(addMachine), "Start NameNodes with -join until there are three, and add each with `dfs admin join`.")
 		if len(j.NameNodes) >= 3 {
 			advice = "Stop no machine until three NameNodes vote."

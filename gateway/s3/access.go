@@ -74,11 +74,11 @@ func (c *request) makeBucket(attributes client.Attributes) error {
 	}
 	acl := ""
 	if ownership != "" {
-		wished, _, err := headerACL(c.header)
+		requested, _, err := headerACL(c.header)
 		if err != nil {
 			return err
 		}
-		acl = bucketACL(wished)
+		acl = bucketACL(requested)
 	}
 	return withOwnership(admin.New(c.user.Client).CreateBucket(c.Context, c.bucket.dir, maps.Collect(attributes.All()), ownership, acl))
 }
@@ -91,7 +91,7 @@ func withOwnership(err error) error {
 	return err
 }
 
-// existsError is the rejection of CreateBucket.
+// existsError is the rejection of CreateBucket for a bucket that exists. Its code says whether the caller owns it.
 func (b bucket) existsError() error {
 	if owner, err := b.owner(); err != nil || owner != nameOf(b.user) {
 		return s3err.New(http.StatusConflict, "BucketAlreadyExists", "The requested bucket name is not available. The bucket namespace is shared by all users of the system. Please select a different name and try again.").With("BucketName", b.name)
@@ -115,8 +115,8 @@ func (c *request) putBucketPolicy() error {
 	policy := string(textfile.TrimMark(text))
 	parsed, err := iam.ParseBucketPolicy(policy, c.bucket.name)
 	if err := cmp.Or(iam.CheckNewBucketPolicy(policy), err); err != nil {
-		_, lacking := c.bucket.entry()
-		return cmp.Or[error](lacking, s3err.New(http.StatusBadRequest, "MalformedPolicy", err.Error()))
+		_, bucketErr := c.bucket.entry() // NoSuchBucket takes precedence
+		return cmp.Or[error](bucketErr, s3err.New(http.StatusBadRequest, "MalformedPolicy", err.Error()))
 	}
 	if parsed.AsksAnonymousUploads() && !c.protocol.gateway.Keyless() {
 		return s3err.NotImplemented("Uploading without a key")

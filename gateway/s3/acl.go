@@ -16,6 +16,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
+// This file translates S3's access control lists (ACLs), in headers and in XML, to and from iam.ACL. A canned ACL is
+// a predefined one, such as "private". The NameNodes enforce ACLs.
+
 // groups are the grantees that a URI names.
 var groups = map[string]string{
 	"http://acs.amazonaws.com/groups/global/AllUsers":           iam.AllUsers,
@@ -78,11 +81,11 @@ func (c *request) addACL(m s3meta.Metadata) {
 	if !given || acl.Canned == iam.Private && bad == nil {
 		return
 	}
-	wished := acl.String()
+	requested := acl.String()
 	if bad != nil {
-		wished = ":" + strings.ToValidUTF8(cmp.Or(c.header.Get("X-Amz-Acl"), "x-amz-grant"), "?") + " (" + s3err.From(bad).Message + ")"
+		requested = ":" + strings.ToValidUTF8(cmp.Or(c.header.Get("X-Amz-Acl"), "x-amz-grant"), "?") + " (" + s3err.From(bad).Message + ")"
 	}
-	m[dfs.AttrACL] = wished
+	m[dfs.AttrACL] = requested
 }
 
 // requestACL returns the ACL in the headers or the body of PutBucketAcl or PutObjectAcl.
@@ -90,11 +93,11 @@ func (c *request) requestACL() (iam.ACL, error) {
 	text, err := c.document(maxXML)
 	acl, given, bad := headerACL(c.header)
 	switch {
-	case cmp.Or(err, bad) != nil, given && len(text) == 0:
+	case cmp.Or(err, bad) != nil, given && len(text) == 0: // a mistake, or a valid ACL in the headers alone
 		return acl, cmp.Or(err, bad)
-	case given:
+	case given: // both headers and a body
 		return acl, s3err.New(http.StatusBadRequest, "UnexpectedContent", "This request does not support content.")
-	case len(text) == 0:
+	case len(text) == 0: // neither
 		return acl, s3err.New(http.StatusBadRequest, "MissingSecurityHeader", "Your request was missing a required header.").With("MissingHeaderName", "x-amz-acl")
 	}
 	var document s3xml.AccessControlPolicy

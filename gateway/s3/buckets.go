@@ -22,12 +22,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
+// This file serves the operations on buckets as a whole: list, create, delete, region and tags.
+
 // bucket is a bucket as one user may use it during one request. Its errors are those of S3.
 type bucket struct {
 	*gateway.Exchange
 	gateway   *gateway.Gateway
 	user      gateway.User
-	name, dir string
+	name, dir string // in S3, and its path in the cluster
 }
 
 func (c *request) bucketNamed(name string) bucket {
@@ -55,7 +57,7 @@ func (c *request) listBuckets() error {
 		if !wanted || !e.IsDir() || !s3meta.IsBucketName(e.Name) || !strings.HasPrefix(e.Name, prefix) || e.Name <= after {
 			continue
 		}
-		if limit == 0 {
+		if limit == 0 { // the page is full, and another bucket follows
 			next = after
 			break
 		}
@@ -117,7 +119,7 @@ func (c *request) createBucket() error {
 		return err
 	}
 	c.constraint = document.Region
-	c.enter()
+	c.enter() // again, so that policies see the location constraint
 	tags, err := s3doc.EncodeTags(document.Tags, s3doc.MaxBucketTags)
 	if err != nil {
 		return err
@@ -137,7 +139,7 @@ func (c *request) createBucket() error {
 			return nil
 		}
 		return c.bucket.existsError()
-	case client.ErrNotFound:
+	case client.ErrNotFound: // how the NameNodes refuse a path that the key may not see
 		return dfs.Errorf(dfs.Forbidden, "key %s may not make this bucket; it needs the grant write:%s", nameOf(c.user), c.bucket.dir)
 	}
 	if err == nil {
@@ -176,12 +178,14 @@ func (c *request) getBucketLocation(bucket client.Entry) error {
 		XMLName xml.Name `xml:"LocationConstraint"`
 		Region  string   `xml:",chardata"`
 	}
+	// As at Amazon, the default region is an empty text, unless the bucket was created with that name.
 	if region := c.protocol.regionOf(bucket); region != signature.DefaultRegion || region == attribute(bucket, s3meta.AttrRegion) {
 		document.Region = region
 	}
 	return c.out.replyXML(document)
 }
 
+// entry returns the bucket's directory, or NoSuchBucket.
 func (b bucket) entry() (client.Entry, error) {
 	entry, err := b.user.Stat(b.Context, b.dir)
 	if missing(err) || err == nil && !entry.IsDir() {
@@ -201,8 +205,8 @@ func (b bucket) denied(err error) error {
 	if !errors.Is(err, client.ErrNotFound) {
 		return err
 	}
-	_, lacking := b.entry()
-	return cmp.Or(lacking, dfs.Errorf(dfs.Forbidden, "%w", err))
+	_, bucketErr := b.entry()
+	return cmp.Or(bucketErr, dfs.Errorf(dfs.Forbidden, "%w", err))
 }
 
 // setting returns an attribute of the bucket, or the error lacking if the attribute is not set.

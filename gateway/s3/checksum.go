@@ -67,7 +67,7 @@ func checksumInHeader(h http.Header) (given s3meta.Checksum, _ error) {
 // promised returns the checksum that the headers promise for the body, or the zero Checksum. If the checksum is
 // announced for the trailer, the result has an algorithm but no value yet.
 func (c *request) promised() (s3meta.Checksum, error) {
-	named, err := algorithmIn(c.header, "X-Amz-Sdk-Checksum-Algorithm")
+	named, err := algorithmIn(c.header, "X-Amz-Sdk-Checksum-Algorithm") // the algorithm that the SDK says it has used
 	if err != nil {
 		return s3meta.Checksum{}, err
 	}
@@ -79,7 +79,7 @@ func (c *request) promised() (s3meta.Checksum, error) {
 		return given, errTwoChecksums
 	case strings.EqualFold(trailer, "Content-MD5") && c.signed.Payload.Chunked():
 		given.Algorithm = checksumMD5
-	case trailer != "":
+	case trailer != "": // it must name a known checksum, of a chunked body
 		name, prefixed := strings.CutPrefix(strings.ToLower(trailer), checksumPrefix)
 		if given.Algorithm, _ = s3meta.ParseAlgorithm(name); !prefixed || given.Algorithm == "" || !c.signed.Payload.Chunked() {
 			return given, s3err.InvalidRequest("The value specified in the x-amz-trailer header is not supported")
@@ -90,7 +90,7 @@ func (c *request) promised() (s3meta.Checksum, error) {
 		given = s3meta.Checksum{Algorithm: checksumMD5, Value: c.header.Get("Content-Md5")}
 	}
 	switch {
-	case named == "" || named == given.Algorithm:
+	case named == "" || named == given.Algorithm: // the SDK's header, if any, agrees
 		return given, nil
 	case given.Algorithm == "":
 		return given, s3err.InvalidRequest("x-amz-sdk-checksum-algorithm specified, but no corresponding x-amz-checksum-* or x-amz-trailer headers were found.")

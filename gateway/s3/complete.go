@@ -34,9 +34,9 @@ type completion struct {
 	Parts   []namedPart   `xml:"Part"`
 	Ignored s3xml.Unknown `xml:",any"`
 
-	size     int64 // -1 if it is not given
-	checksum s3meta.Checksum
-	kind     string
+	size     int64           // -1 if it is not given
+	checksum s3meta.Checksum // of the whole object; zero if it is not given
+	kind     string          // x-amz-checksum-type; "" if it is not given
 }
 
 type namedPart struct {
@@ -67,6 +67,7 @@ func (c *request) parseCompletion() (q completion, err error) {
 	if q.checksum, err = checksumInHeader(c.header); err != nil {
 		return q, err
 	}
+	// A composite checksum may end in "-N", the count of parts. CRC64NVME is never composite.
 	if value, count, counted := strings.Cut(q.checksum.Value, "-"); q.checksum.Algorithm != "" {
 		valid := q.checksum.Algorithm.Valid(value)
 		if !valid && !counted {
@@ -158,12 +159,13 @@ func (c *request) complete(q *completion) (out client.Object, _ error) {
 	if err != nil {
 		return out, err
 	}
+	// If some bytes cannot be shared and must be rewritten, that takes the memory of the largest chunk.
 	largest := slices.MaxFunc(parts, func(a, b client.Part) int { return cmp.Compare(a.File.Entry().ChunkSize, b.File.Entry().ChunkSize) })
 	to.BeforeSending = func() error { return c.reserve(math.MaxInt64, largest.File.Entry().ChunkSize) }
-	to.Consume = u.Path
+	to.Consume = u.Path // deletes the upload in the same step
 	made, err := c.bucket.compose(to, parts)
 	if err != nil {
-		_, ended := c.upload()
+		_, ended := c.upload() // NoSuchUpload takes precedence
 		return out, cmp.Or(ended, c.explainCommit(to, c.bucket.denied(err)))
 	}
 	_ = c.user.Remove(c.Context, c.bucket.uploads()) // fails while the directory holds other uploads
@@ -245,6 +247,8 @@ func (u upload) describe(q *completion, parts []client.Part) (out client.Attribu
 		return out, s3err.InvalidRequest(fmt.Sprintf("The provided 'x-amz-mp-object-size' header value %d does not match what was computed: %d", total, q.size))
 	}
 	sum, ofParts := u.combine(parts)
+	// A given checksum must match in algorithm and value. It is ignored only if the upload has named no algorithm,
+	// and the parts yield no checksum of the given one.
 	if given := q.checksum; given.Algorithm != "" && (given.Algorithm == sum.Algorithm || u.algorithm() != "") &&
 		(given.Algorithm != sum.Algorithm || !strings.HasPrefix(sum.Value+"-", given.Value+"-")) {
 		return out, badChecksum(given)
@@ -265,11 +269,11 @@ func (u upload) describe(q *completion, parts []client.Part) (out client.Attribu
 func (u upload) combine(parts []client.Part) (sum s3meta.Checksum, values []string) {
 	sum = s3meta.ChecksumOf(parts[0].File.Entry().Attributes)
 	for _, part := range parts {
-		own := s3meta.ChecksumOf(part.File.Entry().Attributes)
-		if own.Algorithm == "" || own.Algorithm != sum.Algorithm {
+		ofPart := s3meta.ChecksumOf(part.File.Entry().Attributes)
+		if ofPart.Algorithm == "" || ofPart.Algorithm != sum.Algorithm {
 			return s3meta.Checksum{}, nil
 		}
-		values = append(values, own.Value)
+		values = append(values, ofPart.Value)
 	}
 	ok := true
 	if u.kind() == s3meta.Composite {

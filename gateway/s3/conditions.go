@@ -136,7 +136,7 @@ func (b bucket) expect(key, version string, want conditions) (out expectation, e
 	out.optimistic = true
 	found, err := b.stat(key, version)
 	switch {
-	case errors.Is(err, s3err.ErrNoSuchKey), errors.Is(err, client.ErrNoSuchVersion):
+	case errors.Is(err, s3err.ErrNoSuchKey), errors.Is(err, client.ErrNoSuchVersion): // it must still be absent
 		out.absent = true
 	case err != nil && !found.DeleteMarker:
 		return out, err
@@ -187,7 +187,7 @@ func (b bucket) failedCondition(key, version string, e expectation) error {
 		return s3err.PreconditionFailed("If-None-Match")
 	}
 	switch o, err := b.stat(key, version); {
-	case err != nil:
+	case err != nil: // the object cannot be read, so the general errors below apply
 	case e.ETag != "" && !matchesETag(e.ETag, gateway.ETag(o.Entry)):
 		return s3err.PreconditionFailed("If-Match")
 	case !e.MTime.IsZero() && e.MTime.Unix() != o.MTime.Unix():

@@ -62,12 +62,12 @@ type content struct {
 	source      io.Reader
 	chunks      *signature.ChunkReader // the source, if its trailer has the checksum
 	size        int64                  // that the request has announced; -1 if unknown
-	least, most int64
-	count       int64 // read so far
-	end         error
+	least, most int64                  // bounds of the size
+	count       int64                  // read so far
+	end         error                  // what has ended the reading; io.EOF for success
 
-	md5, sha256, sum    hash.Hash // the last two may be nil
-	wantMD5, wantSHA256 string
+	md5, sha256, sum    hash.Hash       // the last two may be nil
+	wantMD5, wantSHA256 string          // base64 and hex; "" if the request gives none
 	checksum            s3meta.Checksum // has its value after the end
 }
 
@@ -88,7 +88,7 @@ func (c *request) verified(r io.Reader, size int64, promised s3meta.Checksum) (*
 			return nil, s3err.New(http.StatusBadRequest, "InvalidDigest", "The Content-Md5 you specified is not valid.").With("Content-MD5", body.wantMD5)
 		}
 	}
-	if len(c.signed.Payload.Hash) == 2*sha256.Size {
+	if len(c.signed.Payload.Hash) == 2*sha256.Size { // a hash in hex, not a word like UNSIGNED-PAYLOAD
 		body.sha256, body.wantSHA256 = sha256.New(), c.signed.Payload.Hash
 	}
 	return body, nil
@@ -143,7 +143,7 @@ func (c *content) Read(p []byte) (int, error) {
 		}
 	}
 	switch c.count += int64(n); {
-	case err != nil && err != io.EOF:
+	case err != nil && err != io.EOF: // a read error stands
 	case c.size >= 0 && c.count > c.size:
 		err = errWrongLength
 	case c.count > c.most:
@@ -192,6 +192,7 @@ func (c *content) verify() error {
 // etag returns the ETag in quotes. Call it, and describe, only after the content was read to its end.
 func (c *content) etag() string { return `"` + hex.EncodeToString(c.md5.Sum(nil)) + `"` }
 
+// describe adds the ETag and the checksum to m, and returns m as attributes.
 func (c *content) describe(m s3meta.Metadata) (client.Attributes, error) {
 	m[dfs.AttrETag] = strings.Trim(c.etag(), `"`)
 	m.SetChecksum(c.checksum)
@@ -233,11 +234,11 @@ func (c *request) readXML(limit int, into any) error {
 		return err
 	}
 	if len(text) == 0 {
-		_, lacking := c.bucket.entry()
+		_, bucketErr := c.bucket.entry() // NoSuchBucket takes precedence
 		if c.op.sub == "legal-hold" {
-			return cmp.Or[error](lacking, s3err.ErrMalformedXML)
+			return cmp.Or[error](bucketErr, s3err.ErrMalformedXML)
 		}
-		return cmp.Or[error](lacking, s3err.New(http.StatusBadRequest, "MissingRequestBodyError", "Request Body is empty"))
+		return cmp.Or[error](bucketErr, s3err.New(http.StatusBadRequest, "MissingRequestBodyError", "Request Body is empty"))
 	}
 	return s3xml.Decode(text, into)
 }

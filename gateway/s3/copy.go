@@ -63,17 +63,17 @@ func (c *request) source(s copySource, ranges string) (object, span, error) {
 		}
 		return parseCopyRange(ranges, e.Size)
 	}
-	there := c.bucketNamed(s.bucket)
-	from, err := there.open(s.key, s.version, needed)
-	c.RecordObject(there.dir, s.key, cmp.Or(from.VersionID, s.version), "source")
+	sourceBucket := c.bucketNamed(s.bucket)
+	from, err := sourceBucket.open(s.key, s.version, needed)
+	c.RecordObject(sourceBucket.dir, s.key, cmp.Or(from.VersionID, s.version), "source")
 	switch {
 	case from.DeleteMarker && s.version != "":
 		err = s3err.InvalidRequest("The source of a copy request may not specifically refer to a delete marker by version id.")
 	case errors.Is(err, s3err.ErrNoSuchKey):
 		err = s3err.ErrNoSuchKey // without the headers, which would be taken for those of the target
 	case errors.Is(err, client.ErrNotFound):
-		_, lacking := there.entry()
-		err = cmp.Or[error](lacking, s3err.ErrNoSuchKey)
+		_, bucketErr := sourceBucket.entry()
+		err = cmp.Or[error](bucketErr, s3err.ErrNoSuchKey)
 	}
 	if err != nil {
 		return from, span{}, err
@@ -124,8 +124,8 @@ func (c *request) share(to commit, from object, offset, length int64) (client.Up
 // copyRequest is what CopyObject asks for.
 type copyRequest struct {
 	source                       copySource
-	given                        s3meta.Metadata
-	replaceMetadata, replaceTags bool
+	given                        s3meta.Metadata  // from the request's headers
+	replaceMetadata, replaceTags bool             // take them from given, not from the source
 	algorithm                    s3meta.Algorithm // "" keeps the checksum
 	lock                         client.ObjectLock
 }
@@ -153,7 +153,7 @@ func (c *request) copyObject() error {
 		return err
 	}
 	var made client.Entry
-	err := retry(func() (err error) {
+	err := retry(func() (err error) { // repeats the copy if another writer comes between
 		made, err = c.copy(&q)
 		return err
 	})
@@ -183,6 +183,7 @@ func (c *request) copy(q *copyRequest) (out client.Entry, _ error) {
 	if err != nil {
 		return out, err
 	}
+	// A copy onto itself names the same key, with no version, or with "null" in a bucket without versions.
 	if q.source == (copySource{bucket: c.bucket.name, key: c.key}) || q.source == (copySource{c.bucket.name, c.key, nullVersion}) && from.VersionID == "" {
 		namesOtherClass := cmp.Or(c.header.Get("X-Amz-Storage-Class"), storageClass) != storageClass
 		if !q.replaceMetadata && !q.replaceTags && !namesOtherClass && c.header.Get(encryptionHeader) == "" {
@@ -201,7 +202,7 @@ func (c *request) copy(q *copyRequest) (out client.Entry, _ error) {
 		if err != nil {
 			return out, err
 		}
-		sum, m[s3meta.AttrPartSums] = read.checksum, ""
+		sum, m[s3meta.AttrPartSums] = read.checksum, "" // the parts' checksums are of the old algorithm
 	}
 	m.SetChecksum(sum)
 	if to.Attributes, err = client.NewAttributes(m.Stored()); err != nil {

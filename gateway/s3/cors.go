@@ -13,6 +13,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
+// This file serves CORS, by which a bucket lets web pages of other origins use it: the bucket's rules, the browser's
+// preflight request (OPTIONS), and the headers of ordinary responses.
+
 var errNoCORS = s3err.New(http.StatusNotFound, "NoSuchCORSConfiguration", "The CORS configuration does not exist")
 
 func (c *request) putBucketCors() error {
@@ -53,9 +56,9 @@ func (c *request) ownCORSRules() ([]s3meta.CORSRule, error) {
 	if !s3meta.IsBucketName(c.bucket.name) {
 		return nil, s3err.ErrInvalidBucketName.With("BucketName", c.bucket.name)
 	}
-	own := c.bucket
-	own.user = c.protocol.gateway.Own
-	text, err := own.setting(dfs.AttrCORS, errNoCORS)
+	asGateway := c.bucket
+	asGateway.user = c.protocol.gateway.Own
+	text, err := asGateway.setting(dfs.AttrCORS, errNoCORS)
 	return s3meta.DecodeCORS(text), err
 }
 

@@ -25,6 +25,8 @@ type deleteItem struct {
 	Other                        s3xml.Unknown `xml:",any"` // a condition that is overlooked would delete too much
 }
 
+// remove deletes one object or version, for DeleteObject and DeleteObjects. The version may be "" for the current
+// one.
 func (c *request) remove(ctx context.Context, key, version string, want conditions) (out client.DeletedObject, _ error) {
 	key = c.protocol.objectKey(key)
 	if err := cmp.Or(checkKeyText(key), checkVersionID("versionId", version)); err != nil {
@@ -40,7 +42,7 @@ func (c *request) remove(ctx context.Context, key, version string, want conditio
 		if want.match == "" { // S3 deletes with success what is not there
 			return out, nil
 		}
-	case errors.Is(err, client.ErrConflict) && expected != expectation{}:
+	case errors.Is(err, client.ErrConflict) && expected != expectation{}: // a condition has failed
 		return out, c.bucket.failedCondition(key, version, expected)
 	case errors.Is(err, client.ErrIsSymlink):
 		return out, s3err.ErrNoSuchBucket.With("BucketName", c.bucket.name)
@@ -62,8 +64,8 @@ func (c *request) deleteObject() error {
 
 // deletion is the body of DeleteObjects.
 type deletion struct {
-	XMLName xml.Name `xml:"Delete"`
-	Quiet   bool
+	XMLName xml.Name      `xml:"Delete"`
+	Quiet   bool          // the response lists only failures
 	Objects []deleteItem  `xml:"Object"`
 	Ignored s3xml.Unknown `xml:",any"`
 }
@@ -100,7 +102,7 @@ func (c *request) deleteObjects() error {
 		return err
 	}
 	deleted, failures := make([]client.DeletedObject, len(list.Objects)), slices.Repeat([]error{errNotTried}, len(list.Objects))
-	err := each(len(list.Objects), func(i int) error {
+	err := each(len(list.Objects), func(i int) error { // concurrently; an error stops the rest
 		var err error
 		deleted[i], err = c.removeItem(list.Objects[i])
 		if failures[i] = err; err != nil && gateway.Status(err) == http.StatusServiceUnavailable {

@@ -28,7 +28,7 @@ func (c *request) needEncryption(rejection error) error {
 	if c.protocol.config.DisksEncrypted {
 		return nil
 	}
-	required, err := c.protocol.gateway.EncryptionRequired(c.Context, true)
+	required, err := c.protocol.gateway.EncryptionRequired(c.Context, true) // true: ask the leader before saying no
 	if err == nil && !required {
 		return rejection
 	}
@@ -59,7 +59,7 @@ func (c *request) checkEncryptionHeaders() error {
 // checkEncryption validates one header that asks for encryption.
 func (c *request) checkEncryption(name, value string) error {
 	switch {
-	case name == encryptionHeader+"-Bucket-Key-Enabled" && value == "false":
+	case name == encryptionHeader+"-Bucket-Key-Enabled" && value == "false": // asks for nothing
 		return nil
 	case name != encryptionHeader:
 		return s3err.NotImplemented("Encryption with a key of the customer (SSE-C) or of KMS")

@@ -67,11 +67,11 @@ func (op *operation) refusesHeader(name, value string) bool {
 		return value != "false"
 	case name == "Content-Range": // the part would replace the whole object
 		return op.name == "PutObject" && isPartial(value)
-	case value == "", value == "OFF" && strings.HasSuffix(name, "-Hold"):
+	case value == "", value == "OFF" && strings.HasSuffix(name, "-Hold"): // it asks for nothing
 		return false
 	case !known:
 		return isLockOrCondition(name) && value != "false"
-	case op.method == http.MethodGet, op.method == http.MethodHead:
+	case op.method == http.MethodGet, op.method == http.MethodHead: // the table restricts only writes
 		return false
 	case op.sub == "uploadId" && slices.Contains(servedBy, "CreateMultipartUpload"): // clients repeat the headers of an upload
 		return false
@@ -83,7 +83,7 @@ func (op *operation) refusesHeader(name, value string) bool {
 func isPartial(contentRange string) bool {
 	var first, last, size int64
 	parsed, _ := fmt.Sscanf(contentRange, "bytes %d-%d/%d", &first, &last, &size) // the size may be "*"
-	return parsed >= 2 && first > 0 || parsed == 3 && last+1 < size
+	return parsed >= 2 && first > 0 || parsed == 3 && last+1 < size               // it begins late, or ends early
 }
 
 // checkFeatures refuses a request whose operation, headers or parameters ask for something that is not implemented.

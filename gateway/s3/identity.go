@@ -31,6 +31,7 @@ func (c *request) authenticate() (err error) {
 	} else {
 		err = c.signed.Verify()
 	}
+	// An anonymous caller may neither upload nor use the operations that name no bucket.
 	if err == nil && c.anonymous() && (c.op.flags&streams != 0 || c.op.on == onService) {
 		return s3err.ErrAccessDenied // before it sends a body
 	}
@@ -71,6 +72,7 @@ var policyHeaders = func() (all []string) {
 // facts returns the properties of the request that conditions of policies may test. Requests with the same facts
 // can share a batch of calls to the NameNodes.
 func (c *request) facts() iam.Context {
+	// Revision "2" says that this gateway tells the facts of feature level 8.
 	all := iam.Context("").With(iam.Address, dfs.HostOf(c.Request.RemoteAddr)).With(iam.Secure, strconv.FormatBool(c.Request.TLS != nil)).
 		With(iam.Operation, c.op.name).With(iam.Revision, "2").
 		With(iam.AuthType, c.signed.AuthType).With(iam.SignatureVersion, c.signed.Algorithm).

@@ -65,6 +65,7 @@ func (c *request) putBucketLifecycle(bucket client.Entry) error {
 		return s3err.InvalidHeader(transitionHeader)
 	}
 	defer c.protocol.lifecycles.Remove(c.bucket.name)
+	// The default is stored as "", which removes the attribute.
 	if minimum != transitionMinimum(bucket) {
 		if err := c.bucket.annotate(bucket, s3meta.AttrTransitionMinimum, strings.TrimPrefix(minimum, transitionDefault)); err != nil {
 			return c.bucket.denied(err)

@@ -71,15 +71,15 @@ type page struct {
 
 func (p *page) count() int { return len(p.objects) + len(p.prefixes) }
 
-// size estimates the bytes of the page's XML.
+// size estimates the bytes of the page's XML: the keys, and the markup of each object, each prefix and the document.
 func (p *page) size() int { return p.bytes + 340*len(p.objects) + 56*len(p.prefixes) + 256 }
 
 // list returns a page. The options say where it begins, and whether it has versions.
 func (b bucket) list(l listing, options client.ListObjectsOptions) (out page, _ error) {
-	options.Prefix, options.Delimiter, options.Page = l.prefix, l.delimiter, l.limit+1
+	options.Prefix, options.Delimiter, options.Page = l.prefix, l.delimiter, l.limit+1 // one more shows whether more follow
 	var last client.Object
 	for o, err := range b.objects().List(b.Context, options) {
-		if err != nil || l.limit == 0 {
+		if err != nil || l.limit == 0 { // a limit of 0 only checks the right to list
 			return out, b.unlisted(l.prefix, err)
 		}
 		if out.count() == l.limit || out.bytes > maxPageKeys {
@@ -93,7 +93,7 @@ func (b bucket) list(l listing, options client.ListObjectsOptions) (out page, _ 
 		if o.Prefix {
 			out.prefixes = append(out.prefixes, o.Key)
 		} else {
-			out.objects = append(out.objects, dated(o))
+			out.objects = append(out.objects, dated(o)) // with S3's Last-Modified
 		}
 	}
 	return out, nil
@@ -136,8 +136,8 @@ func (c *request) listObjects() error {
 	if err != nil {
 		return err
 	}
-	second, marker, owner := c.query.Get("list-type") == "2", c.query.Get("marker"), nameOf(c.user)
-	if second {
+	isV2, marker, owner := c.query.Get("list-type") == "2", c.query.Get("marker"), nameOf(c.user)
+	if isV2 {
 		c.Operation = "ListObjectsV2"
 		marker = c.query.Get("start-after")
 	}
@@ -146,7 +146,7 @@ func (c *request) listObjects() error {
 		return err
 	}
 	token := c.query.Get("continuation-token")
-	if second {
+	if isV2 {
 		last, err := url.PathUnescape(token)
 		if err != nil {
 			return s3err.InvalidArgument("The continuation token provided is incorrect", "continuation-token", token)
@@ -162,7 +162,7 @@ func (c *request) listObjects() error {
 	w := s3xml.NewDocument("ListBucketResult", p.size())
 	w.Text("Name", c.bucket.name)
 	l.echo(&w)
-	if second {
+	if isV2 {
 		if c.query.Has("continuation-token") {
 			w.Text("ContinuationToken", token)
 		}

@@ -13,6 +13,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// This file serves S3's object lock, which protects a version from deletion: by a retention (a mode and a date), or
+// by a legal hold, which lasts until it is removed. The NameNodes enforce both.
+
 const (
 	modeHeader  = "x-amz-object-lock-mode"
 	untilHeader = "x-amz-object-lock-retain-until-date"
@@ -107,7 +110,7 @@ func (c *request) lockNewBucket() error {
 	if err == nil {
 		return nil
 	}
-	if left := c.user.Remove(c.Context, c.bucket.dir); left != nil {
+	if removeErr := c.user.Remove(c.Context, c.bucket.dir); removeErr != nil {
 		return dfs.Errorf(dfs.CodeOf(err), "the bucket was made, and may have no object lock: %w", err)
 	}
 	return c.bucket.stateError(err)
@@ -165,6 +168,7 @@ func (c *request) getObjectRetention(lock client.ObjectLock) error {
 func (c *request) putObjectRetention(document s3xml.Retention) error {
 	var next client.Retention
 	switch next.Mode = s3xml.LockModes[document.Mode]; {
+	// Refused: unknown elements, a mode without a date or the reverse, and an unknown mode.
 	case len(document.Other) > 0, (document.Mode == "") != (document.RetainUntilDate == nil), document.Mode != "" && next.Mode == "":
 		return s3err.ErrMalformedXML
 	case next.Mode != "":

@@ -32,6 +32,7 @@ func (u upload) algorithm() s3meta.Algorithm {
 	return algorithm
 }
 
+// kind returns the checksum type of the object to come: s3meta.Composite, s3meta.FullObject, or "" for none.
 func (u upload) kind() string { return attribute(u.Entry, s3meta.AttrChecksumType) }
 
 // part returns where the part with this number is stored. The anchor requires the upload's directory to exist, so a
@@ -122,6 +123,7 @@ func (c *request) createUpload() error {
 		return err
 	}
 	id := fmt.Sprintf("%016x%.16s", now.UnixNano(), dfs.RandomHex()) // the time comes first, because S3 lists uploads by age
+	// Anchor 2 requires the bucket, two levels up, to exist.
 	if err := c.user.MkdirWith(c.Context, c.bucket.uploads()+"/"+id, client.MkdirOptions{Parents: true, Anchor: 2, Attributes: attributes}); err != nil {
 		return c.bucket.denied(err)
 	}
@@ -145,6 +147,8 @@ func (c *request) uploadPart() error {
 	if err != nil {
 		return err
 	}
+	// A part must not promise another algorithm than its upload's. If the checksum is composite, it must promise
+	// that one.
 	if wanted := u.algorithm(); wanted != "" && wanted != promised.Algorithm && (promised.Algorithm != "" || u.kind() == s3meta.Composite) {
 		return s3err.InvalidRequest(fmt.Sprintf("Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s", wanted, cmp.Or(promised.Algorithm, "null")))
 	}
@@ -314,7 +318,7 @@ func (b bucket) firstUploads(l listing, marker listedUpload) (first []listedUplo
 			u = listedUpload{key: common}
 		}
 		if at, there := slices.BinarySearchFunc(first, u, order); !there && order(u, marker) > 0 {
-			first = slices.Insert(first, at, u)[:min(len(first), l.limit)+1]
+			first = slices.Insert(first, at, u)[:min(len(first), l.limit)+1] // keeps at most limit+1
 		}
 	}
 	if found {

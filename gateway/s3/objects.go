@@ -69,10 +69,10 @@ func (b bucket) notFound(o client.Object, version string, err error) error {
 	absent := s3err.ErrNoSuchKey
 	absent.BucketExists = true
 	switch {
-	case o.DeleteMarker && version != "":
+	case o.DeleteMarker && version != "": // the request names the delete marker itself
 		return s3err.ErrMethodNotAllowed.With("Method", b.Request.Method).With("ResourceType", "DeleteMarker").WithHeader("Allow", "DELETE").
 			WithHeader(markerHeader, "true").WithHeader(versionHeader, o.VersionID).WithHeader("Last-Modified", o.MTime.UTC().Format(http.TimeFormat))
-	case o.DeleteMarker:
+	case o.DeleteMarker: // the current version is a delete marker
 		return absent.WithHeader(markerHeader, "true").WithHeader(versionHeader, o.VersionID)
 	case errors.Is(err, client.ErrNoSuchKey):
 		return absent.WithHeader(markerHeader, "false")
@@ -99,8 +99,8 @@ func (c *request) update(change client.ObjectChange) error {
 		return c.bucket.failedCondition(c.key, change.VersionID, expected)
 	}
 	if errors.Is(err, client.ErrNoSuchKey) || errors.Is(err, client.ErrNoSuchVersion) { // or a delete marker
-		_, lacking := c.bucket.stat(c.key, change.VersionID)
-		return cmp.Or(lacking, err)
+		_, statErr := c.bucket.stat(c.key, change.VersionID)
+		return cmp.Or(statErr, err)
 	}
 	c.out.tellVersion(version)
 	return c.bucket.denied(err)
@@ -124,6 +124,7 @@ func (c *request) putObjectTagging(document s3xml.Tagging) error {
 	return c.tagObject(tags)
 }
 
+// tagObject replaces the tags of the version that the URL names; "" removes them.
 func (c *request) tagObject(tags string) error {
 	c.requestTags(tags)
 	set, err := client.NewAttributes(s3meta.Metadata{dfs.AttrTags: tags}.Stored())

@@ -44,6 +44,7 @@ type operation struct {
 	flags  flags
 }
 
+// operations is the routing table. The first entry that matches a request serves it; see route.
 var operations = []operation{
 	{"GetObject", "GET", onObject, "", (*request).getObject, 0},
 	{"HeadObject", "HEAD", onObject, "", (*request).getObject, 0},
@@ -159,6 +160,7 @@ func with[T any](load func(*request) (T, error), handle func(*request, T) error)
 	}
 }
 
+// withXML is with for an operation whose body is an XML document.
 func withXML[T any](handle func(*request, T) error) func(*request) error {
 	return with(func(c *request) (document T, err error) {
 		err = c.readXML(maxXML, &document)
@@ -166,6 +168,7 @@ func withXML[T any](handle func(*request, T) error) func(*request) error {
 	}, handle)
 }
 
+// withAccess is with for an operation that reads an access setting of the bucket.
 func withAccess(setting iam.Setting, handle func(*request, admin.BucketAccess) error) func(*request) error {
 	return with(func(c *request) (admin.BucketAccess, error) { return c.bucket.access(setting) }, handle)
 }
@@ -174,6 +177,7 @@ func resetAccess(setting iam.Setting, value string) func(*request) error {
 	return func(c *request) error { return c.bucket.setAccess(setting, value) }
 }
 
+// unset returns a handler that removes an attribute of the bucket.
 func unset(attribute string) func(*request) error {
 	return func(c *request) error { return c.bucket.configure(attribute, "") }
 }
@@ -218,7 +222,7 @@ func (c *request) resource() resource {
 // PUT or DELETE, which would destroy the object.
 func (c *request) route() (*operation, error) {
 	method, on := c.Request.Method, c.resource()
-	source := c.header.Get("X-Amz-Copy-Source")
+	source := c.header.Get("X-Amz-Copy-Source") // not "" for a copy
 	sub := ""
 	for name, values := range c.query {
 		switch {
@@ -228,7 +232,7 @@ func (c *request) route() (*operation, error) {
 			if isUnservedSubresource(method, name, values[0]) {
 				return nil, s3err.NotImplemented("The subresource ?" + name)
 			}
-		case sub != "":
+		case sub != "": // a second subresource
 			return nil, s3err.InvalidArgument("Conflicting query string parameters: "+min(sub, name)+", "+max(sub, name), "ResourceType", name)
 		default:
 			sub = name

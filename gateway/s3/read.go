@@ -41,7 +41,7 @@ func (c *request) getObject() error {
 	if err != nil {
 		return err
 	}
-	if s.length == 0 || o.file == nil {
+	if s.length == 0 || o.file == nil { // empty, a directory, or HEAD
 		c.WriteHeader(s.status())
 		return nil
 	}
@@ -50,10 +50,10 @@ func (c *request) getObject() error {
 
 // read is what GetObject or HeadObject asks for.
 type read struct {
-	ranges    string
-	part      int // 0 for none
-	checksum  bool
-	overrides []s3err.Field // of headers
+	ranges    string        // the Range header; "" for everything
+	part      int           // 0 for none
+	checksum  bool          // the response is to have the checksum
+	overrides []s3err.Field // response headers that the query sets, like response-content-type
 }
 
 func (c *request) parseRead() (want read, err error) {
@@ -89,7 +89,7 @@ func (c *request) spanOf(e client.Entry, want read) (span, error) {
 		return spanOfPart(e, want.part)
 	}
 	if known := c.header.Get("If-Range"); known != "" && known != gateway.ETag(e) && known != lastModified(e) {
-		want.ranges = ""
+		want.ranges = "" // the object has changed, so all of it is sent
 	}
 	return parseRange(want.ranges, e.Size)
 }
@@ -145,8 +145,8 @@ func (c *request) getObjectAttributes() error {
 	list := strings.Join(c.header["X-Amz-Object-Attributes"], ",")
 	wanted := strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
 	if len(wanted) == 0 {
-		_, lacking := c.bucket.entry()
-		return cmp.Or[error](lacking, s3err.InvalidRequest("The x-amz-object-attributes header specifying the attributes to be retrieved is either missing or empty"))
+		_, bucketErr := c.bucket.entry() // NoSuchBucket takes precedence
+		return cmp.Or[error](bucketErr, s3err.InvalidRequest("The x-amz-object-attributes header specifying the attributes to be retrieved is either missing or empty"))
 	}
 	for _, name := range wanted {
 		if !slices.Contains([]string{"ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"}, name) {

@@ -31,7 +31,7 @@ const (
 type request struct {
 	*gateway.Exchange
 	protocol *Protocol
-	op       *operation
+	op       *operation // nil until the request is routed
 
 	bucket    bucket
 	key       string // never cleaned
@@ -39,11 +39,11 @@ type request struct {
 	query     url.Values
 	header    http.Header // with the x-amz- parameters of a presigned URL; of a POST form, its fields
 
-	signed     signature.Request
-	user       gateway.User    // acts for the signer
-	form       *signature.Form // of PostObject
-	constraint string          // the location that CreateBucket asks for
-	reserved   bool            // the memory for a copy has been taken
+	signed     signature.Request // who has signed, and what that says of the body
+	user       gateway.User      // acts for the signer
+	form       *signature.Form   // of PostObject
+	constraint string            // the location that CreateBucket asks for
+	reserved   bool              // the memory for a copy has been taken
 	out        response
 }
 
@@ -87,7 +87,7 @@ func (c *request) serve() (err error) {
 	if err := cmp.Or(checkKeyText(c.key), c.checkFeatures()); err != nil {
 		return err
 	}
-	c.enter()
+	c.enter() // all further calls act for the signer
 	c.Admit(c.user)
 	if err := c.checkOwner("X-Amz-Expected-Bucket-Owner", c.bucket.name); err != nil {
 		return err
@@ -195,8 +195,8 @@ func (c *request) explain(err error) error {
 		}
 	}
 	if response := s3err.From(err); response.Is(s3err.ErrNoSuchKey) && !response.BucketExists || response.Is(s3err.ErrNoSuchUpload) {
-		_, lacking := c.bucket.entry()
-		return cmp.Or(lacking, err)
+		_, bucketErr := c.bucket.entry()
+		return cmp.Or(bucketErr, err)
 	}
 	return err
 }

@@ -63,13 +63,13 @@ func (f *Protocol) region() string { return cmp.Or(f.config.Region, signature.De
 func (f *Protocol) Serve(x *gateway.Exchange) error {
 	x.Context = client.WithoutLinks(x.Context) // symbolic links would lead out of the bucket that a URL was signed for
 	c := &request{Exchange: x, protocol: f, header: x.Request.Header, out: response{Exchange: x}}
-	c.out.values = c.out.firstValues[:0]
+	c.out.values = c.out.firstValues[:0] // room for the first header values, without an allocation
 	c.out.set("X-Amz-Request-Id", x.ID)
 	c.out.set("X-Amz-Id-2", x.ID)
 	if x.Request.Method == http.MethodGet || x.Request.Method == http.MethodHead {
 		c.out.set("Vary", "Origin") // else a cache would give a response without the headers of CORS to a page that needs them
 	}
-	if c.header[dfs.HeaderIdentity] != nil {
+	if c.header[dfs.HeaderIdentity] != nil { // the caller asks which cluster and directory this is
 		c.out.set(dfs.HeaderIdentity, f.gateway.Own.ClusterID()+" "+f.root.String())
 	}
 	err := c.serve()

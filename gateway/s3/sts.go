@@ -14,7 +14,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// STS shares the port of S3. The NameNodes verify tokens and issue credentials; this only translates.
+// STS, Amazon's Security Token Service, issues temporary credentials. It shares the port of S3.
+// The NameNodes verify tokens and issue credentials; this only translates.
 
 // isSTS tells whether the request is in the query protocol of STS and IAM.
 func (c *request) isSTS() bool {
@@ -64,7 +65,7 @@ func (c *request) respondSTS(request sts.Request, body []byte) ([]byte, error) {
 	if err := c.CheckQuorum(); err != nil {
 		return nil, err
 	}
-	if request.Action != sts.AssumeRoleWithWebIdentity {
+	if request.Action != sts.AssumeRoleWithWebIdentity { // that one has a token in place of a signature
 		if err := c.authenticateSTS(body); err != nil {
 			return nil, err
 		}

@@ -14,7 +14,7 @@ import (
 const (
 	versionHeader = "x-amz-version-id"
 	markerHeader  = "x-amz-delete-marker"
-	nullVersion   = "null"
+	nullVersion   = "null" // the ID of a version that was written without versioning
 )
 
 func (out *response) tellVersion(id string) {
@@ -124,7 +124,7 @@ func (b bucket) stateError(err error) error {
 // explainConflict has Amazon's words where versioning and object lock are in each other's way.
 func (b bucket) explainConflict(conflict error) string {
 	switch config, err := b.config(); {
-	case err != nil:
+	case err != nil: // the settings are unknown, so the NameNodes' words stay
 	case config.ObjectLock:
 		return "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed."
 	case config.Versioning != client.VersioningEnabled:

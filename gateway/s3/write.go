@@ -23,9 +23,9 @@ import (
 
 // commit says where an object, or a part of a multipart upload, is stored, and under which conditions.
 type commit struct {
-	key      string // of an object; "" for a part
-	path     string // of a part
-	expected expectation
+	key      string      // of an object; "" for a part
+	path     string      // of a part
+	expected expectation // what the NameNodes must find; see conditions.go
 	client.PutObjectOptions
 }
 
@@ -41,6 +41,8 @@ func (c *request) prepare(lock client.ObjectLock, want conditions) (out commit, 
 	out.Lock = lock
 	out.Match = out.expected.ObjectMatch
 	out.Overwrite = !out.expected.absent
+	// The request has listed ETags, but the object is absent and must stay so. Policies may therefore treat it as
+	// If-None-Match: *.
 	if out.expected.absent && out.expected.optimistic && want.noneMatch != "" { // it will replace nothing
 		c.restate("If-None-Match", "*")
 	}
@@ -66,7 +68,7 @@ func (b bucket) compose(to commit, parts []client.Part) (client.UploadResult, er
 // explainCommit translates the error of a commit into the S3 error for the condition or the lock that has failed.
 func (c *request) explainCommit(to commit, err error) error {
 	switch {
-	case to.expected.optimistic && errors.Is(err, client.ErrNoSuchKey):
+	case to.expected.optimistic && errors.Is(err, client.ErrNoSuchKey): // the object that the gateway has seen is gone
 		return errChangedMeanwhile
 	case to.expected.absent && errors.Is(err, client.ErrExists), to.expected.ObjectMatch != client.ObjectMatch{} && errors.Is(err, client.ErrConflict):
 		return c.bucket.failedCondition(to.key, "", to.expected)
@@ -117,11 +119,11 @@ var smallBodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // receive stores the body of the request, in chunks of least bytes or more.
 func (c *request) receive(to commit, body *content, m s3meta.Metadata, least int64) (made client.UploadResult, _ error) {
-	bound := body.size
+	bound := body.size // the most bytes that can come; negative if unknown
 	if sent := c.Request.ContentLength; bound < 0 && sent <= dfs.BlockSize {
 		bound = sent // of a form
 	}
-	allowance, err := c.AllowanceFor(c.user, bound, least)
+	allowance, err := c.AllowanceFor(c.user, bound, least) // memory for the upload
 	if err != nil {
 		return made, err
 	}
@@ -143,7 +145,7 @@ func (c *request) receive(to commit, body *content, m s3meta.Metadata, least int
 		streams := c.protocol.streams.Add(1)
 		defer c.protocol.streams.Add(-1)
 		if int(streams) < runtime.GOMAXPROCS(0) { // else no processor is left for it
-			body.md5 = hashBeside(body.md5)
+			body.md5 = hashBeside(body.md5) // computes the MD5 in another goroutine
 		}
 		to.Size, to.Describe = body.size, func() (client.Attributes, error) { return body.describe(m) }
 		to.ExactSize = true
@@ -191,7 +193,7 @@ func (c *request) postObject() error {
 		return err
 	}
 	promised.Algorithm = cmp.Or(promised.Algorithm, s3meta.CRC64NVME)
-	body, err := c.verified(c.form.File, -1, promised)
+	body, err := c.verified(c.form.File, -1, promised) // -1: the size is unknown
 	if err != nil {
 		return err
 	}

@@ -84,7 +84,7 @@ func (f *file) open(flags sftp.FileOpenFlags, free bool) (existed bool, _ error)
 		if f.beginUpload() == nil && f.mayPut {
 			return false, nil
 		}
-		f.upload, f.credit = nil, 0
+		f.upload, f.credit = nil, 0 // that has failed: undo it, and take the general way
 		clear(f.attributes)
 	}
 	opened, chunks, err := f.openStart()
@@ -105,7 +105,7 @@ func (f *file) open(flags sftp.FileOpenFlags, free bool) (existed bool, _ error)
 // openStart opens the file, but fetches only the start of a long list of chunks. It also returns the total number
 // of chunks.
 func (f *file) openStart() (opened *client.File, chunks int, err error) {
-	partial := false
+	partial := false // set if the client library asks which range is wanted
 	opened, err = f.s.user.OpenWith(f.ctx, f.path, client.OpenOptions{Range: func(client.Entry) client.Range {
 		partial = true
 		return client.Range{}
@@ -127,9 +127,9 @@ func (f *file) openStart() (opened *client.File, chunks int, err error) {
 // edit the file, because the file may be a lock that only one client must get.
 func (f *file) create(flags sftp.FileOpenFlags) error {
 	preflight := f.s.user.Preflight(f.ctx) // sshfs tells nobody of a rejection at the close
-	writes := preflight.Edit(f.path) == nil
+	mayEdit := preflight.Edit(f.path) == nil
 	var err error
-	if !writes {
+	if !mayEdit {
 		err = preflight.Put(f.path, client.Amount{}, false)
 	} else { // others may not see the directory
 		_, err = f.s.user.Stat(f.ctx, path.Dir(f.path))
@@ -137,11 +137,11 @@ func (f *file) create(flags sftp.FileOpenFlags) error {
 	if err != nil {
 		return err
 	}
-	f.appends = flags.Append && writes && !f.exclusive
+	f.appends = flags.Append && mayEdit && !f.exclusive
 	if err := f.beginUpload(); err != nil {
 		return err
 	}
-	if f.exclusive && writes {
+	if f.exclusive && mayEdit {
 		return f.needDraft()
 	}
 	return nil
@@ -149,7 +149,7 @@ func (f *file) create(flags sftp.FileOpenFlags) error {
 
 func (f *file) beginUpload() error {
 	f.entry, f.upload, f.attributes = client.Entry{Type: client.TypeFile, MTime: time.Now()}, new(upload), firstAttributes(f.s.request)
-	return f.admit(0, 0)
+	return f.admit(0, 0) // checks that one more file fits
 }
 
 // edit opens a draft over the stored file, and reserves the memory for its whole list of chunks. It takes ownership
@@ -260,9 +260,9 @@ func (f *file) write(p []byte, offset int64, appends bool) error {
 	if appends {
 		size = f.entry.Size + length
 	}
-	err := f.admit(length, size)
+	err := f.admit(length, size) // checks the space and the quotas
 	switch {
-	case err != nil:
+	case err != nil: // it does not fit
 	case uploads:
 		err = f.send(p)
 	case appends:
@@ -276,11 +276,14 @@ func (f *file) write(p []byte, offset int64, appends bool) error {
 	return f.fail(err)
 }
 
+// resized records a change of the content: the new size, and the present time in place of one that was set.
 func (f *file) resized(size int64) {
 	f.entry.Size, f.entry.MTime = size, time.Now()
 	delete(f.attributes, dfs.AttrMTime)
 }
 
+// uploadOptions returns the options for a new file of size bytes, -1 for unknown. Anchor 1 requires its directory to
+// exist.
 func (f *file) uploadOptions(size int64) client.UploadOptions {
 	describe := func() (client.Attributes, error) { return client.NewAttributes(f.attributes) }
 	return client.UploadOptions{Size: size, Overwrite: !f.exclusive && !f.appends, Anchor: 1, Describe: describe}
@@ -295,7 +298,7 @@ func (f *file) send(p []byte) error {
 			return nil
 		}
 		var err error
-		if u.allowance.Chunks == 0 {
+		if u.allowance.Chunks == 0 { // no memory is reserved yet
 			u.allowance, err = f.s.gateway.AllowanceFor(f.ctx, f.s.user, f.s.remote, -1, gateway.UnknownSizeChunk, func(undo func()) { u.undo = append(u.undo, undo) })
 			if err != nil {
 				return err
@@ -368,6 +371,7 @@ func (f *file) publish() error {
 	return f.failure
 }
 
+// commit merges the draft, or ends the upload. A draft that was rewritten from scratch may become an upload first.
 func (f *file) commit() (err error) {
 	if f.draft != nil && f.emptied && !f.exclusive && !f.gone {
 		if err := f.uploadIfReplaced(); err != nil {

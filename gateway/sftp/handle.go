@@ -49,18 +49,18 @@ func (s *session) OpenFile(r *sftp.Request) (sftp.WriterAtReaderAt, error) {
 func changes(flags sftp.FileOpenFlags) bool { return flags.Write || flags.Creat }
 
 func (s *session) open(ctx context.Context, name string, flags sftp.FileOpenFlags) (*file, error) {
-	reached, free, err := s.root.ReachFile(ctx, s.user, name)
+	reached, free, err := s.root.ReachFile(ctx, s.user, name) // free: the name does not exist yet
 	if err != nil {
 		return nil, err
 	}
 	full := reached.String()
-	f, existed := s.written(full), true
+	f, existed := s.written(full), true // share a file that the session is writing
 	if f == nil {
 		f = &file{s: s, ctx: ctx, name: name, path: full, writable: changes(flags), exclusive: flags.Excl, attributes: make(map[string]string), layout: s.layouts.Open(s.address)}
 		existed, err = f.open(flags, free)
 	}
 	switch f.handles++; {
-	case err != nil || !existed:
+	case err != nil || !existed: // nothing more to check
 	case flags.Creat && flags.Excl:
 		err = errExists(name)
 	case flags.Write:

@@ -92,7 +92,7 @@ func (s *session) describe(name string, follow bool) (sftp.ListerAt, error) {
 
 // stat shows a session its own changes.
 func (s *session) stat(ctx context.Context, name string, follow bool) (client.Entry, error) {
-	if s.file != nil {
+	if s.file != nil { // the request names a handle
 		return s.file.describe(ctx)
 	}
 	full, err := s.resolve(ctx, name, follow)
@@ -155,21 +155,21 @@ func (s *session) list(ctx context.Context, name string) (sftp.ListerAt, error) 
 	if err != nil {
 		return nil, err
 	}
-	own := make(map[string]client.Entry)
+	beingWritten := make(map[string]client.Entry) // by this session; they replace the cluster's entries
 	for _, f := range s.files {
 		if f.live() && path.Dir(f.path) == dir.Path {
-			own[path.Base(f.path)] = f.stat()
+			beingWritten[path.Base(f.path)] = f.stat()
 		}
 	}
 	l := &listing{s: s}
 	l.next, l.stop = iter.Pull2(func(yield func(client.Entry, error) bool) {
-		for _, e := range own {
+		for _, e := range beingWritten {
 			if !yield(e, nil) {
 				return
 			}
 		}
 		for e, err := range s.user.List(ctx, dir.Path) {
-			if _, shown := own[e.Name]; !shown && !yield(e, err) {
+			if _, shown := beingWritten[e.Name]; !shown && !yield(e, err) {
 				return
 			}
 		}

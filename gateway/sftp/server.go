@@ -27,9 +27,9 @@ const (
 	minSessions         = 128
 	minHandles          = 1024
 
-	loginTimeout = time.Minute // somebody may be looking for the key
-	lastTimeout  = time.Minute // for the requests of a client that has gone
-	pulse        = 30 * time.Second
+	loginTimeout = time.Minute      // somebody may be looking for the key
+	lastTimeout  = time.Minute      // for the requests of a client that has gone
+	pulse        = 30 * time.Second // between keepalives
 	acceptPause  = 100 * time.Millisecond
 
 	layoutBytes  = 128 << 20 // of memory, for the lists of chunks of open files
@@ -51,8 +51,8 @@ type Server struct {
 	hostKey ssh.Signer
 
 	logins, connections, sessions, handles *admission.Slots
-	layouts                                *admission.Budget
-	reading, writing                       *client.Scratch // apart, so that readers drive no writer to the disk
+	layouts                                *admission.Budget // see layoutBytes
+	reading, writing                       *client.Scratch   // apart, so that readers drive no writer to the disk
 }
 
 // New reads or makes the host key. Errors: dfs.Invalid.
@@ -89,7 +89,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 		case err == nil && s.logins.Take(admission.Address(conn.RemoteAddr().String())) == nil:
 			admission.BoundUnsent(conn)
 			connections.Go(func() { s.serve(ctx, conn) })
-		case err == nil:
+		case err == nil: // too many are logging in
 			_ = conn.Close() // nothing can be said before the handshake
 		case ctx.Err() != nil:
 			return nil
@@ -120,9 +120,9 @@ func (s *Server) serve(serving context.Context, conn net.Conn) {
 	c := &connection{Server: s, user: s.gateway.Anonymous, remote: conn.RemoteAddr().String()}
 	c.address = admission.Address(c.remote)
 
-	late := time.AfterFunc(loginTimeout, end)
+	loginTimer := time.AfterFunc(loginTimeout, end)
 	secure, channels, requests, err := ssh.NewServerConn(conn, c.config(ctx, conn))
-	late.Stop()
+	loginTimer.Stop()
 	if s.logins.Give(c.address); err != nil {
 		s.gateway.Logger.Debug("nobody has logged in", "face", protocolName, "address", c.remote, "error", err)
 		return
@@ -135,23 +135,23 @@ func (s *Server) serve(serving context.Context, conn net.Conn) {
 	} else { // keep the connection just long enough to tell the client why it is refused
 		defer time.AfterFunc(time.Second, end).Stop()
 	}
-	for wish := range channels {
+	for newChannel := range channels {
 		if full != nil {
-			c.turnAway(wish, full)
-		} else if wish.ChannelType() != "session" {
-			_ = wish.Reject(ssh.Prohibited, "this gateway serves only SFTP") // fails only when the connection is over
+			c.turnAway(newChannel, full)
+		} else if newChannel.ChannelType() != "session" {
+			_ = newChannel.Reject(ssh.Prohibited, "this gateway serves only SFTP") // fails only when the connection is over
 		} else if err := s.sessions.Take(c.address); err != nil {
-			c.turnAway(wish, err)
+			c.turnAway(newChannel, err)
 		} else {
-			tasks.Go(func() { c.serveChannel(serving, wish) })
+			tasks.Go(func() { c.serveChannel(serving, newChannel) })
 		}
 	}
 }
 
 // turnAway refuses a session because a limit is reached.
-func (c *connection) turnAway(wish ssh.NewChannel, full error) {
+func (c *connection) turnAway(newChannel ssh.NewChannel, full error) {
 	c.gateway.Record(&gateway.Record{Protocol: protocolName, Operation: "session", Code: codeOf(full), Err: full, Key: c.user.Name, Person: c.user.Person, Address: c.remote, Began: time.Now()})
-	_ = wish.Reject(ssh.ResourceShortage, dfs.MessageOf(full)) // fails only when the connection is over
+	_ = newChannel.Reject(ssh.ResourceShortage, dfs.MessageOf(full)) // fails only when the connection is over
 }
 
 // watch ends a connection whose other side has vanished. One that is only idle stays: it may be a mount.
@@ -162,7 +162,7 @@ func watch(ctx context.Context, conn ssh.Conn, end func()) {
 			return
 		case <-time.After(pulse):
 		}
-		unresponsive := time.AfterFunc(4*pulse, end)
+		unresponsive := time.AfterFunc(4*pulse, end)                   // two minutes for the response
 		_, _, _ = conn.SendRequest("keepalive@openssh.com", true, nil) // any response will do
 		unresponsive.Stop()
 	}
@@ -204,7 +204,7 @@ func (c *connection) login(ctx context.Context, conn net.Conn, name, password st
 	if _, err = admin.New(user.Client).Whoami(ctx, admin.Current); err != nil {
 		return err
 	}
-	ctx, user, err = c.gateway.Vouch(ctx, user, password, c.remote, true)
+	ctx, user, err = c.gateway.Vouch(ctx, user, password, c.remote, true) // lets policies see the client's address
 	if err == nil {
 		c.user, c.behalf = user, dfs.BehalfIn(ctx)
 	}
@@ -212,9 +212,9 @@ func (c *connection) login(ctx context.Context, conn net.Conn, name, password st
 }
 
 // serveChannel runs one SSH channel. The caller has taken a slot of c.sessions, which serveChannel gives back.
-func (c *connection) serveChannel(ctx context.Context, wish ssh.NewChannel) {
+func (c *connection) serveChannel(ctx context.Context, newChannel ssh.NewChannel) {
 	defer c.sessions.Give(c.address)
-	channel, requests, err := wish.Accept()
+	channel, requests, err := newChannel.Accept()
 	if err != nil {
 		return
 	}
@@ -223,6 +223,7 @@ func (c *connection) serveChannel(ctx context.Context, wish ssh.NewChannel) {
 	defer end()
 	begun := false
 	for request := range requests { // until the channel is closed
+		// The payload is the string "sftp" after its length. Only the first such request starts a session.
 		begins := !begun && request.Type == "subsystem" && string(request.Payload) == "\x00\x00\x00\x04sftp"
 		if _ = request.Reply(begins, nil); begins { // fails only when the channel is closed
 			begun = true

@@ -91,7 +91,7 @@ func (s *session) enter(request packet) packet {
 		return version()
 	case kindClose:
 		delete(s.files, subject)
-	case kindFstat, kindFsetstat:
+	case kindFstat, kindFsetstat: // the library passes on only the path, not the handle
 		s.file = s.files[subject]
 	case kindExtended:
 		if handle, _ := cutString(rest); subject == fsync {
@@ -191,6 +191,7 @@ func (s *session) writesBelow(dir string) bool {
 	return false
 }
 
+// occupies tells whether the session is writing a file at or below a path.
 func (s *session) occupies(full string) bool { return s.written(full) != nil || s.writesBelow(full) }
 
 // vacant is resolve for a path at which something is to be created. It fails if the session is writing a file
@@ -317,7 +318,7 @@ func (s *session) checkRename(ctx context.Context, r *sftp.Request, from, to str
 			return f.failure // or what is left of it would take the place of a good file
 		}
 	}
-	if !s.occupies(from) && !s.occupies(to) {
+	if !s.occupies(from) && !s.occupies(to) { // nothing would be published, so the NameNodes can decide
 		return nil
 	}
 	source, err := s.stat(ctx, r.Filepath, false)

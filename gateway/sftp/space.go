@@ -27,22 +27,23 @@ const (
 // bytes.
 func (f *file) admit(written, size int64) error {
 	f.uncommitted += written
+	// A change costs the bytes that it writes or those by which the file grows, whichever is more.
 	if f.credit -= max(written, size-f.entry.Size); f.credit > 0 || f.gone {
 		return nil
 	}
-	own := f.amount(size, written)
+	ofFile := f.amount(size, written)
 	f.credit = min(max(size, minCredit), maxCredit)
-	if f.checkWithCredit(own) == nil {
+	if f.checkWithCredit(ofFile) == nil {
 		return nil
 	}
-	return f.checkExactly(own)
+	return f.checkExactly(ofFile)
 }
 
 // amount returns what the file counts toward quotas with a size, after so many more bytes are written.
 func (f *file) amount(size, written int64) client.Amount {
 	amount := client.Amount{Bytes: size, Files: 1} // the NameNode knows the replication of a new file
 	if f.draft != nil {
-		amount.Raw = max(1, min(size, f.draft.Allocated()+written)*int64(f.entry.Replication))
+		amount.Raw = max(1, min(size, f.draft.Allocated()+written)*int64(f.entry.Replication)) // with all replicas
 	}
 	return amount
 }
@@ -60,21 +61,21 @@ func (f *file) rivals() map[*file]bool {
 
 // checkWithCredit checks the worst case: all files of the session use up their credit, and all count toward the
 // same quota.
-func (f *file) checkWithCredit(own client.Amount) error {
+func (f *file) checkWithCredit(amount client.Amount) error {
 	extra := f.credit
 	for other := range f.rivals() {
 		extra += other.entry.Size + max(0, other.credit)
-		own.Files++
+		amount.Files++
 	}
-	own.Bytes += extra
-	if own.Raw > 0 {
-		own.Raw += extra * int64(f.entry.Replication)
+	amount.Bytes += extra
+	if amount.Raw > 0 {
+		amount.Raw += extra * int64(f.entry.Replication)
 	}
-	return f.check(f.s.user.Preflight(f.ctx), own, f.uncommitted+extra)
+	return f.check(f.s.user.Preflight(f.ctx), amount, f.uncommitted+extra)
 }
 
 // checkExactly checks only what has been written so far, and takes the credit from all files of the session.
-func (f *file) checkExactly(own client.Amount) error {
+func (f *file) checkExactly(amount client.Amount) error {
 	preflight, unsent := f.s.user.Preflight(f.ctx), f.uncommitted
 	f.credit = 0
 	for other := range f.rivals() {
@@ -82,7 +83,7 @@ func (f *file) checkExactly(own client.Amount) error {
 		unsent += other.uncommitted
 		_ = preflight.Put(other.path, other.amount(other.entry.Size, 0), true) // it counts unless it is refused
 	}
-	return f.check(preflight, own, unsent)
+	return f.check(preflight, amount, unsent)
 }
 
 // check asks whether the amount fits the quotas, and whether the DataNodes have space for the unsent bytes.

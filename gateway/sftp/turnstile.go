@@ -37,8 +37,8 @@ type packet []byte
 
 func (p packet) kind() byte { return p[0] }
 
-// subject returns the string that follows the ID, which is a handle, a path or the name of an
-// extension, and what comes after it.
+// subject returns the string that follows the ID, which is a handle, a path or the name of an extension, and what
+// comes after it. The kind takes 1 byte and the ID 4.
 func (p packet) subject() (string, []byte) { return cutString(p[5:]) }
 
 func cutString(data []byte) (string, []byte) {
@@ -94,7 +94,7 @@ func (t *turnstile) receive() error {
 		return err
 	}
 	length := binary.BigEndian.Uint32(head[:])
-	if length < 5 || length > maxPacket {
+	if length < 5 || length > maxPacket { // at least a kind and an ID
 		return dfs.Errorf(dfs.Invalid, "a packet of %d bytes is not possible; send 5 to %d", length, maxPacket)
 	}
 	t.request = slices.Grow(append(t.request[:0], head[:]...), int(length))[:4+length]
@@ -106,7 +106,7 @@ func (t *turnstile) receive() error {
 func (t *turnstile) Write(p []byte) (int, error) {
 	t.response = append(t.response, p...)
 	if len(t.response) < 4 || len(t.response)-4 < int(binary.BigEndian.Uint32(t.response)) {
-		return len(p), nil
+		return len(p), nil // the response is not complete yet
 	}
 	t.leave(t.response[4:])
 	_, err := t.channel.Write(t.response)
@@ -130,7 +130,7 @@ func (t *turnstile) between(do func()) {
 
 // version returns the response to init. The library's own response would not announce fsync.
 func version() packet {
-	response := packet{kindVersion, 0, 0, 0, 3}
+	response := packet{kindVersion, 0, 0, 0, 3} // version 3, in four bytes
 	for _, extension := range []struct{ Name, Version string }{{"posix-rename@openssh.com", "1"}, {"statvfs@openssh.com", "2"}, {"hardlink@openssh.com", "1"}, {fsync, "1"}} {
 		response = append(response, ssh.Marshal(extension)...)
 	}
@@ -148,5 +148,5 @@ func statusOf(request packet, err error) packet {
 		errors.As(refused, &code) // as the library finds it
 		status.Code, status.Message = uint32(code), refused.Error()
 	}
-	return slices.Concat(packet{kindStatus}, request[1:5], ssh.Marshal(status))
+	return slices.Concat(packet{kindStatus}, request[1:5], ssh.Marshal(status)) // with the request's ID
 }

@@ -22,7 +22,8 @@ type state struct {
 	locks []client.HeldLock // that cover it
 }
 
-// checkIf evaluates the If header, and collects the tokens that it submits.
+// checkIf evaluates the If header of RFC 4918, and collects the tokens that it submits. The header has lists of
+// terms, each a lock token or an ETag; it holds if all terms of one list do.
 func (c *request) checkIf() error {
 	lists, err := parseIf(c.header("If"))
 	if err != nil || len(lists) == 0 {
@@ -60,6 +61,7 @@ func (c *request) lasts(terms []term, s state) bool {
 	return s.path == c.path || slices.ContainsFunc(terms, locked) || !slices.ContainsFunc(terms, func(t term) bool { return t.etag != "" })
 }
 
+// stateOf looks up the URL of a list; "" means the resource of the request.
 func (c *request) stateOf(url string) (s state, err error) {
 	if s.resource = c.resource; url != "" {
 		name, err := c.local(url)
@@ -76,7 +78,8 @@ func (c *request) stateOf(url string) (s state, err error) {
 }
 
 // evaluate tells whether all terms of a list hold. It does not stop at a false term, because a lock token counts as
-// submitted even in a list that does not hold.
+// submitted even in a list that does not hold. It adds those tokens, and the version that an ETag has matched, to
+// c.condition.
 func (c *request) evaluate(terms []term, s state) bool {
 	holds, tagged := true, false
 	for _, t := range terms {
@@ -103,7 +106,8 @@ func (c *request) submit(l client.HeldLock) {
 
 func (c *request) owns(l client.HeldLock) bool { return l.Key == c.user.Name || c.user.Name == "" }
 
-// checkUnchanged evaluates If-Match or else If-Unmodified-Since (RFC 9110, section 13.2.2).
+// checkUnchanged evaluates If-Match or else If-Unmodified-Since (RFC 9110, section 13.2.2). With either header, it
+// also makes the change depend on the version that it has seen.
 func (c *request) checkUnchanged() error {
 	holds := true
 	if tags := c.tags("If-Match"); tags != nil {

@@ -21,7 +21,8 @@ const (
 	releaseTimeout = 5 * time.Second
 )
 
-// tokenOf writes the number of a lock as a UUID, which is what clients expect.
+// tokenOf writes the number of a lock as a UUID, which is what clients expect: its upper 16 bits in the first group,
+// and its lower 48 in the last.
 func tokenOf(l client.HeldLock) string {
 	return fmt.Sprintf("opaquelocktoken:%08x-0000-8000-8000-%012x", l.Token>>48, l.Token&(1<<48-1))
 }
@@ -42,6 +43,8 @@ func covering(locks []client.HeldLock, path string) []client.HeldLock {
 
 func below(path, dir string) bool { return strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/") }
 
+// lock serves LOCK. With a body it takes a new lock, and creates an empty file if the path is free; without one it
+// refreshes a lock.
 func (c *request) lock() error {
 	info, given, err := c.document("lockinfo")
 	if err := cmp.Or(err, c.checkChange()); err != nil {
@@ -78,7 +81,7 @@ func (c *request) wantedLock(info node) (l client.HeldLock, err error) {
 	kind, _ := info.child("locktype")
 	_, write := kind.child("write")
 	_, exclusive := scope.child("exclusive")
-	if _, l.Shared = scope.child("shared"); !write || l.Shared == exclusive {
+	if _, l.Shared = scope.child("shared"); !write || l.Shared == exclusive { // it needs exactly one of the two scopes
 		return l, dfs.Errorf(dfs.Invalid, "lockinfo must have the locktype write, and the lockscope exclusive or shared")
 	}
 	if owner, ok := info.child("owner"); ok {

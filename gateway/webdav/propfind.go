@@ -48,8 +48,8 @@ func protected(name xml.Name) bool {
 // query is a PROPFIND, with what was fetched for it once and not for each entry.
 type query struct {
 	*request
-	names          []xml.Name
-	all, onlyNames bool
+	names          []xml.Name // the properties that are asked for by name
+	all, onlyNames bool       // allprop or propname; propname
 
 	lockable bool                         // the user may lock the resource of the request
 	locks    map[string][]client.HeldLock // by their path
@@ -116,7 +116,7 @@ func (q *query) parse() error {
 			q.names = append(q.names, property.name)
 		}
 	}
-	if q.all == named || len(q.names) > maxProperties {
+	if q.all == named || len(q.names) > maxProperties { // both forms, or neither
 		return dfs.Errorf(dfs.Invalid, "propfind must hold allprop, propname, or prop with %d properties at most", maxProperties)
 	}
 	return nil
@@ -152,7 +152,7 @@ func (q *query) fetchQuota() error {
 type member struct {
 	name     string
 	entry    client.Entry
-	lockable bool
+	lockable bool // the user may lock it
 }
 
 // write writes the response elements for a batch of entries.
@@ -230,7 +230,7 @@ func (q *query) response(m member) string {
 			found = append(found, empty(wanted))
 		case value != "":
 			found = append(found, value)
-		case i < len(q.names):
+		case i < len(q.names): // only what was asked for by name is reported as absent
 			absent = append(absent, empty(wanted))
 		}
 	}
@@ -305,6 +305,7 @@ func (q *query) live(m member, local string) (string, bool) {
 	return value, ok && e.Path == q.entry.Path
 }
 
+// locksOf returns the locks that cover a path: its own, and the deep locks of its ancestors.
 func (q *query) locksOf(full string) (locks []client.HeldLock) {
 	for at := full; len(q.locks) > 0; at = path.Dir(at) {
 		if locks = append(locks, q.locks[at]...); at == path.Dir(at) {

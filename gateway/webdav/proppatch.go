@@ -36,6 +36,7 @@ func (c *request) proppatch() error {
 		}
 	}
 	var statuses string
+	// A PROPPATCH is all or nothing: one protected property fails the others too.
 	if refused != nil {
 		statuses = propstat(http.StatusForbidden, refused, dfs.Errorf(dfs.Forbidden, "the server keeps this property; leave it out")) + propstat(http.StatusFailedDependency, others, nil)
 	} else if err := c.apply(p); errors.Is(err, client.ErrTooLarge) {

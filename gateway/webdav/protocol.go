@@ -100,10 +100,12 @@ func (f *Protocol) Serve(x *gateway.Exchange) (err error) {
 	if err := x.CheckQuorum(); err != nil {
 		return err
 	}
+	// Unlocked makes the NameNodes refuse a change that a lock covers, unless the request submits its token.
 	c := &request{Exchange: x, protocol: f, condition: client.Condition{Unlocked: true}}
 	if c.user, err = f.login(x); err != nil {
 		return err
 	}
+	// Vouch lets policies see the client's address, and whether it uses TLS.
 	_, password, _ := x.Request.BasicAuth()
 	if x.Context, c.user, err = f.gateway.Vouch(x.Context, c.user, password, x.Request.RemoteAddr, x.Request.TLS != nil); err != nil {
 		return err

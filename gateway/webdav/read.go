@@ -37,6 +37,7 @@ func (c *request) get() error {
 	if c.entry.IsDir() {
 		return c.browse()
 	}
+	// Reserve memory for the part of the file's list of chunks that the range needs.
 	share := float64(c.needed().Length) / float64(max(c.entry.Size, 1))
 	if err := c.Account.Take(c.Context, int64(share*float64(c.entry.Chunks))*gateway.ChunkRecord); err != nil { // held while it waits for an allowance, too
 		return err
@@ -62,7 +63,7 @@ func (c *request) get() error {
 	return c.send(file)
 }
 
-// notModified tells whether the client has the file already.
+// notModified tells whether the client has the file already: by If-None-Match (known), or else by If-Modified-Since.
 func (c *request) notModified() bool {
 	since, err := http.ParseTime(c.header("If-Modified-Since"))
 	return c.known() || c.header("If-None-Match") == "" && err == nil && !c.modified().After(since)
@@ -81,7 +82,7 @@ func (c *request) needed() client.Range {
 func (c *request) rangeOf(e client.Entry) (offset, length int64, status int) {
 	wanted := c.header("Range")
 	if only := c.header("If-Range"); only != "" && only != gateway.ETag(e) && only != httpTime(e.MTime) {
-		wanted = ""
+		wanted = "" // the file has changed, so all of it is sent
 	}
 	return parseRange(wanted, e.Size)
 }

@@ -32,7 +32,7 @@ func (c *request) put() error {
 	if err := cmp.Or(err, c.checkChange()); err != nil {
 		return err
 	}
-	least := size/dfs.MaxChunksPerFile + 1
+	least := size/dfs.MaxChunksPerFile + 1 // the smallest chunk size with which the file fits
 	if size < 0 {
 		least = gateway.UnknownSizeChunk
 	}
@@ -41,7 +41,7 @@ func (c *request) put() error {
 		return err
 	}
 	// The file is addressed by its path. With its inode, the commit would follow a pinned file to wherever it is
-	// moved meanwhile.
+	// moved meanwhile. Anchor 1 requires the parent directory to exist.
 	options := client.UploadOptions{Size: size, ExactSize: true, Overwrite: c.exists || c.header("If-None-Match") == "", Anchor: 1, If: c.condition}
 	if options.Attributes, err = lasting(c.entry.Attributes, c.header(mtimeHeader)); err != nil {
 		return err
@@ -217,7 +217,7 @@ func (c *request) move() error {
 }
 
 func (c *request) copy() error {
-	whole, err := c.deep()
+	deep, err := c.deep()
 	if err := cmp.Or(err, c.requireExists(), c.checkChange()); err != nil {
 		return err
 	}
@@ -229,10 +229,10 @@ func (c *request) copy() error {
 		_, err = c.user.Stat(c.Context, to.path.Parent().String())
 	}
 	switch {
-	case err != nil:
-	case whole || !c.entry.IsDir():
+	case err != nil: // the parent is missing, or cannot be seen
+	case deep || !c.entry.IsDir():
 		err = c.user.CopyAll(c.Context, c.path.String(), to.path.String(), how)
-	default:
+	default: // a directory with Depth 0
 		err = c.copyEmpty(to, how)
 	}
 	if err != nil {

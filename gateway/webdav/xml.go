@@ -80,7 +80,7 @@ func parseXML(text string) (node, error) {
 
 type parser struct {
 	*xml.Decoder
-	nodes int
+	nodes int // counted against maxNodes
 }
 
 // fill reads the children of an element, and its end.
@@ -122,7 +122,7 @@ func elementOf(start xml.StartElement) (node, error) {
 		switch {
 		case a.Name.Space == "xmlns" && a.Value == "":
 			return n, fmt.Errorf("the prefix %.40q has no namespace", a.Name.Local)
-		case a.Name.Space == "xmlns" || a.Name == xml.Name{Local: "xmlns"}:
+		case a.Name.Space == "xmlns" || a.Name == xml.Name{Local: "xmlns"}: // a declaration; write makes its own
 		case !validName(a.Name) || slices.ContainsFunc(n.attributes, func(b xml.Attr) bool { return a.Name == b.Name }):
 			return n, fmt.Errorf("the attribute %.40q has a bad name, or is there twice", a.Name.Local)
 		default:
@@ -146,6 +146,7 @@ func (n node) String() string {
 	return b.String()
 }
 
+// write writes the node inside an element whose default namespace is space.
 func (n node) write(b *strings.Builder, space string) {
 	if n.name.Local == "" {
 		b.WriteString(escape(n.text))

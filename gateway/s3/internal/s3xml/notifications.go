@@ -39,6 +39,7 @@ type keyFilter struct {
 
 type filterRule struct{ Name, Value string }
 
+// rule converts the notification. Its number, from 1, names a rule that has no ID.
 func (n *notification) rule(number int) (iam.Rule, error) {
 	kind := strings.TrimSuffix(n.XMLName.Local, "Configuration")
 	rule := iam.Rule{ID: cmp.Or(n.ID, fmt.Sprintf("rule-%d", number)), Kind: kind, Events: n.Events}
@@ -56,7 +57,7 @@ func (n *notification) rule(number int) (iam.Rule, error) {
 			return rule, s3err.InvalidArgument("A filter has at most one prefix and one suffix.", "FilterRule.Name", filter.Name)
 		}
 		*filters[name] = filter.Value
-		delete(filters, name)
+		delete(filters, name) // so that a second one is refused
 	}
 	return rule, nil
 }
@@ -80,7 +81,7 @@ func (d Notifications) Setting() (_ string, err error) {
 // FormatNotifications returns the document for rules.
 func FormatNotifications(rules []iam.Rule) (d Notifications) {
 	for _, rule := range rules {
-		arn := map[string]string{rule.Kind: rule.ARN}
+		arn := map[string]string{rule.Kind: rule.ARN} // only the field of the rule's kind gets the ARN
 		n := notification{XMLName: xml.Name{Local: rule.Kind + "Configuration"}, ID: rule.ID, Events: rule.Events, Queue: arn["Queue"], Topic: arn["Topic"], CloudFunction: arn["CloudFunction"]}
 		if rule.Prefix+rule.Suffix != "" {
 			n.Filter = new(keyFilter)

@@ -20,9 +20,9 @@ import (
 type schema struct {
 	children map[string]*schema // nil for an element that holds text
 	other    *schema            // of children with any other name; nil if there must be none
-	repeats  bool
-	number   bool
-	ignored  bool // it is Unknown, and the caller decides
+	repeats  bool               // it may occur several times in its parent
+	number   bool               // its text is an integer, so it must not be empty
+	ignored  bool               // it is Unknown, and the caller decides
 }
 
 var schemas sync.Map // of *schema, by reflect.Type
@@ -59,7 +59,7 @@ func buildSchema(t reflect.Type, begun map[reflect.Type]*schema) *schema {
 	for _, field := range reflect.VisibleFields(t) {
 		name, options, _ := strings.Cut(field.Tag.Get("xml"), ",")
 		switch {
-		case field.Anonymous, !field.IsExported(), field.Name == "XMLName":
+		case field.Anonymous, !field.IsExported(), field.Name == "XMLName": // no element of its own
 		case options == "chardata":
 			return &schema{}
 		case options == "any":

@@ -12,6 +12,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
+// These types mirror S3's XML documents for the settings of buckets and objects. A field Other collects unknown
+// elements, which the handler then refuses; a field Ignored collects those that do no harm.
+
 type OwnershipControls struct {
 	XMLName xml.Name `xml:"OwnershipControls"`
 	Rules   []struct {
@@ -91,6 +94,7 @@ func (r *LockRule) Parse() (out client.DefaultRetention, _ error) {
 		return out, nil
 	}
 	given := &r.DefaultRetention
+	// It needs a known mode, exactly one of Days and Years, and no unknown element.
 	if out.Mode = LockModes[given.Mode]; out.Mode == "" || (given.Days == nil) == (given.Years == nil) || len(r.Other)+len(given.Other) > 0 {
 		return out, s3err.ErrMalformedXML
 	}

@@ -60,7 +60,7 @@ func Decode(text []byte, into any) error {
 				return s3err.ErrMalformedXML
 			}
 			err = c.text(token)
-		case xml.Directive:
+		case xml.Directive: // such as DOCTYPE
 			return s3err.ErrMalformedXML
 		}
 		if err != nil {
@@ -116,6 +116,7 @@ func (t *Timestamp) UnmarshalText(text []byte) error { return (*time.Time)(t).Un
 // fast as encoding/xml, which would also replace the control characters in a key.
 type Writer []byte
 
+// NewDocument begins a document with its root element. Size is a guess at the bytes to come, to save allocations.
 func NewDocument(root string, size int) Writer {
 	w := append(make(Writer, 0, size+256), xml.Header+"<"...)
 	return append(append(w, root...), xmlNamespace+">"...)
@@ -124,6 +125,7 @@ func NewDocument(root string, size int) Writer {
 func (w *Writer) Begin(name string) { *w = append(append(append(*w, '<'), name...), '>') }
 func (w *Writer) End(name string)   { *w = append(append(append(*w, "</"...), name...), '>') }
 
+// Text writes an element with escaped text.
 func (w *Writer) Text(name, value string) {
 	w.Begin(name)
 	done := 0
@@ -140,6 +142,7 @@ func (w *Writer) Text(name, value string) {
 			escaped = "&quot;"
 		case r < ' ':
 			escaped = "&#x" + strconv.FormatInt(int64(r), 16) + ";"
+		// A byte that is not valid UTF-8 becomes the replacement character.
 		case r == utf8.RuneError && value[i:min(i+3, len(value))] != string(utf8.RuneError):
 			escaped = string(utf8.RuneError)
 		default:

@@ -31,9 +31,9 @@ type ChunkReader struct {
 	trailer string       // the name of the trailing header that was announced, or ""
 	Value   string       // the value of that trailing header, once Read has returned io.EOF
 
-	left      int64 // bytes of this chunk
-	signature string
-	end       error
+	left      int64  // unread bytes of this chunk
+	signature string // of this chunk
+	end       error  // what has ended the reading; io.EOF for success
 }
 
 func NewChunkReader(r io.Reader, p Payload, trailer string) *ChunkReader {
@@ -88,7 +88,7 @@ func (r *ChunkReader) beginChunk() error {
 			return s3err.ErrIncompleteBody
 		}
 	}
-	size, err := strconv.ParseUint(digits, 16, 40)
+	size, err := strconv.ParseUint(digits, 16, 40) // hexadecimal, below 1 TiB
 	switch {
 	case err != nil:
 		return s3err.ErrIncompleteBody
@@ -122,6 +122,7 @@ func (r *ChunkReader) readTrailer() error {
 		return err
 	case len(text) > maxTrailer:
 		return errMalformedTrailer
+	// It must end in an empty line, and have no carriage return without a line feed.
 	case text != "\r\n" && !strings.HasSuffix(text, "\n\r\n"), strings.Count(text, "\r") != strings.Count(text, "\r\n"):
 		return s3err.ErrIncompleteBody
 	}
@@ -138,7 +139,7 @@ func (r *ChunkReader) readTrailer() error {
 	}
 	var signed string
 	switch {
-	case len(lines) == 0 && r.trailer == "":
+	case len(lines) == 0 && r.trailer == "": // no trailer was announced, and none has come
 	case len(lines) != 1 || r.trailer == "" || r.kind == signedChunks:
 		return errMalformedTrailer
 	default:

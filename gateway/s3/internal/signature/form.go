@@ -77,7 +77,7 @@ func ReadForm(body io.Reader, contentType string) (*Form, error) {
 			return nil, errLongForm
 		case twice && !strings.HasPrefix(name, s3meta.UserPrefix):
 			return nil, s3err.InvalidArgument("A form may have a field only once.", name, "")
-		case twice:
+		case twice: // user metadata is joined, like repeated headers
 			f.Fields[name] = earlier + "," + string(value)
 		default:
 			f.Fields[name] = string(value)
@@ -129,13 +129,13 @@ func (r *Request) VerifyForm(f *Form) (err error) {
 		}
 	}
 	switch {
-	case f.hasAny("awsaccesskeyid", "signature"):
+	case f.hasAny("awsaccesskeyid", "signature"): // Signature Version 2
 		r.AuthType, r.Algorithm = inForm, "AWS"
 		err = r.verifyFormV2(f)
 	case f.hasAny("policy", "x-amz-algorithm", "x-amz-credential", "x-amz-date", "x-amz-signature"):
 		r.AuthType, r.Algorithm = inForm, scheme
 		err = r.verifyFormV4(f)
-	default:
+	default: // anonymous
 		return nil
 	}
 	if err != nil {

@@ -27,7 +27,7 @@ type formPolicy struct {
 
 type formCondition struct {
 	field, value string // the field in lower case
-	prefix       bool
+	prefix       bool   // starts-with; else eq
 	text         string // for the error
 }
 
@@ -158,6 +158,7 @@ func (p *formPolicy) apply(f *Form, bucket string, now time.Time) error {
 	}
 	fields := maps.Clone(f.Fields)
 	fields["bucket"] = bucket
+	// The policy and the signature's own fields need no condition.
 	covered := map[string]bool{"policy": true, "signature": true, "awsaccesskeyid": true, "x-amz-signature": true}
 	for _, condition := range p.conditions {
 		if covered[condition.field] = true; !condition.holds(fields[condition.field]) {

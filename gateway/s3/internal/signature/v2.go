@@ -34,7 +34,7 @@ func (r *Request) verifyHeaderV2(authorization string) error {
 	}
 	date := r.Header.Get("Date")
 	if r.Header.Get("X-Amz-Date") != "" {
-		date = ""
+		date = "" // X-Amz-Date is signed among the headers instead
 	}
 	return r.verifyV2(credential[len("AWS "):], signature, r.stringsToSignV2(date)...)
 }
@@ -54,7 +54,7 @@ func (r *Request) verifyQueryV2() error {
 	case time.Now().Unix() >= end:
 		return expired(time.Unix(max(end, 0), 0))
 	}
-	if err := r.adoptParameters(); err != nil {
+	if err := r.adoptParameters(); err != nil { // its x-amz- parameters count as headers
 		return err
 	}
 	defer r.dropEmptyCRC32()
@@ -106,7 +106,7 @@ func (r *Request) stringsToSignV2(date string) []string {
 	var parameters []string
 	for _, name := range slices.Sorted(maps.Keys(r.Query)) {
 		switch value := r.Query.Get(name); {
-		case (name == "" || name != r.Subresource) && !slices.Contains(SignedByV2, name):
+		case (name == "" || name != r.Subresource) && !slices.Contains(SignedByV2, name): // not signed
 		case value == "":
 			parameters = append(parameters, name)
 		default:

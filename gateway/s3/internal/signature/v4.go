@@ -22,18 +22,18 @@ const (
 	scheme      = "AWS4-HMAC-SHA256"
 	stampLayout = "20060102T150405Z"
 	dayLayout   = "20060102"
-	emptyHash   = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
-	maxRegion   = 255              // bytes
-	maxExpires  = 7 * 24 * 60 * 60 // seconds
+	emptyHash   = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855" // the SHA-256 of no bytes
+	maxRegion   = 255                                                                // bytes
+	maxExpires  = 7 * 24 * 60 * 60                                                   // seconds
 )
 
 // signatureV4 is a signature of Version 4, as parsed from a header, a URL or a form.
 type signatureV4 struct {
 	accessKey, day, region string
 	scope                  string // DAY/REGION/SERVICE/aws4_request
-	stamp                  string
+	stamp                  string // the time of signing, in stampLayout
 	headers                string // names, with semicolons between
-	value                  string
+	value                  string // the signature itself, in hex
 }
 
 // parseCredential reads ACCESSKEY/DAY/REGION/SERVICE/aws4_request into s, from the end, because an access key may
@@ -104,6 +104,7 @@ func parseAuthorization(text, service string) (s signatureV4, _ error) {
 			s.value = value
 		}
 	}
+	// Find the first component that is empty.
 	switch "" {
 	case credential:
 		return s, malformedHeader("missing Credential.")
@@ -174,6 +175,7 @@ func (r *Request) verifyQueryV4() error {
 	if mistake = cmp.Or(mistake, r.regionMistake(s.region)); mistake != "" {
 		return badQuery("Error parsing the X-Amz-Credential parameter; " + mistake)
 	}
+	// From adoptParameters on, the URL's x-amz- parameters count as headers.
 	if err := cmp.Or(s.checkLifetime(get("X-Amz-Expires")), r.adoptParameters()); err != nil {
 		return err
 	}
@@ -218,8 +220,8 @@ func (s *signatureV4) checkLifetime(expires string) error {
 // returns the signing key.
 func (r *Request) verifyV4(s *signatureV4, hashes ...string) (key []byte, _ error) {
 	forms := r.signedForms(hashes)
-	unsigned := checkAllSigned(r.HTTP.Header, s.headers)
-	texts := make([]string, 0, 4) // each is made when it is first needed
+	unsigned := checkAllSigned(r.HTTP.Header, s.headers) // an error if a header lacks the signature that it needs
+	texts := make([]string, 0, 4)                        // each is made when it is first needed
 	signed, err := r.identify(s.accessKey, func(secret string) bool {
 		key = r.signingKey(secret, s.scope)
 		for i := 0; unsigned == nil && i < len(forms); i++ {

@@ -126,7 +126,7 @@ func (r *Request) Verify() (err error) {
 	case isPresignedV2(r.Query):
 		r.AuthType, r.Algorithm = inQuery, "AWS"
 		err = r.verifyQueryV2()
-	case authorization == "" || r.gateway.Keyless():
+	case authorization == "" || r.gateway.Keyless(): // anonymous, or nothing to check against
 	case strings.HasPrefix(authorization, "AWS "):
 		r.AuthType, r.Algorithm = inHeader, "AWS"
 		err = r.verifyHeaderV2(authorization)
@@ -165,7 +165,7 @@ func checkPayloadHash(hash string) error {
 // CheckChunked refuses aws-chunked unless the operation streams and its chunks can be verified.
 func (r *Request) CheckChunked(streams bool) error {
 	switch {
-	case !r.Payload.Chunked():
+	case !r.Payload.Chunked(): // a plain body
 	case !streams:
 		return s3err.InvalidRequest("The value of x-amz-content-sha256 header is invalid.")
 	case r.Payload.Hash != unsignedChunks && r.Payload.signer == nil && !r.gateway.Keyless():
@@ -271,7 +271,7 @@ func (r *Request) identify(accessKey string, signs func(secret string) bool) (bo
 		err = s3err.InvalidAccessKey(accessKey)
 	}
 	switch {
-	case !found && err == nil:
+	case !found && err == nil: // no secret matches; see whether the client has cut one short
 		_, cut, err := r.gateway.FindSigner(accessKey, func(secret string) bool { return len(secret) > cutLength && signs(secret[:cutLength]) })
 		if cut && err == nil {
 			return false, errCutSecret

@@ -105,6 +105,7 @@ func merge(query url.Values, body string) (map[string]string, error) {
 
 func (r *Request) set(name, value string) error {
 	switch {
+	// Nothing to set: the action itself, a part of the signature, or an empty list.
 	case name == "Action", signature.IsAmzName(name), value == "" && slices.Contains(lists, name):
 		return nil
 	case name == "Version" && value == version:
