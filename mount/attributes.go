@@ -31,6 +31,7 @@ func inodeOf(entry client.Entry) uint64 {
 	return entry.Inode ^ uint64(crc32.ChecksumIEEE([]byte(inodes.SnapshotOf(entry.Path))))<<31
 }
 
+// number parses a numeric attribute, and returns otherwise if it is missing or malformed.
 func number(entry client.Entry, name string, base int, otherwise uint32) uint32 {
 	text, _ := entry.Attributes.Get(name)
 	return parseNumber(text, base, otherwise)
@@ -63,20 +64,21 @@ func (fs *fileSystem) attrIn(v inodes.View) fuse.Attr {
 	attr := fuse.Attr{
 		Ino:     cmp.Or(v.Ino, inodeOf(entry)),
 		Size:    uint64(entry.Size),
-		Blocks:  uint64(entry.Size-entry.Holes+511) / 512,
+		Blocks:  uint64(entry.Size-entry.Holes+511) / 512, // of 512 bytes, rounded up
 		Blksize: blockSizeOf(entry),
 		Mode:    inodes.TypeOf(entry) | shownMode(v),
 		Owner:   fs.ids.shown(fs.storedOwner(v)),
 		Rdev:    uint32(unix.Mkdev(special.Major, special.Minor)),
 		Nlink:   uint32(max(1, entry.Links)), // of a directory, 1 tells find that subdirectories are not counted
 	}
-	if entry.Path == "/"+dfs.SnapshotDir+"/"+entry.Name && dfs.IsUndoSnapshot(entry.Name) { // others may share an admin's mount
+	// An undo snapshot shows as private to the mount's owner, because other users may share an admin's mount.
+	if entry.Path == "/"+dfs.SnapshotDir+"/"+entry.Name && dfs.IsUndoSnapshot(entry.Name) {
 		attr.Mode, attr.Owner = syscall.S_IFDIR|0o700, fs.owner
 	}
 	switch {
 	case info.Deleted:
 		attr.Nlink = 0
-	case entry.IsDir() && info.Subdirectories >= 0:
+	case entry.IsDir() && info.Subdirectories >= 0: // its name, its ".", and the ".." of each subdirectory
 		attr.Nlink = uint32(2 + info.Subdirectories)
 	}
 	if entry.Type == client.TypeSymlink {
@@ -131,7 +133,7 @@ func (fs *fileSystem) firstAttributes(at name, owner fuse.Owner, what newNode) (
 // combine the new size with the old last page, and read zeros. The caller must not hold the file's lock.
 func (fs *fileSystem) catchUp(n *node) inodes.View {
 	v := fs.nodes.View(n)
-	if v.Behind {
+	if v.Behind { // the write buffer has yet to follow a newer version
 		if f := fs.nodes.FileOf(n); f.TryTake() {
 			f.Follow()
 			f.Give()
@@ -209,6 +211,7 @@ func (fs *fileSystem) restat(ctx context.Context, n *node) error {
 	switch {
 	case err == nil && fs.nodes.Refresh(n, info, requestedAt):
 		return nil
+	// It is gone, or another inode has its place.
 	case err == nil || missing(err) || errors.Is(err, client.ErrConflict) || err == syscall.ESTALE:
 		if n.ID != inodes.RootID {
 			fs.nodes.NotFound(n)
@@ -227,7 +230,7 @@ func (fs *fileSystem) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.A
 		out.Attr = fs.attrIn(v)
 		out.SetTimeout(v.Valid)
 	}()
-	set := func(ctx context.Context, t try) error {
+	set := func(ctx context.Context, t try) error { // for try, see paths.go
 		if err := fs.checkPath(t, f.Node); err != nil {
 			return err
 		}
@@ -333,7 +336,8 @@ func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string
 		return err
 	}
 	var result inodes.Touched
-	if !info.Deleted || f.State() != openfile.Closed || fs.orphans.has(n) { // else only this mount knows it still
+	// A deleted file that nothing pins is known only to this mount, so the change stays local.
+	if !info.Deleted || f.State() != openfile.Closed || fs.orphans.has(n) {
 		result, err = fs.cluster.SetAttributes(ctx, at, checked, remove)
 	}
 	if errors.Is(err, client.ErrTooLarge) {

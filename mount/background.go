@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	defaultRound    = 250 * time.Millisecond
-	defaultMaxNodes = 1 << 17
+	defaultRound    = 250 * time.Millisecond // the period of the background tasks; see every
+	defaultMaxNodes = 1 << 17                // beyond which prune has the kernel forget nodes
 	appendInterval  = 750 * time.Millisecond // plus one round, this commits an append within a second
 	restRounds      = 40                     // after which the memory of a file that nobody reads is freed
 	ownerRounds     = 40                     // after which the directories above the root are asked for their owners again
@@ -37,7 +37,7 @@ func (fs *fileSystem) background() {
 		fs.orphans.releaseForgotten()
 		fs.session.unpinIdle(fs.ctx)
 	})
-	fs.every(func(int) { fs.session.Term() })
+	fs.every(func(int) { fs.session.Term() }) // Term notices when the machine has slept
 	slots := make(chan struct{}, maxTending)
 	fs.every(func(round int) { fs.tend(slots, round%restRounds == 0) })
 	fs.every(func(int) { fs.prune() })
@@ -52,11 +52,11 @@ func (fs *fileSystem) background() {
 		})
 	}
 	fs.running.Go(fs.awaitFence)
-	fs.running.Go(fs.cluster.Run)
+	fs.running.Go(fs.cluster.Run) // asks for delegations
 	if fs.config.CommitInterval > 0 {
 		fs.running.Go(fs.commitMappings)
 	}
-	if fs.config.AttrTimeout >= 3*minPoll {
+	if fs.config.AttrTimeout >= 3*minPoll { // a poll waits a third of AttrTimeout
 		fs.running.Go(fs.watch)
 	}
 }
@@ -117,6 +117,7 @@ func (fs *fileSystem) tend(slots chan struct{}, rest bool) {
 		}
 		retries, refreshes := f.RetryDue(), fs.nodes.Due(n, fs.config.round)
 		commits := f.State() == openfile.Dirty && fs.commitDue(n)
+		// Skip a file that needs nothing, or that an earlier round is still working on.
 		if !commits && !retries && !refreshes && fs.nodes.View(n).Outdated == 0 || !f.tending.CompareAndSwap(false, true) {
 			continue
 		}
@@ -140,6 +141,8 @@ func (fs *fileSystem) tend(slots chan struct{}, rest bool) {
 	}
 }
 
+// commitDue tells whether the oldest change has waited long enough. It is one round early, so that the commit begins
+// within CommitInterval.
 func (fs *fileSystem) commitDue(n *node) bool {
 	_, waited, appends := fs.nodes.Ages(n)
 	interval := fs.config.CommitInterval

@@ -86,7 +86,7 @@ func (b *backlog) isWaiting() bool {
 // writeMapped accepts mapped pages that the kernel writes back. It takes ownership of data.
 func (fs *fileSystem) writeMapped(h *handle, offset int64, data []byte) error {
 	h.everMapped.Store(true)
-	done := h.refills.request(pagesOf(offset, len(data)))
+	done := h.refills.request(pagesOf(offset, len(data))) // the kernel holds these pages until the response; see refills.go
 	defer done()
 	h.refills.overlay(offset, data) // now, since the write under way may end before these pages get the lock
 	w := &mappedWrite{Data: data, Offset: offset, Mapped: true, Forced: true, Since: *h.cleanAt.Load(), through: h}
@@ -97,7 +97,7 @@ func (fs *fileSystem) writeMapped(h *handle, offset int64, data []byte) error {
 	fs.barrier.enter() // only now that the barrier finds the write in the backlog
 	defer fs.barrier.leave()
 	ctx := fs.ctx
-	if fits {
+	if fits { // else the kernel waits without a timeout
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, slowRequest)
 		defer cancel()
@@ -109,6 +109,7 @@ func (fs *fileSystem) writeMapped(h *handle, offset int64, data []byte) error {
 	if err != openfile.ErrLeftRunning || fs.ctx.Err() != nil {
 		return err
 	}
+	// The write has waited for slowRequest. Acknowledge it; it stays in line for the file's lock.
 	h.backlog.setOverdue()
 	return nil
 }

@@ -26,7 +26,7 @@ import (
 const (
 	minorOfLinux616 = 44 // of the FUSE protocol
 
-	barrierRounds = 40
+	barrierRounds = 40 // of await; with the pauses about a second
 	barrierPolls  = 20 // of a round
 	barrierPoll   = 100 * time.Microsecond
 	barrierPause  = 20 * time.Millisecond // between rounds, for the responses that were held
@@ -43,13 +43,13 @@ type barrier struct {
 	connection connection
 	log        hclog.Logger
 
-	entered, left atomic.Int64 // requests; one that is not counted only prolongs the wait
+	entered, left atomic.Int64 // requests begun and ended; one that is not counted only prolongs the wait
 	responses     sync.RWMutex // locked to hold them, so that busy programs send no further requests
 }
 
 // open opens the mount's directory in fusectl, which has the kernel's count. Call it before the first request.
 func (b *barrier) open(m mounted, log hclog.Logger) {
-	name := strings.TrimPrefix(m.device, "0:")
+	name := strings.TrimPrefix(m.device, "0:") // fusectl names a mount by its minor device number
 	dir, err := os.OpenRoot("/sys/fs/fuse/connections/" + name)
 	if err != nil {
 		dir, err = openInFusectl(name)

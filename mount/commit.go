@@ -20,6 +20,7 @@ func (fs *fileSystem) Flush(_ <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	if h == nil {
 		return fuse.EBADF
 	}
+	// Return at once if there is nothing to commit or unlock, or if the commit may go on in the background.
 	if h.Idle(h.Handle, h.everMapped.Load()) || h.CloseLater(h.Handle) {
 		return fuse.OK
 	}
@@ -35,7 +36,7 @@ func (fs *fileSystem) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
 		return
 	}
 	id := in.Fh
-	if committed := h.LateClose(); committed != nil {
+	if committed := h.LateClose(); committed != nil { // a background commit holds the file's lock
 		fs.running.Go(func() {
 			<-committed
 			_ = fs.release(fs.ctx, id, h) // it fails only when the mount has ended
@@ -53,8 +54,8 @@ func (fs *fileSystem) release(ctx context.Context, id uint64, h *handle) error {
 	})
 }
 
-// Fsync implements fuse.RawFileSystem. As on Linux, each handle hears of a loss that happens while it is open,
-// and a later one if no fsync has reported it. It also waits for all that a delegation has queued.
+// Fsync implements fuse.RawFileSystem. As on Linux, a loss of writes is reported to each handle that is open then, and
+// to a later handle if no fsync has reported it. Fsync also waits for all that a delegation has queued.
 func (fs *fileSystem) Fsync(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	h := fs.handles.get(in.Fh)
 	if h == nil {
@@ -81,7 +82,7 @@ func (fs *fileSystem) FsyncDir(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status 
 		switch {
 		case in.NodeId != inodes.RootID:
 			return fs.settle(ctx, fs.nodes.Get(in.NodeId), openfile.Linked)
-		case programOf(in.Pid) == "sync":
+		case programOf(in.Pid) == "sync": // sync(1) hears of losses separately from other programs
 			return fs.files.Sync(ctx, openfile.SyncCommand)
 		}
 		return fs.files.Sync(ctx, openfile.RootFsync)
@@ -111,7 +112,7 @@ func (fs *fileSystem) settle(ctx context.Context, n *node, how openfile.Naming) 
 // finish is the last work of a mount that the kernel has let go of.
 func (fs *fileSystem) finish(ctx context.Context) error {
 	err := fs.files.Finish(ctx)
-	_, suspended := fs.cluster.Suspend(ctx) // for good
+	_, suspended := fs.cluster.Suspend(ctx) // returns all delegations, and is never resumed
 	return errors.Join(err, suspended)
 }
 
@@ -129,7 +130,7 @@ func (fs *fileSystem) end(store func(context.Context) error) error {
 		err = errors.Join(err, f.Abandon())
 		f.Give()
 	}
-	var busy []*file
+	var busy []*file                                    // whose lock a commit still holds
 	_ = fs.await(nil, func(ctx context.Context) error { // the chunks that were sent ahead can be read back only now
 		context.AfterFunc(ctx, fs.cancel)
 		for _, n := range fs.nodes.OpenNodes() {

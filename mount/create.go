@@ -18,7 +18,7 @@ import (
 // among all clients. Under a write delegation, that is before anybody else can look.
 func (fs *fileSystem) Create(_ <-chan struct{}, in *fuse.CreateIn, text string, out *fuse.CreateOut) fuse.Status {
 	at := name{Dir: fs.nodes.Get(in.NodeId), Name: text}
-	t := fs.beginTry(in.Pid, at)
+	t := fs.beginTry(in.Pid, at) // see paths.go for the two tries
 	t.previous.drop()
 	status := fs.serve(&in.InHeader, func(ctx context.Context) error {
 		for range openTries {
@@ -26,7 +26,7 @@ func (fs *fileSystem) Create(_ <-chan struct{}, in *fuse.CreateIn, text string, 
 			switch {
 			case errors.Is(err, client.ErrForbidden) && canUpload(in.Flags):
 				return syscall.EACCES // the uploader tries next, and logs its own rejection
-			case in.Flags&syscall.O_EXCL != 0:
+			case in.Flags&syscall.O_EXCL != 0: // the first result stands
 				return err
 			case errors.Is(err, client.ErrExists): // somebody else was faster
 				if err = fs.openInstead(ctx, in, at, out); !missing(err) {
@@ -73,18 +73,18 @@ func (fs *fileSystem) plainlyAllowed(in *fuse.CreateIn, dir, n *node) bool {
 	attr := fs.attrIn(view)
 	rights := attr.Mode
 	switch {
-	case attr.Uid == in.Uid:
+	case attr.Uid == in.Uid: // the owner's bits
 		rights >>= 6
 	case fs.attrOf(dir).Mode&syscall.S_ISVTX != 0: // see protected_regular in proc_sys_fs(5)
 		return false
 	case capable(in.Caller, unix.CAP_DAC_OVERRIDE):
 		return true
-	case aclOf(view.Entry, xattrAccessACL) != nil:
+	case aclOf(view.Entry, xattrAccessACL) != nil: // left to the kernel
 		return false
 	case attr.Gid == in.Gid || slices.Contains(statusField(in.Pid, "Groups"), decimal(attr.Gid)):
-		rights >>= 3
+		rights >>= 3 // the group's bits
 	default:
-		rights &= rights >> 3 // the groups of the caller may be unknown
+		rights &= rights >> 3 // what both group and others may: the caller's groups may be unknown
 	}
 	var needed uint32
 	if in.Flags&syscall.O_ACCMODE != syscall.O_WRONLY {
@@ -98,7 +98,7 @@ func (fs *fileSystem) plainlyAllowed(in *fuse.CreateIn, dir, n *node) bool {
 
 // Tmpfile implements fuse.RawFileSystem.
 func (fs *fileSystem) Tmpfile(_ <-chan struct{}, in *fuse.CreateIn, out *fuse.CreateOut) fuse.Status {
-	if fs.session.current() == 0 {
+	if fs.session.current() == 0 { // only a pin keeps a file without a name
 		return fuse.ENOTSUP
 	}
 	return fs.serve(&in.InHeader, func(ctx context.Context) error { return fs.create(ctx, try{}, in, "", out) })

@@ -25,7 +25,7 @@ var buffers = sync.Pool{New: func() any { return new([maxRequest]byte) }}
 // pendingWrite is a copy of a request to write, which it may outlast.
 type pendingWrite struct {
 	openfile.Write
-	dropsSetID bool
+	dropsSetID bool // the write must clear the set-user-ID and set-group-ID bits
 	by         fuse.Caller
 	// decided settles the race between the write and a request that gives up waiting for it. If fileSystem.write
 	// sets it first, the bytes go to the write buffer. If submit sets it first, the write is dropped.
@@ -42,10 +42,11 @@ func (fs *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (u
 	if h == nil {
 		return 0, fuse.EBADF
 	}
-	if in.WriteFlags&fuse.WRITE_CACHE != 0 {
+	if in.WriteFlags&fuse.WRITE_CACHE != 0 { // the kernel writes back mapped pages
 		return uint32(len(data)), fs.status(fs.writeMapped(h, offset, bytes.Clone(data)))
 	}
 	appends, cached := in.Flags&syscall.O_APPEND != 0, !h.Direct && in.Flags&syscall.O_DIRECT == 0
+	// Until the response, a read may refill a dropped page without this write: see refills.go.
 	defer h.refills.reset()
 	if !appends {
 		h.refills.beginWrite(offset, data)
@@ -58,7 +59,7 @@ func (fs *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (u
 	}
 	var n int
 	status := fs.serve(&in.InHeader, func(ctx context.Context) (err error) {
-		forced := h.State() == openfile.Held && mustNotFail()
+		forced := h.State() == openfile.Held && mustNotFail() // Held: the cluster refuses the file's commits for now
 		n, err = fs.submit(ctx, h, in, data, forced)
 		if n == 0 && err != nil && !forced && ctx.Err() == nil && mustNotFail() {
 			n, err = fs.submit(ctx, h, in, data, true)
@@ -106,11 +107,11 @@ func (fs *fileSystem) submit(ctx context.Context, h *handle, in *fuse.WriteIn, d
 	if !w.decided.Swap(true) {
 		return 0, err
 	}
-	h.overdue.Store(w)
+	h.overdue.Store(w) // reads take the file's lock until w has ended
 	switch {
 	case !buffered:
 		return 0, err // its result is not known
-	case w.responded.Swap(true):
+	case w.responded.Swap(true): // it has just finished
 		return n, failure
 	}
 	return len(data), nil // the write buffer waits for the cluster, and is going to have the bytes
@@ -231,6 +232,7 @@ const minClone = 256 << 10
 // CopyFileRange implements fuse.RawFileSystem. After EOPNOTSUPP the kernel copies the bytes itself.
 func (fs *fileSystem) CopyFileRange(_ <-chan struct{}, in *fuse.CopyFileRangeIn) (written uint32, _ fuse.Status) {
 	source, target := fs.handles.get(in.FhIn), fs.handles.get(in.FhOut)
+	// One call copies less than 2 GiB, in whole multiples of maxRequest.
 	from, to, length := int64(in.OffIn), int64(in.OffOut), int64(min(in.Len, math.MaxInt32&^(maxRequest-1)))
 	switch {
 	case source == nil || target == nil:

@@ -95,7 +95,8 @@ func (f *fence) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer []byte
 	return f.RawFileSystem.Read(interrupted, in, buffer)
 }
 
-// Write implements fuse.RawFileSystem. Mapped pages pass, so that they are saved: their stores have succeeded.
+// Write implements fuse.RawFileSystem. Mapped pages pass, so that they are saved locally: the program has already
+// changed them in memory, and cannot be told of a failure.
 func (f *fence) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
 	if isClosed(f.fenced) && in.WriteFlags&fuse.WRITE_CACHE == 0 {
 		return 0, fuse.EIO

@@ -34,17 +34,17 @@ func streamsFor(memory int64) int {
 	return int(min(max(memory/memoryOfEach, fewest), most))
 }
 
-// fileSystem answers the kernel. Its parts own the state that changes.
+// fileSystem answers the kernel. Its parts own the state that changes; doc.go says what each is for.
 type fileSystem struct {
 	fuse.RawFileSystem // returns ENOSYS for the other requests, for which the kernel has fallbacks
 
 	c        *client.Client
-	requests inodes.Client
+	requests inodes.Client   // requests that go around the delegations
 	ctx      context.Context // ends with the mount
 	config   Config
 	log      hclog.Logger
-	owner    fuse.Owner // of all that has none, and inherits none, in the IDs of the cluster
-	ids      idMap
+	owner    fuse.Owner         // of all that has none, and inherits none, in the IDs of the cluster
+	ids      idMap              // between the cluster's user and group IDs and the local ones
 	cancel   context.CancelFunc // ends ctx
 	fenced   <-chan struct{}    // closed when the cluster refuses the mount for good; see fence.go
 
@@ -60,20 +60,20 @@ type fileSystem struct {
 	prefetcher *prefetcher
 	uploads    *uploader
 
-	cluster  *delegation.Delegator
+	cluster  *delegation.Delegator // the cluster, behind the mount's delegations
 	nodes    *inodes.Table[file]
 	session  *session
-	files    *openfile.Mount[file]
+	files    *openfile.Mount[file] // what all open files share
 	handles  registry[handle]
-	listings registry[listing]
+	listings registry[listing] // open directories
 	offsets  offsetCache
 	orphans  orphans
 	retries  retries
 	pacer    pacer
 	barrier  barrier
-	watched  atomic.Uint64 // the log index up to which changes were taken in; 0 for none
-	stopped  atomic.Bool   // by Config.Stop
-	outages  waiting.OutageMonitor
+	watched  atomic.Uint64         // the log index up to which changes were taken in; 0 for none
+	stopped  atomic.Bool           // by Config.Stop
+	outages  waiting.OutageMonitor // times how long the cluster has been unavailable
 
 	drainReason atomic.Pointer[string] // see reasonAttribute; may be nil
 	running     sync.WaitGroup         // work that no request waits for
@@ -92,7 +92,7 @@ func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *clie
 	if !entry.IsDir() {
 		return nil, dfs.Errorf(dfs.NotDirectory, "%s is not a directory, and only a directory can be mounted", config.Root)
 	}
-	if entry.Closed {
+	if entry.Closed { // private, and this key has no access
 		return nil, entry.Refusal()
 	}
 	ids, err := idMapOf(ctx, c, config)

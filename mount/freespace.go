@@ -47,7 +47,7 @@ func (fs *fileSystem) freeSpaceAt(ctx context.Context, n *node) (client.Room, er
 	if code := dfs.CodeOf(err); dfs.Hidden(err) || code == dfs.NotDirectory || code == dfs.IsSymlink {
 		return whole, nil
 	}
-	if freeSpace.QuotaBytes >= whole.QuotaBytes {
+	if freeSpace.QuotaBytes >= whole.QuotaBytes { // no tighter quota than the root's
 		freeSpace.UsedBytes = whole.UsedBytes
 	}
 	if freeSpace.QuotaFiles >= whole.QuotaFiles {
@@ -81,7 +81,7 @@ func (fs *fileSystem) mayWrite(ctx context.Context, n *node) error {
 	if inodes.SnapshotOf(info.Path) != "" {
 		return syscall.EROFS
 	}
-	if covered, _ := fs.cluster.Writable(info.Inode); covered {
+	if covered, _ := fs.cluster.Writable(info.Inode); covered { // a write delegation has proved the right
 		return nil
 	}
 	if err := fs.cluster.Flush(ctx); err != nil {

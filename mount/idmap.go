@@ -18,8 +18,8 @@ import (
 // idMap maps between the IDs that the cluster stores and those that the kernel sees, so that the local user has
 // the rights of the Unix user of the key. The zero value maps nothing.
 type idMap struct {
-	key         *admin.UnixUser
-	local       fuse.Owner
+	key         *admin.UnixUser // the Unix user of the mount's key; nil maps nothing
+	local       fuse.Owner      // the user who runs the mount
 	localGroups []int
 }
 
@@ -48,7 +48,7 @@ func idMapOf(ctx context.Context, c *client.Client, config Config) (idMap, error
 // swapUser maps a user ID in either direction.
 func (m *idMap) swapUser(uid uint32) uint32 {
 	switch {
-	case m.key == nil:
+	case m.key == nil: // no mapping
 	case uid == m.key.UID:
 		return m.local.Uid
 	case uid == m.local.Uid:
@@ -61,7 +61,7 @@ func (m *idMap) swapUser(uid uint32) uint32 {
 // shows as the local user's primary group.
 func (m *idMap) shownGroup(gid uint32) uint32 {
 	switch {
-	case m.key == nil:
+	case m.key == nil: // no mapping
 	case slices.Contains(m.key.Groups, gid):
 		if !slices.Contains(m.localGroups, int(gid)) {
 			return m.local.Gid
@@ -72,6 +72,7 @@ func (m *idMap) shownGroup(gid uint32) uint32 {
 	return gid
 }
 
+// storedGroup maps the local primary group to the key's first group, unless it is one of the key's groups itself.
 func (m *idMap) storedGroup(gid uint32) uint32 {
 	if m.key != nil && gid == m.local.Gid && !slices.Contains(m.key.Groups, gid) {
 		return m.key.Groups[0]
@@ -120,7 +121,7 @@ func (m *idMap) storedACL(shown, old dfs.PosixACL) (stored dfs.PosixACL) {
 		count := len(stored)
 		for _, earlier := range old {
 			if e.Tag == dfs.ACLGroup && earlier.Tag == dfs.ACLGroup && m.shownGroup(earlier.ID) == e.ID {
-				if !slices.Contains(before, e) {
+				if !slices.Contains(before, e) { // the program has changed the entry
 					earlier.Perm = e.Perm
 				}
 				stored = append(stored, earlier)
@@ -132,7 +133,7 @@ func (m *idMap) storedACL(shown, old dfs.PosixACL) (stored dfs.PosixACL) {
 		case dfs.ACLGroup:
 			e.ID = m.storedGroup(e.ID)
 		}
-		if len(stored) == count {
+		if len(stored) == count { // no group of old showed as this entry
 			stored = append(stored, e)
 		}
 	}

@@ -26,7 +26,8 @@ const (
 
 var errTimedOut = dfs.Errorf(dfs.Timeout, "the cluster has been unavailable for --timeout; accepted writes are kept, and committed when it is back")
 
-// serve answers a request of the kernel with the error of do.
+// serve answers a request of the kernel with the error of do. It reports a stale node as forbidden if the real cause
+// is that the key has lost its grant.
 func (fs *fileSystem) serve(in *fuse.InHeader, do func(context.Context) error) fuse.Status {
 	return fs.status(fs.await(in, func(ctx context.Context) error {
 		err := do(ctx)

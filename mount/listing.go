@@ -24,8 +24,8 @@ const firstPageLife = 50 * time.Millisecond
 type listing struct {
 	dir *node
 
-	mu      sync.Mutex // held during calls; guards what follows
-	offsets *offsets
+	mu      sync.Mutex   // held during calls; guards what follows
+	offsets *offsets     // maps readdir offsets to names; see offsets.go
 	pager   inodes.Pager // nil until it has begun
 	more    bool         // the pager has further pages
 	count   int          // of the names that the pager has given
@@ -58,7 +58,7 @@ func (l *listing) advance(offset uint64) bool {
 func (fs *fileSystem) OpenDir(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	l := &listing{dir: fs.nodes.Get(in.NodeId)}
 	status := fs.serveChange(&in.InHeader, fs.nodes.LastName(l.dir), func(ctx context.Context, t try) error {
-		if expected, err := fs.expect(t, l.dir); expected == nil {
+		if expected, err := fs.expect(t, l.dir); expected == nil { // no path to check: ReadDir fetches the first page
 			return err
 		}
 		began := time.Now()
@@ -139,7 +139,7 @@ func (fs *fileSystem) list(in *fuse.ReadIn, add func(*node, listed, fuse.DirEntr
 func (fs *fileSystem) seek(ctx context.Context, l *listing, offset uint64) error {
 	prefetched := time.Now().Before(l.fresh) && fs.nodes.UnchangedSince(l.dir, l.opened)
 	l.fresh = time.Time{}
-	if l.pager != nil && (offset != 0 || prefetched) && l.advance(offset) {
+	if l.pager != nil && (offset != 0 || prefetched) && l.advance(offset) { // offset 0 is a rewind, which lists anew
 		return nil
 	}
 	l.end()

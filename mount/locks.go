@@ -36,7 +36,7 @@ func lockOf(in *fuse.LkIn) dfs.FileLock {
 func (fs *fileSystem) GetLk(_ <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) fuse.Status {
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
 		at, wanted := fs.nodes.LocationOf(fs.nodes.Get(in.NodeId)), lockOf(in)
-		if out.Lk = (fuse.FileLock{Typ: syscall.F_UNLCK}); at.InSnapshot() {
+		if out.Lk = (fuse.FileLock{Typ: syscall.F_UNLCK}); at.InSnapshot() { // nothing is locked in a snapshot
 			return nil
 		}
 		if err := fs.nodes.FileOf(fs.nodes.Get(in.NodeId)).AwaitCloses(ctx, wanted, closeGrace); err != nil {
@@ -45,12 +45,13 @@ func (fs *fileSystem) GetLk(_ <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) f
 		if err := fs.cluster.Flush(ctx); err != nil {
 			return err
 		}
+		// A conflicting lock may belong to a dead mount of this machine: see predecessors.go.
 		if err := fs.session.awaitDoubts(ctx, fs.nodes.Info(fs.nodes.Root()).Path, at.Ref, wanted); err != nil {
 			return err
 		}
 		wanted.Session = fs.session.current()
 		other, err := fs.requests.TestLock(ctx, at.Ref, wanted)
-		if other.Kind != dfs.LockNone && other.Session != wanted.Session {
+		if other.Kind != dfs.LockNone && other.Session != wanted.Session { // another mount may be about to report a close
 			time.Sleep(closeGrace)
 			other, err = fs.requests.TestLock(ctx, at.Ref, wanted)
 		}
@@ -121,7 +122,9 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 	for { // each try has its own timeout
 		status = fs.serve(&in.InHeader, func(ctx context.Context) error {
 			err := fs.lock(ctx, h, wanted, wait)
-			if err != nil || holds && !blocks { // a database takes several locks for one transaction
+			// Skip the refresh for a further non-blocking lock of a holder: a database takes several for one
+			// transaction.
+			if err != nil || holds && !blocks {
 				return err
 			}
 			return fs.catchUpWithLock(ctx)
@@ -182,7 +185,7 @@ func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted dfs.FileLock, 
 		return syscall.EAGAIN
 	case errors.Is(err, client.ErrTooLarge):
 		return syscall.ENOLCK
-	case err != nil && !unanswered(err) && ctx.Err() == nil:
+	case err != nil && !unanswered(err) && ctx.Err() == nil: // certainly not granted
 		return err
 	}
 	// From here on the lock was granted, or may have been. It is recorded in both cases, so that the close releases
@@ -193,7 +196,7 @@ func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted dfs.FileLock, 
 		err = fs.restat(ctx, h.Node)
 	}
 	granted := err == nil
-	var grown bool
+	var grown bool // the file is longer than the kernel may know
 	recorded := h.Eventually(ctx, func() error {
 		failure := h.RecordLock(h.Handle, wanted, at.Dir, granted)
 		grown = h.sizeUntold()

@@ -29,7 +29,7 @@ func (f *file) collect(ctx context.Context, fs *fileSystem, pages pageRange) err
 	if !f.AnyHandle(func(h *openfile.Handle) bool { return h.Mappable }) {
 		return nil
 	}
-	f.collected.Store(true)
+	f.collected.Store(true) // Read then waits through an outage, and does not cause SIGBUS
 	done := make(chan struct{})
 	fs.running.Go(func() {
 		defer close(done)
@@ -144,13 +144,13 @@ func readMappings(name string) map[uint64]mappingState {
 		switch fields := strings.Fields(line); {
 		case len(fields) > 1 && strings.HasSuffix(fields[0], "_Dirty:") && fields[1] != "0":
 			states[inode] = mappedDirty
-		case len(fields) <= inodeField || strings.HasSuffix(fields[0], ":"):
-		case strings.HasSuffix(fields[permissionsField], "s"):
+		case len(fields) <= inodeField || strings.HasSuffix(fields[0], ":"): // another statistic of smaps
+		case strings.HasSuffix(fields[permissionsField], "s"): // a shared mapping begins
 			if inode, err = strconv.ParseUint(fields[inodeField], 10, 64); err != nil {
 				return nil
 			}
 			states[inode] = max(states[inode], mappedClean)
-		default:
+		default: // a private mapping begins
 			inode = 0
 		}
 	}
@@ -174,7 +174,7 @@ func (fs *fileSystem) commitMappings() {
 				if !f.inherited.Load() {
 					f.cleanAt.Store(&began)
 				}
-			case f.State() != openfile.Held: // the pages may be hard to get back
+			case f.State() != openfile.Held: // a refused file keeps its pages, which may be hard to get back
 				_ = fs.await(nil, func(ctx context.Context) error { return fs.commitMapped(ctx, f) }) // a loss is recorded
 			}
 		}

@@ -40,7 +40,7 @@ func mountedAt(dir string) (m mounted, ok bool) { return mountOfType(dir, typeNa
 func mountOfType(dir, subtype string) (m mounted, ok bool) {
 	for _, row := range mountTable(ownProcess) {
 		if row.Mountpoint == dir {
-			m, ok = mountedOf(row), row.FSType == "fuse."+subtype
+			m, ok = mountedOf(row), row.FSType == "fuse."+subtype // the last row is the mount on top
 		}
 	}
 	return m, ok

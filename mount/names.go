@@ -52,7 +52,7 @@ func (fs *fileSystem) writableLocation(t try, at name) (location, error) {
 type newNode struct {
 	mode, umask, device uint32
 	target, longTarget  string // see posix.EscapeTarget
-	pinned              bool
+	pinned              bool   // it is opened at once, so the session pins it
 }
 
 // add creates a file, directory, link or special file under a name, and tells the kernel of its node.
@@ -107,7 +107,7 @@ func (fs *fileSystem) arrive(ctx context.Context, t try, at name, out *fuse.Entr
 func (fs *fileSystem) serveAdd(in *fuse.InHeader, text string, what newNode, out *fuse.EntryOut) fuse.Status {
 	return fs.serveChange(in, name{Dir: fs.nodes.Get(in.NodeId), Name: text}, func(ctx context.Context, t try) error {
 		if what.mode&syscall.S_IFMT == syscall.S_IFSOCK { // the kernel does not repeat bind(2)
-			t.first = false
+			t.first = false // so it is treated as a second try
 		}
 		_, err := fs.add(ctx, t, in, text, what, out)
 		return err
@@ -183,7 +183,7 @@ func (fs *fileSystem) displace(ctx context.Context, at name, free func(protocol.
 		keep = protocol.Keeping{Session: fs.session.current(), Inode: fs.nodes.Info(n).Inode}
 	}
 	result, err := free(keep)
-	if result.Inode == keep.Inode || unanswered(err) || ctx.Err() != nil {
+	if result.Inode == keep.Inode || unanswered(err) || ctx.Err() != nil { // it was pinned, or may have been
 		fs.session.record(keep.Session, keep.Inode, false)
 	}
 	if orphaned && result.Inode != keep.Inode {
@@ -268,7 +268,7 @@ func (fs *fileSystem) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newN
 			f.Give()
 		}
 		return fs.displace(ctx, to, func(keep protocol.Keeping) (inodes.Touched, error) {
-			return fs.move(ctx, t, from, to, in.Flags == 0, keep)
+			return fs.move(ctx, t, from, to, in.Flags == 0, keep) // without RENAME_NOREPLACE it may replace
 		})
 	})
 }
@@ -339,10 +339,10 @@ func (fs *fileSystem) move(ctx context.Context, t try, from, to name, replace bo
 // moved while no delegation is held, and an open file is pinned first.
 func (fs *fileSystem) moveUnder(ctx context.Context, n *node, move func() error) error {
 	switch {
-	case !fs.config.takesDelegations() || n == nil:
+	case !fs.config.takesDelegations() || n == nil: // no precaution is needed
 	case fs.nodes.Info(n).IsDir():
 		return fs.cluster.Alone(ctx, move)
-	case fs.nodes.IsOpen(n): // its reader may have yet to ask for the layout
+	case fs.nodes.IsOpen(n): // its reader may have yet to ask for the list of chunks
 		fs.pinReaders(0)
 	}
 	return move()

@@ -68,6 +68,7 @@ func (o *offsets) size() int {
 	return len(o.names)
 }
 
+// mostlyDeleted tells whether the table is worth starting anew. longest stands for the number of present names.
 func (o *offsets) mostlyDeleted() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -81,6 +82,8 @@ type offsetCache struct {
 	recent []*offsets // the latest first
 }
 
+// get returns the table of a directory, and makes it the latest. It creates one if there is none, or if that is
+// mostlyDeleted.
 func (c *offsetCache) get(dir uint64) *offsets {
 	c.mu.Lock()
 	defer c.mu.Unlock()

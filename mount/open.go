@@ -33,9 +33,9 @@ func (fs *fileSystem) openPath(ctx context.Context, n *node, path string, pinned
 	if inodes.SnapshotOf(path) == "" && fs.session.current() != 0 {
 		options.Range = func(entry client.Entry) client.Range {
 			if at := fs.nodes.LocationOf(n); at.Inode == entry.Inode && fs.session.hold(ctx, at.Ref) {
-				return client.Range{}
+				return client.Range{} // pinned: the start of the layout is enough
 			}
-			return client.Range{Length: entry.Size}
+			return client.Range{Length: entry.Size} // the whole layout
 		}
 	}
 	var opened *client.File
@@ -46,7 +46,7 @@ func (fs *fileSystem) openPath(ctx context.Context, n *node, path string, pinned
 	if !pinned || errors.Is(err, client.ErrTooLarge) || errors.Is(err, client.ErrConflict) { // the session is full or over
 		opened, err = fs.c.OpenWith(life, path, options)
 	}
-	if !stop() && err == nil {
+	if !stop() && err == nil { // ctx has ended, and with it the file's context
 		closeFile(opened)
 		return nil, ctx.Err()
 	}
@@ -77,6 +77,7 @@ func (fs *fileSystem) lookupToOpen(ctx context.Context, at name, pins bool) (_ *
 			fs.nodes.Forget(n.ID, 1)
 			n = fs.nodes.Learn(at, inodes.Plain(opened.Entry()), time.Now())
 		}
+		// A writer's file must be pinned. From the second round on, openPath has done that itself.
 		if opened != nil && (!pins || fs.session.hold(ctx, fs.nodes.LocationOf(n).Ref) || tries > 0) {
 			return n, opened, nil
 		}
@@ -92,6 +93,7 @@ func (fs *fileSystem) lookupToOpen(ctx context.Context, at name, pins bool) (_ *
 func (fs *fileSystem) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	n := fs.nodes.Get(in.NodeId)
 	t := fs.beginTry(in.Pid, fs.nodes.LastName(n))
+	// See paths.go for the two tries. Thread 0 is in another PID namespace, so its second try cannot be recognized.
 	t.first = t.first && in.Pid != 0 && (t.previous == nil || t.previous.node != n)
 	status := fs.serve(&in.InHeader, func(ctx context.Context) error {
 		if err := fs.checkPath(t, n); err != nil {
@@ -141,7 +143,7 @@ func (fs *fileSystem) openNode(ctx context.Context, n *node, r *retry, how openi
 	if err == nil && fs.nodes.TakeResized(n) {
 		fs.tellSize(f)
 	}
-	grown := f.sizeUntold()
+	grown := f.sizeUntold() // the file is longer than the kernel may know
 	f.Give()
 	if err != nil {
 		return err
@@ -213,8 +215,8 @@ func (fs *fileSystem) openAgain(ctx context.Context, f *file, r *retry) (*client
 	return fs.current(ctx, f.Node)
 }
 
-// current opens the file of a node, or says ESTALE when its path leads to something else now.
-// An orphan has no path, so its result is nil.
+// current opens the file of a node, or says ESTALE when its path leads to something else now. An orphan, a deleted
+// file that can still be opened, has no path, so its result is nil.
 func (fs *fileSystem) current(ctx context.Context, n *node) (opened *client.File, err error) {
 	if at := fs.nodes.LocationOf(n); at.Attached {
 		if fs.orphans.has(n) {
@@ -235,7 +237,7 @@ func (fs *fileSystem) current(ctx context.Context, n *node) (opened *client.File
 type opening struct {
 	by         fuse.Caller
 	flags      uint32
-	dropsSetID bool // its O_TRUNC does
+	dropsSetID bool // its O_TRUNC must clear the set-user-ID and set-group-ID bits
 }
 
 // open makes a handle. It takes ownership of opened, which may be nil. The caller holds the file's lock.
@@ -277,7 +279,7 @@ func (fs *fileSystem) pin(ctx context.Context, f *file) error {
 	}
 	all, err := fs.session.pin(ctx, at.Ref)
 	switch {
-	case all:
+	case all: // it is pinned
 		return nil
 	case err == nil:
 		_, err = fs.cluster.Stat(ctx, at) // the file is gone, or the session is full

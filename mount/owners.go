@@ -49,7 +49,7 @@ func (fs *fileSystem) storedOwner(v inodes.View) fuse.Owner {
 // the owner's rights, as far as it has them in that directory. An upload that keeps its group out stays as it is.
 func shownMode(v inodes.View) uint32 {
 	mode := modeOf(v.Entry)
-	dirMode := parseNumber(v.Above.GroupMode, 8, 0)
+	dirMode := parseNumber(v.Above.GroupMode, 8, 0) // 0 if nothing is inherited
 	if dirMode&syscall.S_ISGID == 0 || v.Type == client.TypeSymlink {
 		return mode
 	}

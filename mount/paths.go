@@ -28,7 +28,7 @@ import (
 
 // try is the first or the second try of a system call. The zero value checks nothing, like a second try.
 type try struct {
-	trail
+	trail    // what the thread's lookups have found; see retries.go
 	first    bool
 	previous *retry // of the thread; may be nil
 }
@@ -45,7 +45,7 @@ func (fs *fileSystem) expect(t try, n *node) (*inodes.Expected, error) {
 	switch {
 	case !t.first:
 		return nil, nil
-	case t.node == n:
+	case t.node == n: // check the name by which this thread has found it
 		return fs.nodes.Expect(t.at, n)
 	}
 	return fs.nodes.Expect(fs.nodes.LastName(n), n)
@@ -78,6 +78,7 @@ func (fs *fileSystem) Lookup(_ <-chan struct{}, in *fuse.InHeader, text string, 
 		r.drop()
 		r = nil
 	}
+	// Answer from the node table, unless the call is being repeated after ESTALE, or a delegation knows the directory.
 	if r == nil && !fs.retries.trailOf(in.Pid).refused && !fs.cluster.Knows(fs.nodes.Info(at.Dir).Inode) {
 		if n, valid := fs.nodes.Cached(at, fs.pacer.behind.Load()); n != nil {
 			fs.tellFound(in.Pid, at, n, valid, out)
@@ -200,7 +201,7 @@ func (fs *fileSystem) lookupAgain(ctx context.Context, thread uint32, r *retry, 
 // catchUpWithLock is called after a lock is granted. It drops the cached names and attributes that the lock's
 // previous holder may have changed.
 func (fs *fileSystem) catchUpWithLock(ctx context.Context) error {
-	if since := fs.watched.Load(); since == 0 {
+	if since := fs.watched.Load(); since == 0 { // the mount is not following the cluster's changes
 		fs.expireAll()
 	} else if _, _, err := fs.takeChanges(ctx, fs.nodes.Info(fs.nodes.Root()).Inode, since, 0); err != nil {
 		fs.expireAll()

@@ -23,18 +23,18 @@ import (
 //   - It ends a session whose process has provably died; see sessionFiles.
 //   - It doubts one that has the name of this host or a session file here, and that is not known to run. That is a
 //     predecessor from before a reboot, or a mount of a clone or a container. A program that meets a lock of such a
-//     session waits until the session shows a sign of life, or has been silent for long enough to lose the lock.
+//     session waits until the session is renewed, or has gone unrenewed for long enough to lose the lock.
 //   - It also doubts one of which the leader does not say who holds it.
 
-// doubtTTLs is for how many times the length of a session a doubt lasts at most. Each new leader gives a silent
-// session its full time again.
+// doubtTTLs is for how many times the length of a session a doubt lasts at most. Each new leader gives a session that
+// is not renewed its full time again.
 const doubtTTLs = 10
 
 // doubts are the sessions that may be dead predecessors.
 type doubts struct {
 	mu       sync.Mutex
-	renewals map[uint64]uint64 // by token, as they were at the start
-	until    time.Time
+	renewals map[uint64]uint64 // each session's count of renewals when this mount started, by token
+	until    time.Time         // when all doubts end
 }
 
 // add doubts the session of a lock. It is called only before the mount serves, and so takes no mutex.
@@ -103,6 +103,7 @@ func (s *session) meetPredecessors(ctx context.Context, config *Config) error {
 	return nil
 }
 
+// meetHolder ignores, ends or doubts the session of one lock. The cases that do not return doubt it, as does unproven.
 func (s *session) meetHolder(ctx context.Context, l protocol.Lock, replaces bool) error {
 	if l.Holder == nil {
 		s.doubts.add(l)
@@ -116,7 +117,7 @@ func (s *session) meetHolder(ctx context.Context, l protocol.Lock, replaces bool
 		}
 		return nil
 	case unrecorded:
-		if !strings.HasPrefix(label, hostLabel()) {
+		if !strings.HasPrefix(label, hostLabel()) { // a session of another host
 			return nil
 		}
 	case died:
@@ -134,7 +135,7 @@ func (s *session) meetHolder(ctx context.Context, l protocol.Lock, replaces bool
 }
 
 // awaitDoubts waits until no lock of a doubted session conflicts with wanted. Its TestLock requests also make the
-// cluster take the lock from a session that has been silent for too long.
+// cluster take the lock from a session that has not been renewed for too long.
 func (s *session) awaitDoubts(ctx context.Context, root string, at dfs.Ref, wanted dfs.FileLock) error {
 	for s.doubts.any() {
 		locks, err := s.requests.Locks(ctx, root)

@@ -42,8 +42,8 @@ type prefetcher struct {
 // siblings are the small files of a directory.
 type siblings struct {
 	names []string // as stored, in order
-	next  int      // follows the one that was read last
-	ahead int      // those before it were prefetched
+	next  int      // the index after the name that was read last
+	ahead int      // the names before this index were prefetched
 }
 
 // prefetched is the content of a file. Its fields are set before done is closed; version stays 0 after a failure.

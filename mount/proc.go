@@ -100,7 +100,7 @@ func programOf(thread uint32) string {
 func mayBeInPageFault(thread uint32, inode uint64) bool {
 	call, err := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", thread))
 	if err == nil && !bytes.HasPrefix(call, []byte("running")) {
-		return bytes.HasPrefix(call, []byte("-1 "))
+		return bytes.HasPrefix(call, []byte("-1 ")) // blocked, but not in a system call
 	}
 	maps := make(chan bool, 1)
 	go func() { // a page fault can hold up this read

@@ -36,9 +36,9 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 	buffer = buffer[:min(int(in.Size), len(buffer))]
 	fillsPages := in.ReadFlags&fuse.READ_LOCKOWNER == 0 // only a read that bypasses the page cache names its owner
 	if fillsPages {
-		done := h.recordRefill(pagesOf(offset, len(buffer)))
+		done := h.recordRefill(pagesOf(offset, len(buffer))) // see refills.go
 		defer done()
-		h.recordFiller(in.Pid)
+		h.recordFiller(in.Pid) // see mapped.go
 	}
 	for logged := false; ; logged = true {
 		var result fuse.ReadResult
@@ -60,7 +60,8 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 		// the program's pages.
 		refused := waiting.IsRejection(err) && h.Reader() != nil
 		waits := (refused || unavailable && h.collected.Load()) && fillsPages && (logged || mayBeInPageFault(in.Pid, fs.attrOf(h.Node).Ino))
-		// Of a thread in another PID namespace, only that it has some signal is known.
+		// Give up for a thread that is being killed. Thread 0 is in another PID namespace, so any signal ends its
+		// wait.
 		if !waits || givesUp(in.Pid) || in.Pid == 0 && isClosed(interrupted) || fs.ctx.Err() != nil {
 			return nil, fs.status(err)
 		}
@@ -77,7 +78,7 @@ func (fs *fileSystem) readUnlocked(ctx context.Context, h *handle, buffer []byte
 	if reader == nil || view.Behind || h.backlog.isOverdue() || h.LocksLost() {
 		return nil, writebuffer.ErrUseOwner
 	}
-	if w := h.overdue.Load(); w != nil && !w.ended.Load() {
+	if w := h.overdue.Load(); w != nil && !w.ended.Load() { // a write that has outlasted its request is still under way
 		return nil, writebuffer.ErrUseOwner
 	}
 	if view.Size <= maxPrefetchSize {
@@ -85,7 +86,7 @@ func (fs *fileSystem) readUnlocked(ctx context.Context, h *handle, buffer []byte
 			return fuse.ReadResultData(data), nil
 		}
 	}
-	lent, err := reader.Lend(ctx, offset, len(buffer))
+	lent, err := reader.Lend(ctx, offset, len(buffer)) // bytes of the read-ahead, without a copy; see loan
 	if lent != nil {
 		return &loan{lent, reader}, nil
 	}

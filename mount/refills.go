@@ -43,12 +43,12 @@ func pagesOf(offset int64, size int) pageRange {
 // refills is the record of one file. The zero value is empty. It does not need the file's lock.
 type refills struct {
 	mu       sync.Mutex
-	drops    uint64           // how many drops of pages have begun
-	dropping int              // how many of them have not ended
-	dropped  bool             // a drop has been under way since the last write
-	pages    map[int64]uint64 // that were read since then, each with the value of drops at that time
-	overflow bool
-	requests map[*pageRange]bool // for which the kernel holds pages
+	drops    uint64              // how many drops of pages have begun
+	dropping int                 // how many of them have not ended
+	dropped  bool                // a drop has been under way since the last write
+	pages    map[int64]uint64    // that were read since then, each with the value of drops at that time
+	overflow bool                // there were more than maxRefills
+	requests map[*pageRange]bool // the page ranges that the kernel holds for requests under way
 
 	// The write that is not acknowledged yet; its data is nil if there is none.
 	offset int64
@@ -76,6 +76,7 @@ func (r *refills) drop(pages pageRange, notify func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.dropping--
+	// Forget the pages that were read before this drop began: it has removed them.
 	maps.DeleteFunc(r.pages, func(page int64, readAfter uint64) bool {
 		return readAfter < number && pages.first <= page && page <= pages.last
 	})
@@ -249,7 +250,7 @@ func (fs *fileSystem) dropRefills(ctx context.Context, f *file, written pageRang
 // dropFailed drops the pages of a write that has failed: Linux 7.3 keeps its bytes there. The caller must not hold
 // the file's lock.
 func (fs *fileSystem) dropFailed(f *file, offset int64, size int) {
-	f.refills.beginWrite(0, nil)
+	f.refills.beginWrite(0, nil) // no write is under way any more
 	pages := pagesOf(offset, size)
 	// The kernel holds a last page that it has not cached, and takes nothing in it for valid.
 	if (offset+int64(size))%pageSize != 0 && pages.last*pageSize >= fs.nodes.Info(f.Node).Size {

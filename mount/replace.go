@@ -24,7 +24,7 @@ const moveMountBeneath = 0x200
 // Programs that have the old one in use stay there, and to them the new one is like another machine.
 // So it refuses unless they have only plain open files; see users.go. All methods but clone may be called on nil.
 type replacement struct {
-	dir, staging string
+	dir, staging string // the mount point, and where the new mount begins
 	replaced     mounted
 	old          *os.File // keeps the old mount alive, so that a service manager hears of the new process first
 	tree         *os.File // the clone; nil before there is one
@@ -73,6 +73,7 @@ func (r *replacement) complete(lockHolders func(root string) ([]string, error)) 
 	if r == nil {
 		return nil
 	}
+	// Reading drainAttribute has the old mount commit all its writes; see unsaved.go.
 	if _, err := unix.Getxattr(r.dir, drainAttribute, nil); slices.Contains(drainErrors, err) && !isFenced(r.dir) {
 		return dfs.Errorf(dfs.Unavailable, "some writes to %s are not stored (%w); the log of its mount says why. It was not replaced. A loss is reported once; repeat the command", r.dir, err)
 	}

@@ -26,8 +26,8 @@ type retry struct {
 	opens  bool         // the call is an open
 	pins   bool         // for writing
 	node   *node        // that the second open may take
-	opened *client.File // nil until the lookup
-	since  time.Time
+	opened *client.File // the file that the lookup has opened; nil until then
+	since  time.Time    // for expire
 }
 
 // drop may be called on nil.
@@ -46,7 +46,7 @@ func (r *retry) repeats(at name) bool {
 type trail struct {
 	at      name // of the last lookup that has found something other than a directory
 	node    *node
-	refused bool // one has said ESTALE, so the call has no try left
+	refused bool // a lookup has said ESTALE, so the call has no try left
 	since   time.Time
 }
 
@@ -71,7 +71,7 @@ func (s *retries) take(thread uint32) *retry {
 // expect notes that a thread is between two tries.
 func (s *retries) expect(thread uint32, r *retry) {
 	s.mu.Lock()
-	dropped := r
+	dropped := r // thread 0 keeps no retry; for others, the earlier one is dropped
 	if r.since.IsZero() {
 		r.since = time.Now()
 	}

@@ -57,7 +57,7 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 		defer fs.close()
 		return fs.serveDriver(driver)
 	}
-	swap, err := fs.attach()
+	swap, err := fs.attach() // nil unless it replaces another mount; its methods accept nil
 	if err != nil {
 		fs.close()
 		return err
@@ -83,7 +83,7 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 	swap.close()
 	if err == nil {
 		select {
-		case <-life.Done():
+		case <-life.Done(): // somebody else has unmounted
 		case <-ctx.Done():
 		}
 	}
@@ -199,6 +199,7 @@ func (c *Config) prepare() (err error) {
 	if occupied && !c.Replace {
 		return dfs.Errorf(dfs.Exists, "%s is mounted already, or its mount has died; run `dfs umount %[1]s` first", c.Dir)
 	}
+	// A placeholder is a FUSE mount without a process, which fails all calls while no cluster is mounted on it.
 	onPlaceholder := showsPlaceholder(c.Dir)
 	if onPlaceholder && !c.Standalone { // the library could not turn off polling
 		return dfs.Errorf(dfs.Exists, "%s has a placeholder, on which only a standalone mount works; run `umount %[1]s` first", c.Dir)
@@ -207,10 +208,10 @@ func (c *Config) prepare() (err error) {
 		return dfs.Errorf(dfs.NotFound, "there is no local directory %s to mount on; make it first", c.Dir)
 	}
 	c.savedDir = c.SpoolDir
-	if !spoolGiven { // also if it is read-only, which a remount can change
+	if !spoolGiven { // also for a read-only mount, which a remount can make writable
 		c.savedDir = cmp.Or(durableDir(c.Dir, stateDirs(os.Geteuid())), c.SpoolDir)
 	}
-	if c.ReadOnly && !occupied {
+	if c.ReadOnly && !occupied { // it needs no spool, the local directory for uncommitted writes
 		return nil
 	}
 	if c.spoolsInside() {

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	defaultSessionTTL = 30 * time.Second // after which a mount that is silent loses a lock to whoever asks for it
+	defaultSessionTTL = 30 * time.Second // without a renewal for so long, a lock goes to whoever asks for it
 	renewalsPerTTL    = 6
 	pinLinger         = time.Second // so that a file which is opened again and again is pinned once
 	releaseTimeout    = 2 * time.Second
@@ -35,9 +35,9 @@ type session struct {
 	requests inodes.Client
 	log      hclog.Logger
 	ttl      time.Duration
-	label    string
-	files    sessionFiles
-	doubts   doubts
+	label    string       // host:directory, which is shown with its locks
+	files    sessionFiles // prove to a later mount whether this process has died
+	doubts   doubts       // see predecessors.go
 
 	cluster *delegation.Delegator // whose queue may have files to pin
 
@@ -47,19 +47,19 @@ type session struct {
 
 	mu        sync.Mutex
 	token     uint64   // 0 while there is none
-	file      *os.File // of the token; nil if it has none
+	file      *os.File // the session file of the token; nil if there is none
 	renewed   time.Time
-	denial    error         // of the last request for a new session; nil after a success
-	rejection error         // why the last renewal was refused, if the key was the cause; else nil
-	awake     time.Duration // on the clock, when the process was last seen running
-	sleeps    int
+	denial    error           // of the last request for a new session; nil after a success
+	rejection error           // why the last renewal was refused, if the key was the cause; else nil
+	awake     time.Duration   // on the clock, when the process was last seen running
+	sleeps    int             // how often the process was suspended for longer than ttl; see Term
 	pins      map[uint64]*pin // by inode
 	revoked   []uint64        // the inodes whose locks it has lost, as of the last renewal; sorted
 }
 
 // pin is the state of the pin of a file that is open, or was until lately.
 type pin struct {
-	users     int
+	users     int           // between Use and Done
 	requested uint64        // token of the session that may have pinned it
 	held      uint64        // token of the session that is known to have pinned it
 	idle      time.Time     // since when it has no users
@@ -125,7 +125,8 @@ func (s *session) renewalDue() bool {
 	return time.Since(s.renewed) >= s.ttl/renewalsPerTTL
 }
 
-// Renew implements openfile.Session.
+// Renew implements openfile.Session. It renews the lease, or takes a new one if that has ended or there is none. It
+// returns the token, or 0 if no lease could be taken.
 func (s *session) Renew(ctx context.Context) uint64 {
 	select {
 	case s.calls <- struct{}{}:
@@ -252,7 +253,7 @@ func (s *session) with(ctx context.Context, do func(token uint64) error) error {
 	return err
 }
 
-// Use implements openfile.Session.
+// Use implements openfile.Session. It waits for an unpin of the file that is under way.
 func (s *session) Use(ctx context.Context, inode uint64) error {
 	for {
 		s.mu.Lock()
@@ -398,13 +399,14 @@ func (s *session) unpin(ctx context.Context, token uint64, inodes []uint64) erro
 	return err
 }
 
+// pickIdle marks up to one request's worth of idle pins as leaving, and returns them. The caller must close leaving.
 func (s *session) pickIdle() (token uint64, inodes []uint64, leaving chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	leaving = make(chan struct{})
 	for inode, p := range s.pins {
 		switch {
-		case p.users > 0 || time.Since(p.idle) < pinLinger:
+		case p.users > 0 || time.Since(p.idle) < pinLinger: // it stays
 		case p.requested != s.token || s.token == 0: // it has ended with its session
 			delete(s.pins, inode)
 		case len(inodes) < dfs.MaxPinsPerRequest:

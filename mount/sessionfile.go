@@ -30,9 +30,9 @@ type liveness uint8
 
 const (
 	unrecorded liveness = iota // there is no file
-	running
-	died
-	unproven // the file is from another boot or is a copy, so the process may run elsewhere
+	running                    // its process holds the flock
+	died                       // the file is genuine, and nobody holds the flock
+	unproven                   // the file is from another boot or is a copy, so the process may run elsewhere
 )
 
 const maxSessionFile = 256 // bytes
@@ -67,7 +67,8 @@ func (s sessionFiles) create(label string, token uint64) (*os.File, error) {
 	return f, nil
 }
 
-// identityOf refuses a file that another user could have written.
+// identityOf refuses a file that another user could have written. Otherwise it returns the text that a genuine session
+// file holds: the boot ID, and the file's device and inode.
 func identityOf(f *os.File) (string, error) {
 	var status syscall.Stat_t
 	if err := syscall.Fstat(int(f.Fd()), &status); err != nil {

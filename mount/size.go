@@ -13,7 +13,7 @@ import (
 
 // truncate is File.Truncate, after which the kernel drops the pages itself.
 func (f *file) truncate(ctx context.Context, through *openfile.Handle, size int64) error {
-	f.refills.reset()
+	f.refills.reset() // see refills.go
 	return f.Truncate(ctx, through, size)
 }
 
@@ -96,7 +96,7 @@ func (fs *fileSystem) raiseSize(ctx context.Context, h *handle, thread uint32) e
 	}
 	fs.invalidate(h.file, pagesOf(max(0, size-1), 1))
 	return h.WithLock(ctx, func() error {
-		h.Shown = size
+		h.Shown = size // the size that the kernel is known to have
 		return nil
 	})
 }

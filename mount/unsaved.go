@@ -54,7 +54,7 @@ func (fs *fileSystem) serveDrain(in *fuse.InHeader, name string, dest []byte) (u
 	}
 	err := fs.await(in, func(ctx context.Context) error { return fs.files.Sync(ctx, openfile.Unmounter) })
 	if err == nil {
-		return 0, fuse.ENOATTR
+		return 0, fuse.ENOATTR // success: all is stored
 	}
 	fs.drainReason.Store(new(explainDrain(err, fs.config.savedDir)))
 	if status := fs.status(err); slices.Contains(drainErrors, error(syscall.Errno(status))) {
@@ -69,7 +69,7 @@ func explainDrain(err error, savedDir string) string {
 	switch code := client.CodeOf(err); {
 	case err == errTimedOut:
 		return err.Error()
-	case !errors.Is(err, openfile.ErrHeld):
+	case !errors.Is(err, openfile.ErrHeld): // lost, and not just refused for now
 		return fmt.Sprintf("the log of the mount names the files, and what it has saved of them in %s. Repeat the command to unmount", savedDir)
 	case code == client.ErrOverQuota || code == client.ErrNoSpace:
 		return fmt.Sprintf(kept, err, savedDir)
@@ -89,7 +89,7 @@ func stateDirs(uid int) []string {
 // spaceForCopies returns how many bytes of the spool's disk may hold copies of chunks that were sent before their
 // commit. With the copies, those bytes can be saved locally even if the cluster cannot be reached.
 func (c *Config) spaceForCopies() int64 {
-	const share = 4
+	const share = 4 // a quarter of the free space
 	var disk unix.Statfs_t
 	if c.ReadOnly || unix.Statfs(c.SpoolDir, &disk) != nil {
 		return 0

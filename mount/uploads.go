@@ -22,9 +22,9 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
-// uploader serves the new files of a key that may upload them but not edit them, and passes all other
-// requests on. Such a file is written to the local disk, and uploaded once: at its first fsync or its
-// last close. Its node is a queued one, and it has no handle in the registry.
+// uploader serves the new files of a key that may upload them but not edit them, and passes all other requests on.
+// Such a file is written to a spool file on the local disk, and uploaded once: at its first fsync or its last close.
+// Its node exists only in this mount (inodes.Table.AddQueued), and it has no handle in the registry.
 type uploader struct {
 	*fileSystem
 	open    sync.Map     // of *upload, by node ID
@@ -36,11 +36,11 @@ type upload struct {
 	file      *file
 	at        name
 	opener    uint32 // the thread
-	overwrite bool
+	overwrite bool   // opened with O_TRUNC and without O_EXCL
 	spool     *os.File
 
 	size int64
-	sent bool
+	sent bool  // its one upload was tried, so it cannot change any more
 	err  error // why it is not stored; every later use fails
 }
 
@@ -83,7 +83,7 @@ func (u *uploader) begin(ctx context.Context, in *fuse.CreateIn, at name, out *f
 	if err != nil {
 		return err
 	}
-	if err := os.Remove(spool.Name()); err != nil {
+	if err := os.Remove(spool.Name()); err != nil { // it lives on through its descriptor
 		return cmp.Or(err, spool.Close())
 	}
 	n := u.nodes.AddQueued(at, client.Entry{Name: p.Name, Path: p.Path, Type: client.TypeFile, MTime: time.Now(), Attributes: attributes})
@@ -229,7 +229,7 @@ func (u *uploader) Flush(interrupted <-chan struct{}, in *fuse.FlushIn) fuse.Sta
 	}
 	attr := u.attrOf(up.file.Node)
 	held := u.mounted.heldBy(in.Pid, attr.Ino) || u.mounted.heldBy(up.opener, attr.Ino)
-	if held || in.Pid == 0 && attr.Size == 0 {
+	if held || in.Pid == 0 && attr.Size == 0 { // not the last close, or not known to be
 		return fuse.OK
 	}
 	return u.serveSend(&in.InHeader, up)

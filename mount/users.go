@@ -63,7 +63,7 @@ func (u *users) useOf(pid int, m mounted) string {
 		}
 	}
 	namespace, _ := os.Readlink(process + "/ns/mnt")
-	if u.namespaces[namespace] {
+	if u.namespaces[namespace] { // the same mounts as an earlier process
 		return ""
 	}
 	u.namespaces[namespace] = true

@@ -59,7 +59,7 @@ func (p *pacer) pause(ctx context.Context, length time.Duration) {
 // cache current only as of the moment of its request, so a poll waits a third of AttrTimeout at most. While polls
 // fail, attributes expire, and the cluster is asked for each.
 func (fs *fileSystem) watch() {
-	var top, since uint64
+	var top, since uint64 // the root's inode, and the log index reached; 0 begins anew
 	for fs.ctx.Err() == nil {
 		if root := fs.nodes.Info(fs.nodes.Root()).Inode; root != top {
 			top, since = root, 0
@@ -68,7 +68,7 @@ func (fs *fileSystem) watch() {
 		requestedAt := time.Now()
 		wait := fs.config.AttrTimeout / 3
 		if fs.pacer.behind.Load() {
-			wait = 0
+			wait = 0 // catch up at once
 		}
 		next, changed, err := fs.takeChanges(fs.ctx, top, since, wait)
 		if !changed {
@@ -102,6 +102,7 @@ func (fs *fileSystem) takeChanges(ctx context.Context, top, since uint64, wait t
 	if err != nil {
 		return 0, false, err
 	}
+	// A change of inode 0 means that anything may have changed.
 	if since != 0 && slices.ContainsFunc(changes, func(c protocol.Invalidation) bool { return c.Inode == 0 }) {
 		fs.expireAll()
 	}

@@ -107,7 +107,7 @@ func (fs *fileSystem) RemoveXAttr(_ <-chan struct{}, in *fuse.InHeader, name str
 	if !status.Ok() {
 		return status
 	}
-	// Without a change, a queued file stays in its batch.
+	// Answer locally: a request would make a delegation store its queue early.
 	if _, there := fs.nodes.Info(fs.nodes.Get(in.NodeId)).Attributes.Get(attribute); !there {
 		return fuse.ENOATTR
 	}

@@ -85,7 +85,7 @@ func (document Lifecycle) Parse() (rules []dfs.LifecycleRule, err error) {
 	named := make(map[string]bool)
 	for i, r := range document.Rules {
 		rule, err := r.parse()
-		if rule.ID == "" {
+		if rule.ID == "" { // derive one from the rule's position and content
 			rule.ID = fmt.Sprintf("%.16x", sha256.Sum256(fmt.Append(nil, i, rule)))
 		}
 		if err == nil && (len(rule.ID) > s3meta.MaxRuleID || named[rule.ID]) {
@@ -142,7 +142,7 @@ func (r *lifecycleRule) readFilter(rule *dfs.LifecycleRule) (err error) {
 		return invalidRequest("The sizes in the filter of a lifecycle rule leave no object.")
 	}
 	if rule.SizeBelow = *cmp.Or(below, new(int64)); above != nil {
-		rule.MinSize = *above + 1
+		rule.MinSize = *above + 1 // S3's bound is exclusive, MinSize inclusive
 	}
 	rule.Tags, err = EncodeTags(slices.Concat(outer.Tags, inner.Tags), MaxObjectTags)
 	return err
@@ -187,7 +187,7 @@ func FormatLifecycle(rules []dfs.LifecycleRule) (document Lifecycle) {
 		if rule.Disabled {
 			r.Status = "Disabled"
 		}
-		if rule.NoFilter {
+		if rule.NoFilter { // the older form, with the prefix in the rule itself
 			r.Prefix, r.Filter = &rule.Prefix, nil
 		}
 		if rule.Days > 0 || rule.Date > 0 || rule.ExpiredObjectDeleteMarker {
@@ -217,7 +217,7 @@ func formatFilter(rule dfs.LifecycleRule) *lifecycleFilter {
 	if f.Below != nil {
 		conditions++
 	}
-	if rule.Prefix != "" || conditions == 0 {
+	if rule.Prefix != "" || conditions == 0 { // an empty filter is written as an empty prefix
 		f.Prefix, conditions = []string{rule.Prefix}, conditions+1
 	}
 	if conditions > 1 {

@@ -28,6 +28,7 @@ type jsonRule struct {
 	Noncurrent *noncurrentExpiration `json:"NoncurrentVersionExpiration,omitempty"`
 	Abort      *abortion             `json:"AbortIncompleteMultipartUpload,omitempty"`
 
+	// These are decoded only to be refused with a clear error.
 	Transitions                  []json.RawMessage `json:",omitempty"`
 	NoncurrentVersionTransitions []json.RawMessage `json:",omitempty"`
 }

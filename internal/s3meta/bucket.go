@@ -19,7 +19,8 @@ const (
 	AttrChecksumType      = "s3-checksum-type"      // of an upload
 )
 
-// IsBucketName tells whether a directory with this name is served as a bucket.
+// IsBucketName tells whether a directory with this name is served as a bucket. As at Amazon, the name has 3 to 63
+// lower-case letters, digits, dots and hyphens, begins and ends with a letter or a digit, and is no IPv4 address.
 func IsBucketName(name string) bool {
 	if len(name) < 3 || len(name) > 63 || strings.Trim(name, ".-") != name || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789.-") != "" {
 		return false

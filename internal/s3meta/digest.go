@@ -30,7 +30,7 @@ var algorithms = map[Algorithm]struct {
 	lower      string
 	size       int // bytes
 	new        func() hash.Hash
-	polynomial uint64 // of a CRC, reflected
+	polynomial uint64 // of a CRC, reflected; 0 for other algorithms
 }{
 	"CRC32":     {"crc32", 4, func() hash.Hash { return crc32.NewIEEE() }, crc32.IEEE},
 	"CRC32C":    {"crc32c", 4, func() hash.Hash { return crc32.New(castagnoli) }, crc32.Castagnoli},
@@ -56,7 +56,7 @@ func (w wide) Sum(b []byte) []byte {
 
 // ParseAlgorithm finds an algorithm by its name in any case.
 func ParseAlgorithm(name string) (Algorithm, bool) {
-	var upper [16]byte
+	var upper [16]byte // longer than any name
 	if len(name) > len(upper) {
 		return "", false
 	}
@@ -125,7 +125,7 @@ func (a Algorithm) Concat(first, second string, length int64) (string, bool) {
 		return "", false
 	}
 	polynomial, one := algorithms[a].polynomial, uint64(1)<<(8*len(head)-1) // reflected: the top bit is x^0
-	multiply := func(p, q uint64) (product uint64) {
+	multiply := func(p, q uint64) (product uint64) {                        // modulo the polynomial
 		for bit := one; bit != 0; bit >>= 1 {
 			if p&bit != 0 {
 				product ^= q
@@ -138,6 +138,7 @@ func (a Algorithm) Concat(first, second string, length int64) (string, bool) {
 	for _, b := range head {
 		crc = crc<<8 | uint64(b)
 	}
+	// Multiply by x^(8*length) through repeated squaring. one>>8 is x^8.
 	for power := one >> 8; length > 0; length, power = length>>1, multiply(power, power) {
 		if length&1 != 0 {
 			crc = multiply(crc, power)

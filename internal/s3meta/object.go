@@ -110,7 +110,7 @@ func ContentType(name string, attributes Attributes) string {
 func ForEvent(attributes dfs.Attributes) (kept dfs.Attributes) {
 	for name, value := range attributes.All() {
 		if name == dfs.AttrETag || IsUser(name) || Headers[name] != "" {
-			kept += dfs.Attributes(name + "\x00" + value + "\x00")
+			kept += dfs.Attributes(name + "\x00" + value + "\x00") // the encoding of dfs.Attributes
 		}
 	}
 	return kept

@@ -113,7 +113,7 @@ func readMinIO(data []byte, root string) (users []User, skipped []Skipped, _ err
 			}
 			skipped = append(skipped, Skipped{Name: id, Reason: "it is disabled, or its user is", Disabled: DisabledAccessKey, Key: key, Secret: account.SecretKey})
 			continue
-		case parent != nil:
+		case parent != nil: // the usual case
 			err = parent.add(id, account)
 		case listed:
 			err = fmt.Errorf("its user %s is not imported", account.Parent)
@@ -135,7 +135,7 @@ func readMinIO(data []byte, root string) (users []User, skipped []Skipped, _ err
 // allUsers converts the users of the archive. If two names map to the same key name, a user whose name needs no
 // change gets that key, or else the first in sorted order. The other user is skipped.
 func (e *export) allUsers() (users []User, skipped []Skipped) {
-	taken := map[string]string{rootKey: "root"}
+	taken := map[string]string{rootKey: "root"} // user names, by the key that they get
 	for name := range e.users {
 		if keyName(name) == name && name != rootKey {
 			taken[name] = name
@@ -245,6 +245,8 @@ func (a serviceAccount) limits(id string) admin.SecretCredential {
 		Version, ID string
 		Statement   []json.RawMessage
 	}
+	// An empty policy means that the access key has the rights of its user. One that cannot be parsed counts as a
+	// policy.
 	if json.Unmarshal(a.SessionPolicy, &session) != nil || session.Version != "" || session.ID != "" || len(session.Statement) > 0 {
 		c.SessionPolicy = string(a.SessionPolicy)
 	}

@@ -37,10 +37,12 @@ func translatePolicy(policy string) (kept []Statement, _ error) {
 				s[element] = withBuckets(listOf(s[element]), restricts)
 			}
 		}
+		// If no excepted action is left, the statement covers all actions.
 		if excepted, ok := s["NotAction"].([]string); ok && len(excepted) == 0 && s["Action"] == nil {
 			delete(s, "NotAction")
 			s["Action"] = "*"
 		}
+		// Drop a statement if none of its actions is left.
 		if actions, ok := s["Action"].([]string); !ok || len(actions) > 0 {
 			kept = append(kept, s)
 		}
@@ -89,7 +91,8 @@ func actionsHere(given []any, restricts bool) (actions []string) {
 	return slices.Compact(actions)
 }
 
-// keyPolicy returns a policy for a key that the cluster accepts; "" without statements.
+// keyPolicy returns a policy for a key that the cluster accepts; "" without statements. It adds forTagsOfUploads for
+// each statement that allows uploads but no tagging.
 func keyPolicy(statements []Statement) (string, error) {
 	all := slices.Clone(statements)
 	for _, s := range statements {

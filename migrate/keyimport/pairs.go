@@ -48,7 +48,7 @@ const (
 
 // IsArchive tells whether the input is MinIO's, and so has all credentials of its source.
 func IsArchive(data []byte) bool {
-	return bytes.HasPrefix(data, []byte("PK\x03\x04")) || bytes.HasPrefix(data, []byte("PK\x05\x06"))
+	return bytes.HasPrefix(data, []byte("PK\x03\x04")) || bytes.HasPrefix(data, []byte("PK\x05\x06")) // a zip file, or an empty one
 }
 
 // Read parses a list of pairs or a MinIO archive. root is the name of MinIO's root user, or "". The archive cannot
@@ -78,11 +78,12 @@ func readPairs(text string) (users []User, skipped []Skipped, _ error) {
 	for line := range strings.Lines(text) {
 		number++
 		line = strings.TrimSpace(textfile.TrimMark(line))
-		if strings.HasPrefix(line, "#") || strings.Trim(line, `-=+|,;" `+"\t") == "" { // also a rule, or an empty row
+		// Skip comments, empty rows and ruler lines such as "---+---".
+		if strings.HasPrefix(line, "#") || strings.Trim(line, `-=+|,;" `+"\t") == "" {
 			continue
 		}
-		isTitles := line == titles // as in files that were joined
-		if users == nil && titles == "" {
+		isTitles := line == titles        // the titles again, as in files that were joined
+		if users == nil && titles == "" { // the first line may have titles
 			var err error
 			if isTitles, err = isTitleLine(line); err != nil {
 				return refuse(err)

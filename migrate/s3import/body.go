@@ -71,10 +71,10 @@ type body struct {
 	*bucket
 	version  s3client.Version
 	response *s3.GetObjectOutput
-	parts    parts
+	parts    parts // empty unless it is a multipart object whose parts are known
 	checksum s3meta.Checksum
-	expected []*expectation
-	offset   int64
+	expected []*expectation // the digests that the content must have; see integrity.go
+	offset   int64          // bytes read so far
 }
 
 // get downloads a version, and checks that its ETag and size are those of the listing. It does not use If-Match,

@@ -33,10 +33,10 @@ type Options struct {
 	Source      s3client.Options
 	Bucket      string // "" for all
 	Prefix      string // empty, or with a slash at the end
-	Dir         string
-	Replication *int // nil for the default
+	Dir         string // the target here; without Bucket, each bucket gets a subdirectory
+	Replication *int   // nil for the default
 
-	Verify, DryRun bool
+	Verify, DryRun bool // only compare; only tell what would be copied
 	CurrentOnly    bool // leave out versioning, noncurrent versions and locks
 	Overwrite      bool // also replace what was written here
 	Unencrypted    bool // accept encrypted objects although the cluster does not require encryption
@@ -52,9 +52,9 @@ type Options struct {
 type Result struct {
 	Copied     int64    `json:"copied"`
 	Bytes      int64    `json:"bytes"`
-	Equal      int64    `json:"equal"`
-	Failed     int64    `json:"failed"` // with Verify: that differ or are missing
-	LeftBehind []string `json:"left_behind"`
+	Equal      int64    `json:"equal"`       // that were here already
+	Failed     int64    `json:"failed"`      // with Verify: that differ or are missing
+	LeftBehind []string `json:"left_behind"` // notes on what the source has and is not imported
 	FromMinIO  bool     `json:"from_minio,omitempty"`
 }
 
@@ -63,7 +63,7 @@ type importer struct {
 	s3      *s3.Client
 	cluster *client.Client
 
-	takesEncrypted bool // objects that are encrypted at the source
+	takesEncrypted bool // objects that are encrypted at the source may be read
 
 	mu     sync.Mutex // guards what follows, and the calls of the Options' functions
 	result Result
@@ -72,14 +72,14 @@ type importer struct {
 // bucket is the state of the import of one bucket.
 type bucket struct {
 	*importer
-	name, dir        string
-	to               client.Bucket
+	name, dir        string              // at the source, and here
+	to               client.Bucket       // the target
 	before           client.BucketConfig // of the target bucket, when the import began
 	versioned, locks bool                // versions and locks are imported
 
-	left                          sync.Map // the texts that are in Result.LeftBehind
-	locksDenied, checksumsMissing sync.Once
-	tagsProbed                    atomic.Bool
+	left                          sync.Map     // the texts that are in Result.LeftBehind
+	locksDenied, checksumsMissing sync.Once    // each is reported once
+	tagsProbed                    atomic.Bool  // see body.tags
 	sourceFailures                atomic.Int64 // in a row
 	unchecked                     atomic.Int64 // versions that were copied without a digest
 }
@@ -115,7 +115,7 @@ func Import(ctx context.Context, cluster *client.Client, options Options) (Resul
 func (m *importer) refuseItself(ctx context.Context) error {
 	source, err := s3client.Identify(ctx, m.s3, m.Bucket)
 	m.result.FromMinIO = source.MinIO
-	if err != nil || source.Cluster == "" {
+	if err != nil || source.Cluster == "" { // nil for a store that is no DFS-Go cluster
 		return sourceError("the source does not respond", err)
 	}
 	to, err := m.cluster.RealPath(ctx, m.Dir)
@@ -159,7 +159,7 @@ func (m *importer) importAll(ctx context.Context) error {
 			continue
 		}
 		sourceResponds := s3client.Status(err) != 0
-		if ctx.Err() != nil || !sourceResponds && !concernsOneItem(err) {
+		if ctx.Err() != nil || !sourceResponds && !concernsOneItem(err) { // the other buckets would fail too
 			return err
 		}
 		m.fail(dfs.Errorf(dfs.CodeOf(err), "s3://%s is incomplete: %w", name, err))
@@ -252,6 +252,7 @@ func (b *bucket) url(v s3client.Version) string {
 	return "s3://" + b.name + "/" + v.Key
 }
 
+// differs returns an error that concerns only one object, so that the run goes on.
 func differs(format string, args ...any) error { return dfs.Errorf(dfs.Conflict, format, args...) }
 
 // concernsOneItem tells whether other objects or buckets may succeed after an error.

@@ -11,9 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-// expectation is a digest that the source has announced for the content that is written to it.
+// expectation checks content against a digest that the source has announced: pass all bytes to write, then ask met.
 type expectation struct {
-	name string
+	name string // of the digest, for an error message
 	want []byte
 
 	whole hash.Hash // nil if the digest cannot be of the whole content
@@ -24,7 +24,7 @@ type expectation struct {
 func expectETag(etag string, partSizes []int64) *expectation {
 	digits, _, multipart := strings.Cut(etag, "-")
 	want, err := hex.DecodeString(digits)
-	synthetic := strings.HasPrefix(digits, "0000000000000000") // ours, for a file that did not come through S3
+	synthetic := strings.HasPrefix(digits, "0000000000000000") // DFS-Go's own, for a file that did not come through S3
 	if err != nil || len(want) != md5.Size || synthetic || multipart && partSizes == nil {
 		return nil
 	}
@@ -70,8 +70,8 @@ func (e *expectation) met() bool {
 
 // partHash computes the digest of the digests of an object's parts.
 type partHash struct {
-	all, current hash.Hash
-	remaining    []int64 // bytes of the current part, and of those after it
+	all, current hash.Hash // of the parts' digests, and of the current part
+	remaining    []int64   // bytes of the current part, and of those after it
 }
 
 func newPartHash(newHash func() hash.Hash, sizes []int64) *partHash {

@@ -37,12 +37,14 @@ func (b *bucket) present(ctx context.Context, key string) (all []client.Object, 
 	return all, nil
 }
 
+// same tells whether o is a copy of v, by size, ETag and time. The time of a directory follows its entries, and is not
+// compared.
 func same(v s3client.Version, o client.Object) bool {
 	if v.DeleteMarker || o.DeleteMarker {
 		return v.DeleteMarker == o.DeleteMarker
 	}
 	etag, _ := o.Attributes.Get(dfs.AttrETag)
-	return o.Size == v.Size && etag == v.ETag && (o.MTime.Unix() == v.Modified.Unix() || o.IsDir()) // whose time follows its entries
+	return o.Size == v.Size && etag == v.ETag && (o.MTime.Unix() == v.Modified.Unix() || o.IsDir())
 }
 
 // match finds the source's versions, oldest first, among the versions here. It returns their copies up to the first
@@ -81,7 +83,7 @@ func (b *bucket) importKey(ctx context.Context, versions []s3client.Version) err
 			return b.fatalError(versions[i], err)
 		}
 	}
-	there, err := b.present(ctx, b.key(versions[0]))
+	there, err := b.present(ctx, b.key(versions[0])) // the versions in this cluster
 	if err != nil {
 		return b.fatalError(versions[0], err)
 	}
@@ -98,7 +100,7 @@ func (b *bucket) importKey(ctx context.Context, versions []s3client.Version) err
 		b.count(func(r *Result) { r.Equal++ })
 	}
 	missing := versions[len(copies):]
-	var replaces client.ObjectMatch // the zero value: nothing
+	var replaces client.ObjectMatch // what the next write must find here; the zero value is no object
 	if len(missing) > 0 && len(there) > 0 {
 		current := there[len(there)-1]
 		newest := missing[len(missing)-1]
@@ -142,7 +144,8 @@ func (b *bucket) confirmVanished(ctx context.Context, v s3client.Version) error 
 func (b *bucket) add(ctx context.Context, v s3client.Version, replaces client.ObjectMatch) (err error) {
 	how := client.PutObjectOptions{Match: replaces,
 		Overwrite: replaces != client.ObjectMatch{}}
-	isFolder := strings.HasSuffix(v.Key, "/") && v.Size == 0 // whose directory other keys may make meanwhile
+	// Other keys may create its directory meanwhile, so it replaces whatever is there.
+	isFolder := strings.HasSuffix(v.Key, "/") && v.Size == 0
 	if b.Overwrite || isFolder {
 		how.Match = client.ObjectMatch{}
 		how.Overwrite = true

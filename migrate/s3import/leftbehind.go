@@ -34,6 +34,7 @@ func (e element) texts(name string) (all []string) {
 	return all
 }
 
+// has, says and differsFrom make the tests of the table unimported.
 func has(name string) func(element) bool {
 	return func(e element) bool { return len(e.texts(name)) > 0 }
 }
@@ -161,7 +162,7 @@ func (b *bucket) nameQuota(ctx context.Context) error {
 	if b.s3.Options().BaseEndpoint == nil { // it is Amazon
 		return nil
 	}
-	var limits struct{ Quota, Size int64 } // MinIO has renamed the field
+	var limits struct{ Quota, Size int64 } // MinIO has renamed the field, so read both
 	text, err := s3client.MinIOQuota(ctx, b.s3, b.name)
 	if err == nil {
 		err = json.Unmarshal([]byte(text), &limits)

@@ -60,14 +60,15 @@ func (b *bucket) put(ctx context.Context, key string, content failureRecorder, o
 	exempt := b.locks && b.before.DefaultRetention.Mode != "" && options.Lock.Mode == ""
 	if exempt {
 		options.Lock.Mode = client.Governance
-		options.Lock.Until = time.Unix(1, 0)
+		options.Lock.Until = time.Unix(1, 0) // expired long ago
 	}
 	stored, err := b.to.Put(ctx, key, content, options)
 	if err != nil || !exempt {
 		return err
 	}
 	_, err = b.to.Update(ctx, key, client.ObjectChange{VersionID: stored.VersionID, Retention: new(client.Retention)})
-	if errors.Is(err, client.ErrRetained) { // the NameNodes have not compared clocks yet; it binds nobody once they have
+	// Until the NameNodes have compared clocks, no retention counts as expired. This one binds nobody once they have.
+	if errors.Is(err, client.ErrRetained) {
 		return nil
 	}
 	return err

@@ -65,7 +65,8 @@ func (b *bucket) setAttributes(ctx context.Context, dir client.Entry, values s3m
 	return b.cluster.SetAttributes(ctx, dir.Path, client.AttributeChange{Set: set, Inode: dir.Inode})
 }
 
-// prepare makes the directory, and lets it take versions and locks.
+// prepare makes the directory, and enables the versioning and the object lock that the import needs. settleVersioning
+// may suspend versioning again afterwards.
 func (b *bucket) prepare(ctx context.Context, s *settings) error {
 	err := b.cluster.MkdirAll(ctx, b.dir)
 	if err != nil || !b.versioned {
@@ -136,7 +137,7 @@ func (b *bucket) mergeSettings(ctx context.Context, s *settings) error {
 	if created != "" {
 		imported.Set("created", digestOf(created))
 	}
-	if recorded && len(imported) == 0 { // setAttributes skips an empty value
+	if recorded && len(imported) == 0 { // remove the record, since setAttributes would skip an empty value
 		return b.cluster.SetAttributes(ctx, dir.Path, client.AttributeChange{Remove: []string{attrImported}, Inode: dir.Inode})
 	}
 	return b.setAttributes(ctx, dir, s3meta.Metadata{attrImported: imported.Encode(), s3meta.AttrCreated: created})

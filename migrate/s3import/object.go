@@ -16,7 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-const maxChanges = 3 // of an object while it is copied
+const maxChanges = 3 // how often copyCurrent follows an object that is replaced while it is copied
 
 // describe returns the attributes of an open version. Those that it lacks are empty.
 func (r *body) describe(ctx context.Context) (s3meta.Metadata, error) {
@@ -38,6 +38,7 @@ func (r *body) describe(ctx context.Context) (s3meta.Metadata, error) {
 	all.SetPartSizes(r.parts.sizes)
 	if r.checksum.Value != "" {
 		all.SetChecksum(r.checksum)
+		// Keep the parts' checksums only if they add up to that of the object.
 		if composite, _ := r.checksum.Algorithm.Composite(r.parts.checksums); composite == r.checksum.Value {
 			all.SetPartChecksums(r.parts.checksums)
 		}
@@ -129,13 +130,13 @@ func (b *bucket) copy(ctx context.Context, v s3client.Version, how client.PutObj
 	}
 	how.Size, how.ExactSize = v.Size, true
 	how.Replication = b.Replication
-	how.Implicit = true
+	how.Implicit = true // the parents that it makes can be pruned once they are empty
 	err = b.put(ctx, b.key(v), failureRecorder{r, fail}, how)
 	if err != nil && reading.Err() != nil {
 		return context.Cause(reading)
 	}
 	if err == nil && len(r.expected) == 0 && v.Size > 0 {
-		b.unchecked.Add(1)
+		b.unchecked.Add(1) // the source gave no digest to check
 	}
 	return err
 }

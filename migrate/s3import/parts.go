@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-const partsAtOnce = 8
+const partsAtOnce = 8 // requests for parts that run at once
 
 // parts describes the parts of a multipart object.
 type parts struct {
@@ -31,7 +31,7 @@ type part struct {
 // readParts asks the source for the size and checksum of each part of a multipart object. The result is empty if the
 // source does not tell them, and the copy then reads as one part.
 func (b *bucket) readParts(ctx context.Context, v s3client.Version) (found parts, _ error) {
-	_, suffix, _ := strings.Cut(v.ETag, "-")
+	_, suffix, _ := strings.Cut(v.ETag, "-") // a multipart ETag ends in "-COUNT"
 	count, err := strconv.Atoi(suffix)
 	if err != nil || count < 1 || count > s3meta.MaxParts {
 		return parts{}, nil
@@ -53,7 +53,7 @@ func (b *bucket) readParts(ctx context.Context, v s3client.Version) (found parts
 		found.checksums = append(found.checksums, p.checksum)
 		remaining -= p.size
 	}
-	if remaining > 0 {
+	if remaining > 0 { // the sizes do not add up
 		return parts{}, nil
 	}
 	return found, nil
@@ -81,7 +81,7 @@ func (b *bucket) readPart(ctx context.Context, v s3client.Version, number int32,
 // objects that are older than the versioning of their bucket, unless they are one chunk.
 func (b *bucket) confirmETag(ctx context.Context, v *s3client.Version) error {
 	doubtful := v.ETag == "" || strings.Contains(v.ETag, "-")
-	if v.ID != "null" || v.DeleteMarker || !doubtful {
+	if v.ID != "null" || v.DeleteMarker || !doubtful { // "null" is the ID of a version from before versioning
 		return nil
 	}
 	head, err := b.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.name, Key: &v.Key, VersionId: &v.ID})

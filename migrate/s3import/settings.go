@@ -24,11 +24,11 @@ import (
 
 // settings are those of a bucket at the source.
 type settings struct {
-	versioning string
-	hidden     bool // the key may not read whether there is versioning
-	locked     bool
+	versioning string // "enabled" or "suspended"; "" if it never was on
+	hidden     bool   // the key may not read whether there is versioning
+	locked     bool   // object lock is enabled
 	retention  client.DefaultRetention
-	attributes s3meta.Metadata
+	attributes s3meta.Metadata // tags, CORS rules and the time of creation
 	lifecycle  []dfs.LifecycleRule
 }
 
@@ -41,7 +41,7 @@ func (b *bucket) readSettings(ctx context.Context, created string) (*settings, e
 	}
 	for _, reader := range []struct {
 		what     string
-		needed   bool
+		needed   bool // the import fails if the key may not read it
 		ofBucket bool // skipped when only a prefix is imported
 		read     func(context.Context, *settings) error
 	}{
@@ -53,6 +53,8 @@ func (b *bucket) readSettings(ctx context.Context, created string) (*settings, e
 			continue
 		}
 		err := reader.read(ctx, s)
+		// The first three cases go on: the setting was read, the bucket has none, or the store knows none of that
+		// kind.
 		switch code := s3client.Code(err); {
 		case s3client.Status(err) == http.StatusNotFound && code != "NoSuchBucket": // Garage has no code for a missing setting
 		case err == nil, code == "NotImplemented", code == "MethodNotAllowed", code == "ObjectLockConfigurationNotFoundError", s3client.Status(err) == http.StatusNotImplemented:
@@ -71,7 +73,7 @@ func (b *bucket) readSettings(ctx context.Context, created string) (*settings, e
 	if s.versioning != "" && b.CurrentOnly {
 		b.leave("versioning, noncurrent versions and object locks, because of --current-only")
 	}
-	for _, err := range b.list(ctx, b.Prefix, !b.CurrentOnly && s.versioning != "") {
+	for _, err := range b.list(ctx, b.Prefix, !b.CurrentOnly && s.versioning != "") { // one entry is enough
 		return s, sourceError("s3://"+b.name+" cannot be listed", err)
 	}
 	if b.Prefix != "" {
@@ -173,7 +175,7 @@ func lifecycleRule(r types.LifecycleRule) (rule dfs.LifecycleRule, ok bool) {
 		NoncurrentDays: number(noncurrent.NoncurrentDays), NewerNoncurrentVersions: number(noncurrent.NewerNoncurrentVersions),
 	}
 	if above := cmp.Or(filter.ObjectSizeGreaterThan, and.ObjectSizeGreaterThan); above != nil {
-		rule.MinSize = min(*above, math.MaxInt64-1) + 1
+		rule.MinSize = min(*above, math.MaxInt64-1) + 1 // S3's bound is exclusive, MinSize inclusive
 	}
 	if expiration.Date != nil {
 		rule.Date = expiration.Date.Unix()

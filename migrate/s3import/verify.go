@@ -100,9 +100,9 @@ func (m *importer) nameOtherBuckets(ctx context.Context, listed map[string]strin
 	return nil
 }
 
-// verifyKey pairs the versions of a key with their copies, in order.
+// verifyKey pairs the source's versions of a key with their copies, in order. there is the versions in this cluster.
 func (b *bucket) verifyKey(ctx context.Context, versions []s3client.Version, there []client.Object) error {
-	var others []client.Object
+	var others []client.Object // versions that only this cluster has
 	for _, v := range versions {
 		var err error
 		switch i := slices.IndexFunc(there, func(o client.Object) bool { return same(v, o) }); {
@@ -112,7 +112,7 @@ func (b *bucket) verifyKey(ctx context.Context, versions []s3client.Version, the
 			there = there[i+1:]
 		case b.versioned || len(there) == 0 || there[0].DeleteMarker:
 			err = differs("it is missing")
-		default:
+		default: // without versioning: the one object here differs
 			etag, _ := there[0].Attributes.Get(dfs.AttrETag)
 			err = differs("its size, ETag and time are %d, %.80q and %s at the source, and %d, %.80q and %s here",
 				v.Size, v.ETag, dfs.FormatTime(v.Modified), there[0].Size, etag, dfs.FormatTime(there[0].MTime))
@@ -200,7 +200,7 @@ func compareAttributes(want, have s3meta.Metadata) (differences []string) {
 }
 
 func sameContent(source, here io.Reader, size int64) error {
-	a, b := make([]byte, min(size+1, 256<<10)), make([]byte, min(size+1, 256<<10))
+	a, b := make([]byte, min(size+1, 256<<10)), make([]byte, min(size+1, 256<<10)) // size+1, so that a small object ends with a short read
 	for offset := int64(0); ; {
 		n, errThere := io.ReadFull(source, a)
 		m, errHere := io.ReadFull(here, b)

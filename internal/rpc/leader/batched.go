@@ -71,7 +71,7 @@ func (b *batched[Q, A]) Do(ctx context.Context, req Q, alone func() Request) (A,
 	if err != nil {
 		return response, err
 	}
-	t.begun = begun
+	t.begun = begun // the batch was the first try
 	err = b.retry(ctx, t, leader, first)
 	return *out, err
 }
@@ -90,12 +90,12 @@ func settled(result error) bool {
 func (b *batched[Q, A]) retry(ctx context.Context, t *task, leader string, first error) error {
 	var lost *lostBatch
 	switch code := dfs.CodeOf(first); {
-	case errors.Is(first, frame.ErrAlone):
-	case errors.As(first, &lost):
+	case errors.Is(first, frame.ErrAlone): // the item was not processed, so there is no failure to record
+	case errors.As(first, &lost): // the whole batch has failed
 		t.failed(lost.baseURL, lost.verdict)
-	case errors.Is(first, ctx.Err()):
+	case errors.Is(first, ctx.Err()): // the caller's time is over, and the batch may still take effect
 		t.failed(leader, verdict{err: dfs.Errorf(dfs.Timeout, "no response yet"), maybe: true})
-	default:
+	default: // the NameNode has rejected this item
 		t.failed(leader, verdict{err: first, spoken: true, maybe: code == dfs.UnknownOutcome || code == dfs.Timeout})
 	}
 	return b.caller.do(ctx, t)
@@ -126,7 +126,7 @@ func (b *batched[Q, A]) sendAll(ctx context.Context, items []item[Q]) []frame.Re
 	for first := range items {
 		behalf := items[first].behalf
 		if slices.ContainsFunc(items[:first], func(earlier item[Q]) bool { return earlier.behalf == behalf }) {
-			continue
+			continue // this user's batch is on its way already
 		}
 		sending.Go(func() {
 			some := b.send(ctx, behalf, of(behalf))
@@ -156,16 +156,18 @@ func (b *batched[Q, A]) send(ctx context.Context, behalf string, requests []Q) (
 		results, err = b.kind.ReadResults(body, length, len(requests))
 		return err
 	}
+	// See verdict in try.go: spoken is a NameNode's own rejection, and maybe means that the batch may have taken
+	// effect.
 	v := c.try(ctx, t, leader)
 	v.maybe = v.maybe || responded || dfs.CodeOf(v.err) == dfs.Internal
 	switch {
 	case v.err == nil:
 		c.leads(ctx, leader)
 		return results
-	case dfs.CodeOf(v.err) == dfs.OverLimit: // overload is no reason to pause batching
+	case dfs.CodeOf(v.err) == dfs.OverLimit: // overload is no reason to pause batching: only these items fail, below
 	case v.spoken && !v.maybe && behalf != "": // nor is one user's rejection
 		return frame.Failed[A](len(requests), frame.ErrAlone)
-	case (v.spoken || v.stranger) && !v.maybe:
+	case (v.spoken || v.stranger) && !v.maybe: // refused as a whole
 		return nil
 	}
 	return frame.Failed[A](len(requests), &lostBatch{failure{leader, v}})

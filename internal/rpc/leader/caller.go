@@ -21,17 +21,17 @@ const (
 	maxHops        = 3   // hints followed from one endpoint before the next is asked
 	maxConnections = 256 // kept for each NameNode, so that as many calls at once need not dial
 	dialTimeout    = time.Second
-	firstPause     = 25 * time.Millisecond
+	firstPause     = 25 * time.Millisecond  // between two rounds; it doubles up to longestPause
 	longestPause   = 150 * time.Millisecond // while an election may be under way
 	outagePause    = time.Second            // the longest of all; see Caller.pauseAfter
 	outageShare    = 16                     // in an outage, the pause grows to 1/16 of its length so far
 
 	defaultSetting    = "the addresses of the NameNodes"
 	defaultTryTimeout = 3 * time.Second
-	slowTryTimeout    = 30 * time.Second // also the limit of the doubling in attemptTimeout
-	noticeAfter       = 2 * time.Second
-	learnTimeout      = 500 * time.Millisecond
-	learnInterval     = 10 * time.Second
+	slowTryTimeout    = 30 * time.Second       // also the limit of the doubling in attemptTimeout
+	noticeAfter       = 2 * time.Second        // see Config.Notice
+	learnTimeout      = 500 * time.Millisecond // of the requests that the Caller makes for itself
+	learnInterval     = 10 * time.Second       // between two requests for the members
 )
 
 // Config says which NameNodes to call.
@@ -96,10 +96,10 @@ type Caller struct {
 	notice     func(reason string)
 	advice     string // Config.NoNameNodeAdvice
 	relayed    bool
-	session    ownSession
+	session    ownSession   // the session and the generation that its requests name
 	pins       atomic.Bool  // see PinsOpenFiles
 	chunkSize  atomic.Int64 // see ChunkSize
-	probes     probes
+	probes     probes       // see failover.go
 	// failing is the time since which calls for the leader have been failing; nil while they get responses.
 	failing atomic.Pointer[time.Time]
 }
@@ -164,6 +164,7 @@ func (c *Caller) Do(ctx context.Context, route protocol.Route, request Request) 
 	return c.do(ctx, t)
 }
 
+// do makes rounds until a verdict (see try.go) is final, or ctx ends.
 func (c *Caller) do(ctx context.Context, t *task) error {
 	t.failsOver = true
 	defer c.watch(t)()
@@ -175,13 +176,13 @@ func (c *Caller) do(ctx context.Context, t *task) error {
 			return v.err
 		}
 		pause := c.pauseAfter(t, backoff)
-		c.known.recall()
+		c.known.recall() // Config.Remembered may know new addresses
 		if t.refusedFor() > t.unavailableTimeout {
 			if v := c.endRejections(ctx, t); v.final {
 				return v.err
 			}
 		}
-		if t.onlyStrangers(c.known.all()) {
+		if t.onlyStrangers(c.known.all()) { // other programs respond at all addresses
 			return t.withReason(dfs.Errorf(dfs.CodeOf(t.failures[0].err), "%s", t.reasons()))
 		}
 		select {
@@ -192,9 +193,9 @@ func (c *Caller) do(ctx context.Context, t *task) error {
 	}
 }
 
-// pauseAfter returns how long a call waits after a round that has failed. Once no leader has
-// responded for longer than an election takes, all calls slow down, new ones too: their retries may
-// be what keeps the NameNodes from electing one.
+// pauseAfter returns how long a call waits after a round that has failed. Once no leader has responded for longer than
+// an election takes, all calls slow down, new ones too: their retries may be what keeps the NameNodes from electing
+// one. The first such call sets c.failing.
 func (c *Caller) pauseAfter(t *task, backoff time.Duration) time.Duration {
 	if !t.needsLeader() {
 		return max(backoff, min(time.Since(t.begun)/outageShare, outagePause))
@@ -212,7 +213,7 @@ func (c *Caller) pauseAfter(t *task, backoff time.Duration) time.Duration {
 // out, the call ends with the last rejection. Otherwise the revised request is sent, if there is a Request.Revise. A
 // verdict that is not final has the original call go on.
 func (c *Caller) endRejections(ctx context.Context, t *task) verdict {
-	if !t.maybe {
+	if !t.maybe { // no try can have been carried out
 		return verdict{err: t.rejection, final: true}
 	}
 	t.rejection = nil // its UnavailableTimeout begins anew
@@ -271,7 +272,7 @@ func (c *Caller) DoAt(ctx context.Context, baseURL string, route protocol.Route,
 	}
 	t.failsOver = request.Query.Has(protocol.QueryLeader)
 	v := c.try(ctx, t, baseURL)
-	if v.final || v.spoken {
+	if v.final || v.spoken { // spoken: the NameNode's own rejection
 		return v.err
 	}
 	t.failed(baseURL, v)
@@ -311,6 +312,7 @@ func (c *Caller) follow(ctx context.Context, t *task, baseURL string, visited ma
 		}
 		visited[baseURL] = true
 		v = c.try(ctx, t, baseURL)
+		// A rejection does not end the call while an earlier try may still take effect.
 		v.final = v.final && !(v.spoken && t.inDoubt(v.err))
 		if v.final {
 			if (v.err == nil || v.spoken) && t.needsLeader() {
@@ -338,7 +340,7 @@ func (c *Caller) confirmed(ctx context.Context, v verdict, baseURL string) bool 
 	if c.known.has(v.hint) {
 		return true
 	}
-	if v.stranger {
+	if v.stranger { // the hint is not from a NameNode
 		return false
 	}
 	if c.peers.Verifies() {

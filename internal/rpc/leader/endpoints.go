@@ -101,8 +101,8 @@ func (e *endpoints) all() []string {
 	return slices.Concat(e.configured, e.learnt)
 }
 
-// order returns whom to ask: the last leader, then the others. Suspects are
-// left out while anybody else is left.
+// order returns whom to ask: the last leader, then the others. Suspects, at which a try has just timed out, are left
+// out while anybody else is left. It also forgets the suspicions that have expired.
 func (e *endpoints) order(now time.Time) []string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -174,7 +174,7 @@ func (e *endpoints) responded(baseURL, cluster string) error {
 	switch {
 	case err != nil: // a proxy, or a NameNode that waits to be let in
 		return nil
-	case e.cluster == "":
+	case e.cluster == "": // the first response decides the cluster
 		e.cluster, e.told = id, baseURL
 	case e.cluster != id:
 		return dfs.Errorf(dfs.WrongCluster, "%s belongs to cluster %s, %s to cluster %s: they cannot both be right; fix %s", e.told, e.cluster, baseURL, id, e.setting)

@@ -10,6 +10,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
+// This file words the error of a call that has not succeeded. A task is that call, and its failures hold the last
+// verdict of each address; see try.go.
+
 // givenUp is the error of a call whose context ended before anybody answered.
 func (t *task) givenUp(ctx context.Context) error {
 	err := t.withReason(t.unanswered(ctx))
@@ -49,18 +52,18 @@ func (t *task) unanswered(ctx context.Context) error {
 	if tried == "" {
 		tried = "no NameNode was contacted"
 	}
-	unfinished := slices.ContainsFunc(t.failures, func(f failure) bool { return f.over })
+	unfinished := slices.ContainsFunc(t.failures, func(f failure) bool { return f.over }) // the caller's context has ended a try
 	if unfinished && t.route.Is(protocol.Scans) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		tried += "; this request goes through the whole namespace, and may need a longer --timeout"
 	}
 	switch cause := ctx.Err(); {
-	case t.maybe:
+	case t.maybe: // a try may have been carried out
 		return &dfs.Error{
 			Code:    dfs.UnknownOutcome,
 			Message: "it may have happened, but no NameNode confirmed it; look before you try again (" + tried + ")",
 			Cause:   errors.New(tried), // for callers that word the error themselves
 		}
-	case cause == nil: // a single try
+	case cause == nil: // DoAt, whose single try has failed while ctx goes on
 		return dfs.Errorf(dfs.Unavailable, "the NameNode did not respond (%s)", tried)
 	case errors.Is(cause, context.Canceled):
 		why := "the request was canceled"

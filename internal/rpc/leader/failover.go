@@ -77,12 +77,12 @@ func (c *Caller) awaitSuccessor(ctx context.Context, t *task, baseURL string, w 
 	var steppedDown time.Time
 	for {
 		switch found := c.probeShared(ctx, target); {
-		case found.successor == "":
+		case found.successor == "": // nobody else leads: go on waiting
 			steppedDown = time.Time{}
-		case !found.responds:
+		case !found.responds: // the old leader is gone
 			return found.successor
 		case w.responding.Load() || !t.needsLeader(): // a follower can finish that
-		case steppedDown.IsZero():
+		case steppedDown.IsZero(): // stepDownGrace begins
 			steppedDown = time.Now()
 		case time.Since(steppedDown) >= stepDownGrace:
 			return found.successor
@@ -136,6 +136,7 @@ func (c *Caller) probeShared(ctx context.Context, target probeTarget) probeResul
 	if time.Since(c.probes.last) > 2*slowestProbes { // no try has been overdue for a while
 		c.probes.misses = 0
 	}
+	// Double the interval for each miss beyond promptProbes. The 8 only bounds the shift.
 	interval := min(probeInterval<<min(max(0, c.probes.misses-promptProbes), 8), slowestProbes)
 	maps.DeleteFunc(c.probes.recent, func(_ probeTarget, r probeResult) bool { return time.Since(r.at) >= interval })
 	if result, ok := c.probes.recent[target]; ok {

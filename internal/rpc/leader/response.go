@@ -116,7 +116,7 @@ func (d *longDecoder) other(name any, value []byte) error {
 	if err != nil {
 		return notJSON(err.Error())
 	}
-	if d.others.Len() > 1 {
+	if d.others.Len() > 1 { // more than the opening brace
 		d.others.WriteByte(',')
 	}
 	d.others.Write(key)
@@ -134,7 +134,7 @@ func (d *longDecoder) elementsOf() error {
 		return notJSON("it has two lists of " + d.List)
 	}
 	if begin, err := d.token(); err != nil || begin != json.Delim('[') {
-		if err == nil && begin == nil {
+		if err == nil && begin == nil { // the list is null
 			return d.other(d.List, []byte("null"))
 		}
 		return jsonError(err)
@@ -146,7 +146,7 @@ func (d *longDecoder) elementsOf() error {
 			return dfs.Errorf(dfs.TooLarge, "it lists more than %d %s", d.Elements, d.List)
 		}
 		if i == d.made.Cap() {
-			d.made.Grow(min(i, d.Elements-i))
+			d.made.Grow(min(i, d.Elements-i)) // double the capacity, up to the limit
 		}
 		d.made.SetLen(i + 1)
 		if err := d.next(d.made.Index(i).Addr().Interface()); err != nil {

@@ -27,7 +27,7 @@ const (
 	pace             = 4 << 10  // bytes of a response that must come within the timeout of a try
 )
 
-// verdict is what one try means for the call.
+// verdict is what one try means for the call. A verdict that is not final has the call go on.
 type verdict struct {
 	err    error
 	final  bool   // the call is over: done when err is nil, refused otherwise
@@ -50,7 +50,7 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 	watch := c.watchFailover(t, baseURL, x)
 	defer watch.stop()
 	c.session.setHeaders(x.Header)
-	if c.pins.Load() {
+	if c.pins.Load() { // this client pins the files that it reads
 		x.Header.Set(protocol.HeaderPins, "1")
 	}
 	response, err := x.Send()
@@ -150,9 +150,9 @@ func (c *Caller) rejection(response *http.Response) verdict {
 	case dfs.UnknownOutcome:
 		v.final = spoken && !retryLater // the cluster has forgotten the result of an earlier try
 		v.maybe = true
-	case dfs.Timeout:
+	case dfs.Timeout: // not final, and it may have been carried out
 		v.maybe = true
-	case dfs.Fenced: // an item of a batch gets here with its retry
+	case dfs.Fenced: // the session is over for good; an item of a batch gets here with its retry
 		v.final = true
 		c.session.recordFenced()
 	case dfs.Unavailable, dfs.OverLimit:
@@ -161,7 +161,7 @@ func (c *Caller) rejection(response *http.Response) verdict {
 		v.final = spoken && !retryLater
 		v.maybe = !spoken
 		if v.final && dfs.CodeOf(err) == dfs.OverLimit {
-			v.err = dfs.TableFull("%s", dfs.MessageOf(err))
+			v.err = dfs.TableFull("%s", dfs.MessageOf(err)) // a limit that waiting does not lift
 		}
 	default:
 		v.final = spoken
@@ -183,6 +183,7 @@ func readRejection(response *http.Response) (err error, spoken bool) {
 	return err, true
 }
 
+// hintOf returns the base URL of the leader that a response names, or "".
 func (c *Caller) hintOf(header http.Header) string {
 	for _, text := range []string{header.Get(protocol.HeaderLeader), header.Get("Location")} {
 		u, err := url.Parse(text)
@@ -224,18 +225,18 @@ type task struct {
 	longPoll      time.Duration // how long the NameNode may wait for news before it responds
 	failsOver     bool          // a try ends when another NameNode has taken over
 	setting       string        // where the address comes from
-	stale         bool
-	behalf        string // for whom it is made; "" for the caller itself
-	relayed       bool
-	early         bool
-	fileSize      int64
-	batch         bool
-	timedOutTries int // how many tries have timed out; see attemptTimeout
+	stale         bool          // it accepts a stale read, so any NameNode may respond
+	behalf        string        // for whom it is made; "" for the caller itself
+	relayed       bool          // see Config.Relayed
+	early         bool          // see Request.Early
+	fileSize      int64         // see Request.FileSize
+	batch         bool          // the body is a batch; see batched.go
+	timedOutTries int           // how many tries have timed out; see attemptTimeout
 
 	failures []failure // the last one of each endpoint
 	maybe    bool      // some try may have been carried out
 
-	freeing bool // some try was told dfs.Freeing
+	freeing bool // some try was told that the leader is freeing space for it
 
 	unavailableTimeout time.Duration // from the Request; math.MaxInt64 for none
 	rejection          error         // the last dfs.Unavailable that a NameNode gave
@@ -324,8 +325,8 @@ func (c *Caller) timeoutOf(route protocol.Route) time.Duration {
 	return c.tryTimeout
 }
 
-// attemptTimeout doubles with each try that has timed out, so that a leader that is slow but alive
-// gets to answer.
+// attemptTimeout doubles with each try that has timed out, so that a leader that is slow but alive gets to answer. It
+// stops at slowTryTimeout; the 10 only bounds the shift.
 func (t *task) attemptTimeout() time.Duration {
 	return max(t.timeout, min(t.timeout<<min(t.timedOutTries, 10), slowTryTimeout))
 }
@@ -366,7 +367,7 @@ func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*
 	}
 	if t.requestID != "" {
 		x.Header.Set(protocol.HeaderRequestID, string(t.requestID))
-		if t.maybe {
+		if t.maybe { // a retry states its age, rounded up: the cluster remembers results only for a while
 			x.Header.Set(protocol.HeaderRequestAge, strconv.FormatInt(time.Since(t.begun).Milliseconds()+1, 10))
 		}
 	}

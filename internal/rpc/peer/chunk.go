@@ -19,7 +19,7 @@ const PieceSize = 128 << 10
 // ChunkClient reads chunks as background traffic.
 type ChunkClient struct {
 	Peers   *Client
-	Timeout time.Duration
+	Timeout time.Duration                   // for each PieceSize bytes
 	Allowed func(bytes int64) time.Duration // the longest total wait for so many bytes
 }
 
@@ -68,7 +68,7 @@ func (c ChunkClient) Get(ctx context.Context, from protocol.Target, id dfs.Chunk
 // Fill reads the next len(data) bytes. Errors: Timeout, Unavailable.
 func (d *ChunkDownload) Fill(data []byte) error {
 	for piece := range slices.Chunk(data, PieceSize) {
-		d.exchange.Guard.Moved()
+		d.exchange.Guard.Moved() // restart the stall timeout: the time since the last Fill was the caller's
 		began := time.Now()
 		n, err := io.ReadFull(d.Response.Body, piece)
 		d.received += int64(n)

@@ -41,7 +41,7 @@ type Config struct {
 // Client calls daemons. It is safe for concurrent use.
 type Client struct {
 	config Config
-	plain  *way
+	plain  *way // the connection pool without TLS; see way.go
 	own    *way // to the daemon in this process; nil without one
 	parsed addresses
 

@@ -62,6 +62,7 @@ func (c *Client) Begin(ctx context.Context, request Request) (*Exchange, error) 
 	}
 	request.Role = cmp.Or(request.Route.Server, request.Role)
 	if c.config.Mint != nil && request.Role == dfs.RoleDataNode {
+		// Ticket is the access token.
 		request.To.Ticket = c.config.Mint().AccessToken(request.To.ID, accesstoken.Scope{Operation: accesstoken.OperationOf(&request.Route)})
 	}
 	x := &Exchange{client: c, req: request}
@@ -153,6 +154,7 @@ func (x *Exchange) Send() (*http.Response, error) {
 	request := &x.req
 	signature := accesstoken.Sign(x.request, request.To.Ticket, request.Behind)
 	response, err := x.way().single.RoundTrip(x.request)
+	// No signed response is expected.
 	if err != nil || signature.IsZero() || !request.Route.Is(protocol.Proven) || response.StatusCode/100 != 2 {
 		return response, err
 	}

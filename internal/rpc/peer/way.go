@@ -18,8 +18,8 @@ import (
 
 // way is a pool of connections that share their security: plain, in-process, or TLS with one expected identity.
 type way struct {
-	carrier *transport.Transport
-	single  http.RoundTripper // follows no redirects
+	carrier *transport.Transport // owns the connections
+	single  http.RoundTripper    // sends one request over them, and follows no redirects
 }
 
 func (c *Client) newCarrier(handshake func(context.Context, net.Conn) (net.Conn, error)) *transport.Transport {
@@ -54,7 +54,7 @@ func (c *Client) wayTo(scheme string, want credential.Identity) *way {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if tlsIdentity != c.tlsIdentity || len(c.secured) >= maxParsed {
+	if tlsIdentity != c.tlsIdentity || len(c.secured) >= maxParsed { // new credentials, or too many pools: start again
 		c.hangUpSecured()
 		c.tlsIdentity, c.secured = tlsIdentity, make(map[credential.Identity]*way)
 	}
@@ -115,8 +115,8 @@ func (s *secured) RoundTrip(request *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// mayGoPlain tells whether a NameNode without TLS is called all the same, without
-// credentials: by a daemon while the cluster is being secured, and by a user on loopback.
+// mayGoPlain tells whether a NameNode without TLS is called all the same, without credentials: by a daemon while the
+// cluster is being secured (ModeMixed), and by a user, whose Mode is "", on loopback.
 func (s *secured) mayGoPlain(to *url.URL) bool {
 	return to.Scheme == "http" && (s.tlsIdentity.Mode == dfs.ModeMixed || s.tlsIdentity.Mode == "" && dfs.IsLoopback(to.Host))
 }

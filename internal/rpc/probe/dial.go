@@ -28,9 +28,9 @@ type Want struct {
 	ID          dfs.NodeID
 	Role        dfs.Role
 	ClusterID   dfs.ClusterID
-	Instance    string
-	Incarnation uint64
-	Nonce       uint64
+	Instance    string // identifies the daemon's directory
+	Incarnation uint64 // counts the starts from that directory
+	Nonce       uint64 // random for each process
 }
 
 // Response is who answered, as far as it said so.
@@ -66,7 +66,7 @@ func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Response,
 	}
 	defer response.Body.Close()
 	switch response.StatusCode {
-	case http.StatusOK:
+	case http.StatusOK: // the identity is checked below
 	case http.StatusUnauthorized:
 		named := want.refusesWith(response.Header)
 		// A DataNode has no access token for another DataNode. So when it probes as a witness, a 401 response that
@@ -77,7 +77,7 @@ func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Response,
 		return Response{Refuses: named}, protocol.ReachAnother
 	case http.StatusTooManyRequests:
 		return Response{Slow: true}, protocol.ReachTimeout // somebody is there, but too busy
-	default:
+	default: // some other program
 		return resp, protocol.ReachAnother
 	}
 	if err := protocol.DecodeJSON(response.Body, protocol.Identity.ResponseLimit.Bytes, false, &resp.IdentityReply); err != nil {

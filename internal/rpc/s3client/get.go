@@ -27,7 +27,7 @@ func Get(ctx context.Context, c *s3.Client, request *s3.GetObjectInput) (*s3.Get
 		if _, err := fmt.Sscanf(*request.Range, "bytes=%d-%d", &body.next, &body.end); err != nil {
 			return nil, fmt.Errorf("the range %q cannot be resumed: %w", *request.Range, err)
 		}
-		body.end++
+		body.end++ // the header's last byte is inclusive, and end is not
 	}
 	response, err := body.open()
 	if err != nil {
@@ -60,7 +60,7 @@ func (d *download) open() (*s3.GetObjectOutput, error) {
 	if err != nil {
 		return nil, err
 	}
-	sent := cmp.Or(aws.ToString(response.ContentRange), "bytes 0-")
+	sent := cmp.Or(aws.ToString(response.ContentRange), "bytes 0-") // without Content-Range it is the whole object
 	switch {
 	case d.etag != "" && aws.ToString(response.ETag) != d.etag:
 		err = ErrChanged

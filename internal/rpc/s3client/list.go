@@ -31,6 +31,7 @@ type Version struct {
 	Class        string // of storage
 }
 
+// current converts a page of current objects.
 func current(objects []types.Object) (found []Version) {
 	for _, o := range objects {
 		found = append(found, Version{Key: aws.ToString(o.Key), ETag: aws.ToString(o.ETag), Size: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified), Latest: true, Class: string(o.StorageClass)})
@@ -156,7 +157,7 @@ func continuation(page *s3.ListObjectVersionsOutput, found []Version) (key strin
 	switch last := found[len(found)-1]; {
 	case err == nil && strings.HasPrefix(decoded, last.Key): // MinIO adds the name of a cached listing
 		return decoded, page.NextVersionIdMarker, nil
-	case sent == last.Key:
+	case sent == last.Key: // Ceph
 		return sent, page.NextVersionIdMarker, nil
 	default:
 		return last.Key, &last.ID, nil
@@ -168,6 +169,7 @@ func continuation(page *s3.ListObjectVersionsOutput, found []Version) (key strin
 func merge(versions, markers []Version) (all []Version) {
 	for len(versions) > 0 && len(markers) > 0 {
 		v, m := versions[0], markers[0]
+		// Within a key the latest entry comes first, and otherwise the newer one.
 		if m.Key < v.Key || m.Key == v.Key && !v.Latest && (m.Latest || m.Modified.After(v.Modified)) {
 			all, markers = append(all, m), markers[1:]
 		} else {

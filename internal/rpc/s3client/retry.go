@@ -89,9 +89,9 @@ func (r *retryer) RetryDelay(attempt int, failure error) (time.Duration, error) 
 	if attempt >= limit {
 		return 0, failure
 	}
-	doublings := min(max(attempt-1, 0), 16)
+	doublings := min(max(attempt-1, 0), 16) // the 16 only bounds the shift
 	delay := r.firstDelay * time.Duration(min(1<<doublings, maxDelayRatio))
-	return max(delay-rand.N(delay/2+1), retryAfter(failure)), nil
+	return max(delay-rand.N(delay/2+1), retryAfter(failure)), nil // jitter takes off up to half
 }
 
 // retryAfter returns the delay that a response asks for, in seconds or as a date.

@@ -30,8 +30,8 @@ import (
 const (
 	responseTimeout = time.Minute     // for the first byte
 	stallTimeout    = 2 * time.Minute // without a byte in either direction
-	bulkConnections = 128
-	throttleStep    = 16 << 10 // bytes
+	bulkConnections = 128             // idle ones that are kept with Options.Bulk
+	throttleStep    = 16 << 10        // bytes sent for each call of Options.Throttle
 )
 
 // Options say how a store is reached.
@@ -56,7 +56,9 @@ func (o Options) New(ctx context.Context, settings ...func(*config.LoadOptions) 
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "the settings of AWS cannot be read: %w", err)
 	}
-	if !aws.IsCredentialsProvider(found.Credentials, aws.AnonymousCredentials{}) { // the SDK goes by that type
+	// Wrap the credentials so that a rotated key is picked up. Anonymous ones stay, because the SDK knows them by
+	// their type.
+	if !aws.IsCredentialsProvider(found.Credentials, aws.AnonymousCredentials{}) {
 		found.Credentials = aws.NewCredentialsCache(&rotating{settings: settings, first: found.Credentials})
 	}
 	return s3.NewFromConfig(found, func(o *s3.Options) {
@@ -75,7 +77,7 @@ func (o Options) settings(ctx context.Context) []func(*config.LoadOptions) error
 	if !o.AllowLinkLocal {
 		calls = calls.WithDialerOptions(func(d *net.Dialer) { d.Control = peer.RefuseLinkLocal })
 	}
-	dialer := calls.GetDialer() // with the guard
+	dialer := calls.GetDialer() // with RefuseLinkLocal, if that was set
 	calls = calls.WithTransportOptions(func(t *http.Transport) {
 		t.DialContext = network.DialFunc(network.FromContext(ctx), dialer)
 		if t.ResponseHeaderTimeout, t.DisableKeepAlives = responseTimeout, !o.Bulk; !o.Bulk {

@@ -38,7 +38,7 @@ type exchange struct {
 	limited   bool  // a deadline is set besides that of the watch
 
 	response http.Response
-	frame    frame
+	frame    frame     // where the body ends, and whether the connection can be reused
 	chunks   io.Reader // of a chunked body
 	err      error     // what further reads return
 }
@@ -103,7 +103,7 @@ func (x *exchange) converseBoth(body io.Reader) (*head, error) {
 	go func() { // ends with the response, or with the connection; waited for below
 		defer close(read)
 		head, readErr = x.readHead()
-		_ = x.c.tcp.SetWriteDeadline(past) // fails only when it is closed
+		_ = x.c.tcp.SetWriteDeadline(past) // ends the upload; fails only when it is closed
 	}()
 	err := x.send(body)
 	if errors.As(err, new(*bodyError)) {
@@ -134,7 +134,7 @@ func (x *exchange) mayRepeat(err error) bool {
 	if r.Body != nil && r.Body != http.NoBody && r.GetBody == nil {
 		return false
 	}
-	if x.sent == 0 {
+	if x.sent == 0 { // the server has seen nothing of it
 		return true
 	}
 	switch r.Method {
@@ -207,7 +207,7 @@ func (x *exchange) Read(p []byte) (n int, err error) {
 		return 0, nil
 	case x.frame.chunked:
 		n, err = x.readChunked(p)
-	case x.frame.left < 0:
+	case x.frame.left < 0: // the body ends with the connection
 		n, err = x.reader.Read(p)
 	default:
 		n, err = x.readCounted(p)
@@ -227,7 +227,7 @@ func (x *exchange) readCounted(p []byte) (int, error) {
 	p = p[:min(int64(len(p)), x.frame.left)]
 	var n int
 	var err error
-	if x.reader.Buffered() == 0 && x.c.wakeAt(len(p)) && x.c.low > 0 {
+	if x.reader.Buffered() == 0 && x.c.wakeAt(len(p)) && x.c.low > 0 { // wakeAt has raised the low-water mark
 		n, err = x.readMany(p)
 	} else {
 		n, err = x.reader.Read(p)
@@ -314,7 +314,7 @@ func (x *exchange) end(reuse bool) {
 	if x.reader.Buffered() > 0 {
 		reuse = false // it sends more than it was asked for
 	}
-	if reuse && !x.c.wakeAt(0) {
+	if reuse && !x.c.wakeAt(0) { // resets the low-water mark
 		reuse = false // it would sleep through the next response
 	}
 	x.reader.Reset(nil)

@@ -26,7 +26,7 @@ func unexpected(err error) error {
 func readBlock(r *bufio.Reader, budget *int) (string, error) {
 	var scratch [1024]byte
 	block := scratch[:0]
-	for line := 0; ; {
+	for line := 0; ; { // where the current line begins in block
 		part, err := r.ReadSlice('\n')
 		if *budget -= len(part); *budget < 0 {
 			return "", errLongHead
@@ -39,7 +39,7 @@ func readBlock(r *bufio.Reader, budget *int) (string, error) {
 			return "", unexpected(err)
 		case len(block)-line < 2 || block[len(block)-2] != '\r':
 			return "", errors.New("the response has a line that does not end in CR LF")
-		case len(block)-line == 2:
+		case len(block)-line == 2: // only CR LF: the empty line
 			return string(block[:line]), nil
 		}
 		line = len(block)
@@ -83,7 +83,7 @@ func parseFields(block string) (http.Header, error) {
 			continue
 		}
 		values = append(values, value)
-		fields[key] = values[len(values)-1 : len(values) : len(values)]
+		fields[key] = values[len(values)-1 : len(values) : len(values)] // capacity 1, so that an append cannot overwrite the next field
 	}
 	return fields, nil
 }
@@ -99,7 +99,7 @@ func parseStatus(line string) (*head, error) {
 	switch version {
 	case "HTTP/1.1":
 		h.minor = 1
-	case "HTTP/1.0":
+	case "HTTP/1.0": // minor stays 0
 	default:
 		return nil, fmt.Errorf("this is not an HTTP/1.1 response: %.80q", line)
 	}
@@ -141,7 +141,7 @@ func (h *head) framing(method string) (frame, error) {
 		f.last = true // it ends with the connection
 	}
 	if method == http.MethodHead || h.status == http.StatusNoContent || h.status == http.StatusNotModified {
-		// After 204 nobody announces a body, unless it may be coming.
+		// These have no body. If a 204 announces one, it may come all the same, so the connection is not reused.
 		f.last = h.last() || h.status == http.StatusNoContent && (f.chunked || f.left > 0)
 		f.left, f.chunked = 0, false
 		if method != http.MethodHead {
@@ -178,6 +178,7 @@ func hasItem(list, item string) bool {
 func isToken(s string) bool {
 	for i := range len(s) {
 		c := s[i]
+		// c|0x20 turns an ASCII letter into lower case.
 		if c|0x20 >= 'a' && c|0x20 <= 'z' || c >= '0' && c <= '9' || strings.IndexByte("!#$%&'*+-.^_`|~", c) >= 0 {
 			continue
 		}

@@ -64,6 +64,7 @@ func (p *pool) sweep() {
 	}
 }
 
+// expired removes and returns the connections that have been idle for too long, and sets the timer for the next.
 func (p *pool) expired(now time.Time) (old []*conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

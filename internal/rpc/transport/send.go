@@ -36,7 +36,7 @@ func (x *exchange) send(body io.Reader) error {
 	out := &outgoing{x: x, pending: appendHead(buffer[:0], x.request), left: x.request.ContentLength}
 	var err error
 	switch source := body.(type) {
-	case nil:
+	case nil: // no body
 	case *os.File:
 		_, err = out.ReadFrom(source)
 	case io.WriterTo:
@@ -51,7 +51,7 @@ func (x *exchange) send(body io.Reader) error {
 		err = out.flush()
 	}
 	switch {
-	case out.err != nil:
+	case out.err != nil: // a failure of the connection goes before one of the body
 		return out.err
 	case err != nil:
 		return &bodyError{err}
@@ -128,6 +128,7 @@ func (o *outgoing) ReadFrom(source io.Reader) (int64, error) {
 		o.x.sent += n
 		return n, err // of the file, as far as one can tell
 	}
+	// Go on only for a whole file whose last byte was kept back.
 	if err := o.wrote(n, err); err != nil || ok || o.left > 1 {
 		return n, err
 	}
@@ -171,6 +172,7 @@ func (o *outgoing) flush() error {
 	return o.wrote(int64(n), err)
 }
 
+// wrote counts bytes that went into the connection, and keeps its first error. It returns err.
 func (o *outgoing) wrote(n int64, err error) error {
 	o.x.sent += n
 	if err != nil && o.err == nil {

@@ -205,15 +205,15 @@ type conn struct {
 	tcp       net.Conn // a socket, or a network.Conn
 	stream    net.Conn // what is read and written: tcp, or TLS on it
 	address   string
-	reused    bool
+	reused    bool      // it was taken from the pool
 	since     time.Time // when it was put away; guarded by the pool
-	interrupt func()
+	interrupt func()    // ends a blocked read or write
 
 	low int // the socket's SO_RCVLOWAT, see wakeAt; 0 for the kernel's default
 
 	raw  syscall.RawConn       // nil for a network.Conn
 	peek func(fd uintptr) bool // sets open
-	open bool
+	open bool                  // the result of peek: neither bytes nor the end have arrived
 }
 
 func newConn(tcp net.Conn, address string) (*conn, error) {
@@ -300,6 +300,7 @@ func (t *Transport) check(request *http.Request) (address string, err error) {
 	return addressOf(request.URL), checkHead(request)
 }
 
+// addressOf returns host:port, with port 80 if the URL has none. A colon inside the brackets of IPv6 is no port.
 func addressOf(u *url.URL) string {
 	if strings.LastIndexByte(u.Host, ':') > strings.LastIndexByte(u.Host, ']') && !strings.HasSuffix(u.Host, ":") {
 		return u.Host

@@ -63,7 +63,7 @@ func (p *CertFiles) Run(ctx context.Context, logger hclog.Logger) {
 		logger.Warn("clients will refuse the certificate", "file", p.certFile, "error", err)
 	}
 	if isPipe(p.certFile) || isPipe(p.keyFile) {
-		return // it gives its content once
+		return // a pipe can be read only once
 	}
 	ticker := time.NewTicker(reloadInterval)
 	defer ticker.Stop()
@@ -82,7 +82,7 @@ func isPipe(name string) bool {
 	return err == nil && !info.Mode().IsRegular()
 }
 
-// reload logs each problem once.
+// reload takes a changed certificate into use if its dates are valid. It logs each problem once.
 func (p *CertFiles) reload(logger hclog.Logger) {
 	next, err := credential.LoadKeyPair(p.certFile, p.keyFile)
 	if err == nil && slices.EqualFunc(next.Certificate, p.current.Load().Certificate, slices.Equal) {

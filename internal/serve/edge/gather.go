@@ -10,6 +10,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/network"
 )
 
+// TLS writes each record of 16 KiB to the socket by itself. To gather is to collect several records of a long
+// response, and send them in one write.
+
 // gatherBytes is how much of a response goes out at once. Seven records nearly fill two of the
 // 64-KiB segments that the kernel hands on as one; an eighth would add a third for a few bytes.
 const gatherBytes = 112 << 10

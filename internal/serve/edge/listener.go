@@ -60,7 +60,7 @@ func Listen(inner net.Listener, config *tls.Config) net.Listener {
 type listener struct {
 	net.Listener
 	config *tls.Config
-	sorted chan accepted
+	sorted chan accepted   // to Accept: connections whose first byte is known
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
@@ -68,7 +68,7 @@ type listener struct {
 	gathering *admission.Slots // for Gathering
 
 	mu      sync.Mutex
-	waiting []net.Conn // not handed on yet, the oldest first; guarded by mu
+	waiting []net.Conn // those that have sent no byte yet, the oldest first; guarded by mu
 }
 
 type accepted struct {
@@ -128,7 +128,7 @@ func (l *listener) sort(conn net.Conn) bool {
 
 // secure puts TLS on a connection.
 func (l *listener) secure(conn net.Conn) *tls.Conn {
-	if corked, ok := conn.(*CorkedConn); ok { // Hold is not used beneath TLS
+	if corked, ok := conn.(*CorkedConn); ok { // a connection beneath TLS needs no corking
 		conn = corked.TCPConn
 	}
 	if tcp, ok := conn.(*net.TCPConn); ok {

@@ -128,7 +128,7 @@ func (t TrustedProxies) Apply(w http.ResponseWriter, r *http.Request) (*http.Req
 }
 
 const (
-	maxHost        = 253 + len(":65535")
+	maxHost        = 253 + len(":65535") // the longest DNS name, and a port
 	hostCharacters = "abcdefghijklmnopqrstuvwxyz0123456789-_.:[]"
 )
 

@@ -54,7 +54,7 @@ func (c *conn) Watch() *Watch { return &c.watch }
 func (c *conn) Write(p []byte) (int, error) {
 	n, err := c.TCPConn.Write(c.watch.Instead(p))
 	if err == nil {
-		n = len(p) // whatever was said instead
+		n = len(p) // the replacement may have another length
 	}
 	return min(n, len(p)), err
 }
@@ -109,7 +109,7 @@ func responseFor(text []byte) []byte {
 	if err != nil || status < 400 || status > 599 || !strings.HasPrefix(version, "HTTP/") {
 		return text
 	}
-	_, reason, _ := strings.Cut(phrase, ": ") // of a few that net/http knows
+	_, reason, _ := strings.Cut(phrase, ": ") // net/http appends a reason to some statuses
 	body, err := json.Marshal(protocol.ErrorReply{Error: protocol.BodyOf(rejection(status, reason))})
 	if err != nil {
 		return text
