@@ -34,13 +34,13 @@ func ParseBaseURL(s string) (string, error) {
 		return fail("host or port is not valid")
 	}
 	base := u.Scheme + "://" + host
-	if len(base) > MaxURLLength {
+	if len(base) > MaxURLLength { // the default port may have made it longer
 		return fail("it is too long")
 	}
 	return base, nil
 }
 
-// usualPort is meant when a URL names none.
+// usualPort returns the default port of a scheme, and "" for a scheme other than http and https.
 func usualPort(scheme string) string {
 	switch scheme {
 	case "http":

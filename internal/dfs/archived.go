@@ -24,9 +24,9 @@ func (v ArchivedVersion) ID() VersionID {
 
 // Check refuses what no cluster can have exported.
 func (v ArchivedVersion) Check() error {
-	const endOfYear9999 = 253402300799999
+	const endOfYear9999 = 253402300799999 // Unix milliseconds
 	switch {
-	case v.Serial > maxArchivedSerial || !v.Null && v.ID() <= NullVersion:
+	case v.Serial > maxArchivedSerial || !v.Null && v.ID() <= NullVersion: // 0 and 1 are no IDs of real versions
 		return Errorf(Invalid, "%d cannot be the serial of this version", v.Serial)
 	case v.Since < 0 || v.Since > endOfYear9999:
 		return Errorf(Invalid, "a version cannot have become noncurrent at %d ms", v.Since)
@@ -56,7 +56,7 @@ type ArchivedAccess struct {
 	Credentials []ArchivedCredential `json:"credentials,omitempty"`
 	Webhooks    []ArchivedWebhook    `json:"webhooks,omitempty"`
 	Providers   []ArchivedProvider   `json:"providers,omitempty"`
-	Lost        []string             `json:"lost,omitempty"` // those whose secret the cluster cannot unseal
+	Lost        []string             `json:"lost,omitempty"` // those whose secret the cluster can no longer decrypt
 
 	// Private says that the cluster enforced private files. Otherwise its keys and rules need AllUsers.
 	Private bool `json:"private_files,omitempty"`
@@ -68,8 +68,8 @@ type ArchivedKey struct {
 	// Texts are the forms in which the key was printed, the newest first. They have one secret, and
 	// each is a secret access key of S3. Anonymous has none.
 	Texts   []string `json:"texts,omitempty"`
-	Maker   KeyID    `json:"maker,omitempty"`
-	Root    string   `json:"root"`
+	Maker   KeyID    `json:"maker,omitempty"` // the key that has made this one, unless that was an admin
+	Root    string   `json:"root"`            // the directory that its holder sees as /
 	Grants  []string `json:"grants,omitempty"`
 	Policy  string   `json:"policy,omitempty"`
 	Buckets string   `json:"buckets,omitempty"` // the directory of those that the policy names
@@ -91,9 +91,9 @@ type ArchivedCredential struct {
 	ID      string `json:"id"`
 	Key     KeyID  `json:"key"`
 	Secret  string `json:"secret"`
-	Session string `json:"session_policy,omitempty"`
-	Buckets string `json:"buckets,omitempty"`
-	Expires int64  `json:"expires_ms,omitempty"`
+	Session string `json:"session_policy,omitempty"` // narrows what the credential may do
+	Buckets string `json:"buckets,omitempty"`        // the directory of the buckets that Session names
+	Expires int64  `json:"expires_ms,omitempty"`     // 0 for never
 }
 
 // ArchivedWebhook is a webhook without its queue.

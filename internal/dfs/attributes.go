@@ -61,7 +61,7 @@ func checkAttribute(name, value string) error {
 	case !utf8.ValidString(value) || strings.Contains(value, "\x00"):
 		return Errorf(Invalid, "the value of attribute %.40q must be UTF-8 without NUL; encode other bytes, in base64 for example", name)
 	case name == AttrMode:
-		if _, err := strconv.ParseUint(value, 8, 12); err != nil {
+		if _, err := strconv.ParseUint(value, 8, 12); err != nil { // octal, and at most 7777
 			return Errorf(Invalid, "%.40q is not a mode: write it in octal, like 644", value)
 		}
 	case name == AttrMTime:
@@ -83,7 +83,7 @@ func (a Attributes) Valid() bool {
 		if name <= last || checkAttribute(name, value) != nil {
 			return false
 		}
-		last, count, length = name, count+1, length+len(name)+len(value)+2
+		last, count, length = name, count+1, length+len(name)+len(value)+2 // 2 for the NULs
 	}
 	return length == len(a) && length <= MaxAttributeBytes && count <= MaxAttributes
 }
@@ -180,7 +180,7 @@ func (a *Attributes) UnmarshalJSON(data []byte) (err error) {
 		return rejection
 	}
 	all := make(map[string]string)
-	for d.More() && len(all) <= MaxAttributes {
+	for d.More() && len(all) <= MaxAttributes { // stops at one too many, which NewAttributes refuses
 		first, _ := d.Token()
 		second, _ := d.Token()
 		name, _ := first.(string)

@@ -52,7 +52,7 @@ const (
 // Cause, when set, is for errors.Is and errors.As; it is neither printed nor sent.
 type Error struct {
 	Code    Code
-	Reason  Reason
+	Reason  Reason       // refines the code, for programs; "" for none
 	Quota   *QuotaExcess // of OverQuota, if the message says no more than that
 	Message string
 	Cause   error
@@ -156,7 +156,7 @@ func MessageOf(err error) string {
 }
 
 // Hidden tells whether an error is what a NameNode returns for a path that the caller may not
-// read. For a key, that is the same as for a path that does not exist.
+// read. For a caller with a key, that is the same as for a path that does not exist.
 func Hidden(err error) bool {
 	code := CodeOf(err)
 	return code == NotFound || code == Unauthenticated || code == Forbidden

@@ -41,7 +41,8 @@ func IsPermission(name string) bool {
 	return name == AttrMode || name == AttrUID || name == AttrGID || name == AttrOwnerKey || name == AttrAccessACL || name == AttrDefaultACL
 }
 
-// HasPermissions is false for what has come through S3 or a plain upload.
+// HasPermissions tells whether an owner, a group, a mode or a POSIX ACL is stored. It is false
+// for what has come through S3 or a plain upload.
 func (a Attributes) HasPermissions() bool {
 	for name := range a.All() {
 		if IsPermission(name) {
@@ -51,11 +52,13 @@ func (a Attributes) HasPermissions() bool {
 	return false
 }
 
-// Permissions returns the owner, group, mode and POSIX ACLs, and the long form of the name.
+// Permissions returns the owner, group, mode and POSIX ACLs, and the attribute in which a mount keeps a name that
+// is too long once it is escaped.
 func (a Attributes) Permissions() Attributes {
 	return a.only(isOfParent)
 }
 
+// isOfParent tells whether an attribute is one of those that Permissions returns.
 func isOfParent(name string) bool {
 	return IsPermission(name) || strings.HasPrefix(name, AttrLongNamePrefix)
 }
@@ -83,9 +86,9 @@ func IsXattrClass(class string) bool {
 // unknown. The directory gets mode 700 and the owner of a, the attributes of the restored file.
 func (a Attributes) ClosedParent() Attributes {
 	owner := a.only(func(name string) bool { return name == AttrUID || name == AttrGID || name == AttrOwnerKey })
-	const closed Attributes = AttrMode + "\x00700\x00"
+	const closed Attributes = AttrMode + "\x00700\x00" // the packed form of mode=700
 	if both, err := closed.Change(owner, nil); err == nil {
 		return both
 	}
-	return closed // an owner that long is no number
+	return closed // the owner's attributes are too large, so they are no real IDs
 }

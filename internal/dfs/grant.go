@@ -46,9 +46,10 @@ func PassesAll(grants []Grant) bool {
 
 // NeedsAllUsers tells whether a key from before private files would lose access without AllUsers.
 func NeedsAllUsers(id KeyID, grants []string) bool {
-	if id == Anonymous {
+	if id == Anonymous { // it needs it only if something is published
 		return slices.ContainsFunc(grants, func(g string) bool { return strings.HasPrefix(g, "read:") })
 	}
+	// An admin is exempt anyway, and the SFTP host key without grants reads nothing.
 	return !slices.Contains(grants, RightAdmin.String()) && (id != SFTPHostKey || len(grants) > 0)
 }
 
@@ -102,7 +103,7 @@ func (g Grant) Includes(other Grant) bool {
 func ParseGrant(text string) (Grant, error) {
 	name, path, hasPath := strings.Cut(text, ":")
 	for i, known := range rightNames {
-		if name != known || known == "" {
+		if name != known || known == "" { // index 0 is no right
 			continue
 		}
 		right := Right(i)

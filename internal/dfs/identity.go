@@ -61,10 +61,10 @@ type ProviderSettings struct {
 	CA            string   `json:"ca,omitempty"`        // PEM, trusted in place of the system's certificates
 	JWKS          string   `json:"jwks,omitempty"`      // its signing keys; nothing is fetched then
 	Scopes        []string `json:"scopes,omitempty" dfs:"max=16"`
-	NameClaim     string   `json:"name_claim,omitempty"`
-	GroupsClaim   string   `json:"groups_claim,omitempty"`
-	MaxTTLSeconds int64    `json:"max_ttl_seconds,omitempty"`
-	TrustEmail    bool     `json:"trust_email,omitempty"` // an address counts without the claim email_verified
+	NameClaim     string   `json:"name_claim,omitempty"`      // the claim from which the user's key is named
+	GroupsClaim   string   `json:"groups_claim,omitempty"`    // the claim that lists the user's groups
+	MaxTTLSeconds int64    `json:"max_ttl_seconds,omitempty"` // the longest life of a credential
+	TrustEmail    bool     `json:"trust_email,omitempty"`     // an address counts without the claim email_verified
 }
 
 // TokenAudience returns what the claim aud of its tokens must contain.
@@ -82,7 +82,7 @@ func (p *ProviderSettings) SetDefaults() {
 	}
 	p.NameClaim = cmp.Or(p.NameClaim, "sub")
 	p.GroupsClaim = cmp.Or(p.GroupsClaim, "groups")
-	p.MaxTTLSeconds = cmp.Or(p.MaxTTLSeconds, 12*60*60)
+	p.MaxTTLSeconds = cmp.Or(p.MaxTTLSeconds, 12*60*60) // 12 hours
 }
 
 // Check validates all but the content of CA and JWKS. Errors: Invalid, TooLarge.
@@ -107,7 +107,7 @@ func (p *ProviderSettings) Check() error {
 	case p.MaxTTLSeconds < 1, p.MaxTTLSeconds > int64(MaxProviderTTL/time.Second):
 		return Errorf(Invalid, "the longest life of a credential must be between a second and 90 days")
 	case p.JWKS != "" && p.Issuer != "":
-		return nil // the issuer is only compared
+		return nil // nothing is fetched from the issuer, so it need not be a URL
 	}
 	return checkPlainURL("the issuer", p.Issuer)
 }

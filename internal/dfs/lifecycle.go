@@ -37,7 +37,7 @@ func NewLifecycle(inode uint64, rules []LifecycleRule) Lifecycle {
 	return Lifecycle{Inode: inode, Rules: rules}
 }
 
-// LifecycleRule is for the objects whose key begins with Prefix. A number that is 0 is not set.
+// LifecycleRule is an S3 lifecycle rule, for the objects whose key begins with Prefix. A number that is 0 is not set.
 type LifecycleRule struct {
 	ID         string `json:"id,omitempty"`
 	Disabled   bool   `json:"disabled,omitempty"`
@@ -71,7 +71,7 @@ func (r *LifecycleRule) Covers(key string, size int64, attributes Attributes) bo
 		return true
 	}
 	text, _ := attributes.Get(AttrTags)
-	tags, _ := url.ParseQuery(text) // what is spoilt matches nothing
+	tags, _ := url.ParseQuery(text) // a malformed tag is left out, and so matches nothing
 	wanted, err := url.ParseQuery(r.Tags)
 	for name := range wanted {
 		if !tags.Has(name) || tags.Get(name) != wanted.Get(name) {

@@ -43,6 +43,7 @@ func IsKeyName(segment string, top bool) bool {
 func SplitKey(bucket Path, key string) (dir Path, rest string) {
 	above := strings.TrimSuffix(bucket.s, "/")
 	end := 0 // of the directories in key, with their last slash
+	// Each directory must leave room for a file in it: one more level, and 3 bytes for two slashes and a name.
 	for depth := strings.Count(above, "/"); depth+2 <= MaxPathDepth; depth++ {
 		name, _, more := strings.Cut(key[end:], "/")
 		if !more || len(above)+end+len(name)+3 > MaxPathLength || !IsKeyName(name, end == 0) {
@@ -89,7 +90,7 @@ func (a Attributes) ETag(version uint64) string {
 // IsVersionETag tells whether a tag is one that Attributes.ETag has derived from a content version. A version fills
 // at most the last 16 of the 32 digits, and an MD5 begins with 16 zeros only once in 2^64 times.
 func IsVersionETag(tag string) bool {
-	return len(tag) == 34 && strings.HasPrefix(tag, "0000000000000000") && strings.HasSuffix(tag, "-1")
+	return len(tag) == 34 && strings.HasPrefix(tag, "0000000000000000") && strings.HasSuffix(tag, "-1") // 32 digits and "-1"
 }
 
 // OfObject returns the names of the attributes that a new object does not inherit from a
@@ -238,9 +239,10 @@ func (c BucketConfig) Check() error {
 	switch d := c.Default; {
 	case c.Versioning != "" && c.Versioning != VersioningEnabled && c.Versioning != VersioningSuspended:
 		return Errorf(Invalid, "versioning is %s or %s, not %.40q", VersioningEnabled, VersioningSuspended, c.Versioning)
-	case d == DefaultRetention{}:
+	case d == DefaultRetention{}: // none is valid
 	case !c.ObjectLock || d.Mode != Governance && d.Mode != Compliance:
 		return Errorf(Invalid, "a default retention needs object lock, and the mode %s or %s", Governance, Compliance)
+		// Exactly one of the two must be positive, and the other 0.
 	case min(d.Days, d.Years) != 0 || max(d.Days, d.Years) == 0 || d.Days > MaxRetentionDays || d.Years > MaxRetentionDays/365:
 		return Errorf(Invalid, "a default retention is either 1 to %d days or 1 to %d years", MaxRetentionDays, MaxRetentionDays/365)
 	}
@@ -265,6 +267,6 @@ func (t *Conditions) Target(path Path) Path {
 // any text. One with a path, a final slash or capital letters never would.
 func IsOriginPattern(text string) bool {
 	scheme, host, _ := strings.Cut(text, "://")
-	plain := strings.Trim(scheme+host, "abcdefghijklmnopqrstuvwxyz0123456789+-_.:[]*") == ""
+	plain := strings.Trim(scheme+host, "abcdefghijklmnopqrstuvwxyz0123456789+-_.:[]*") == "" // it has no other characters
 	return text == "*" || scheme != "" && host != "" && plain && strings.Count(text, "*") <= 1
 }

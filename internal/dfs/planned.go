@@ -4,18 +4,18 @@ import "math"
 
 // Planned is a change that a dry run (POST /preflight) checks without making it.
 type Planned struct {
-	Op        string `json:"op" dfs:"required"`
+	Op        string `json:"op" dfs:"required"` // one of the Plan constants below
 	Path      Path   `json:"path" dfs:"required"`
-	To        Path   `json:"to,omitzero"`
-	Size      Usage  `json:"size,omitzero"` // of what is put, or copied from a snapshot
-	Replace   bool   `json:"replace,omitempty"`
-	Recursive bool   `json:"recursive,omitempty"`
+	To        Path   `json:"to,omitzero"`         // the target of a rename or a copy
+	Size      Usage  `json:"size,omitzero"`       // of what is put, or copied from a snapshot
+	Replace   bool   `json:"replace,omitempty"`   // the target may exist
+	Recursive bool   `json:"recursive,omitempty"` // a directory goes with its content
 	Permanent bool   `json:"permanent,omitempty"` // what is deleted, or what a put replaces, bypasses the trash
 	Emptied   int    `json:"emptied,omitempty"`   // names that earlier changes have removed from a directory to delete
 
 	// For PlanS3, whose Path is a bucket.
-	Action    string    `json:"action,omitempty"`
-	Key       string    `json:"key,omitempty"` // or the prefix of a listing
+	Action    string    `json:"action,omitempty"` // one of the actions below
+	Key       string    `json:"key,omitempty"`    // or the prefix of a listing
 	VersionID VersionID `json:"version_id,omitempty"`
 	Bypass    bool      `json:"bypass,omitempty"` // of a retention in governance mode
 }
@@ -53,12 +53,12 @@ type Growth struct {
 	Size      Usage  `json:"size"`
 }
 
-// FreeSpace is how much lies in a directory, and how much more fits.
+// FreeSpace is how much lies in a directory, and how much more fits. math.MaxInt64 stands for no bound.
 type FreeSpace struct {
 	Used         Usage `json:"used"`
-	QuotaBytes   int64 `json:"quota_bytes"`
-	QuotaFiles   int64 `json:"quota_files"`
-	ClusterBytes int64 `json:"cluster_bytes"`
+	QuotaBytes   int64 `json:"quota_bytes"`    // that the quotas still allow
+	QuotaFiles   int64 `json:"quota_files"`    // likewise
+	ClusterBytes int64 `json:"cluster_bytes"`  // that the DataNodes still take
 	Full         bool  `json:"full,omitempty"` // the DataNodes are up, and too full for the smallest file
 }
 

@@ -21,8 +21,8 @@ const (
 
 // setting is one thing that a policy can say.
 type setting struct {
-	name, fallback string
-	canonical      func(value string) (string, error) // without spaces
+	name, fallback string                             // fallback is the default value
+	canonical      func(value string) (string, error) // validates a value, and returns its one spelling, which has no spaces
 }
 
 var settings = []setting{
@@ -153,7 +153,7 @@ func (p StoragePolicy) WithRedundancyOf(other StoragePolicy) StoragePolicy {
 	return changed
 }
 
-// Value returns that of a setting, or its default.
+// Value returns the value of a setting, or else its default; "" for an unknown name.
 func (p StoragePolicy) Value(name string) string {
 	for _, s := range settings {
 		if s.name == name {
@@ -169,7 +169,7 @@ func (p StoragePolicy) Redundancy() Redundancy {
 	return r
 }
 
-// EncodeAfter returns for how long a file must be unchanged before it is coded.
+// EncodeAfter returns for how long a file must be unchanged before it is erasure-coded.
 func (p StoragePolicy) EncodeAfter() time.Duration {
 	after, _ := time.ParseDuration(p.Value(SettingEncodeAfter)) // it was checked
 	return after

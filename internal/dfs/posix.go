@@ -93,7 +93,7 @@ func (a Attributes) Inheriting(old Attributes) (Attributes, error) {
 type Ref struct {
 	Dir   uint64 `json:"dir" dfs:"required"` // the inode of the directory
 	Name  string `json:"name,omitempty"`     // in it; "" for the directory itself
-	Inode uint64 `json:"inode,omitempty"`    // that is meant; 0 for whatever has the name. A pinned file is found by this alone
+	Inode uint64 `json:"inode,omitempty"`    // that is meant; 0 for whatever has the name. It alone finds a pinned (open) file
 }
 
 // LockKind says whom a FileLock excludes.
@@ -112,8 +112,8 @@ const MaxOffset = math.MaxInt64
 // FileLock is an advisory lock of fcntl(2) or flock(2). Locks of one Session and Owner never
 // conflict: a later one replaces them in its range.
 type FileLock struct {
-	Session uint64   `json:"session" dfs:"required"`
-	Owner   uint64   `json:"owner"`
+	Session uint64   `json:"session" dfs:"required"` // the lease of the mount that holds it
+	Owner   uint64   `json:"owner"`                  // tells the lock holders of one session apart
 	Kind    LockKind `json:"kind" dfs:"required"`
 	Start   int64    `json:"start"`
 	End     int64    `json:"end"`             // the last byte

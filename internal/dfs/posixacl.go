@@ -93,8 +93,8 @@ func ParsePosixACL(text string) PosixACL {
 func (acl PosixACL) Valid() bool {
 	var seen, last ACLTag
 	for _, e := range acl {
-		inOrder := e.Tag > last || e.Tag == last && e.Tag.Named()
-		if !inOrder || aclLetters[e.Tag] == "" || e.Perm > 7 || e.ID == math.MaxUint32 {
+		inOrder := e.Tag > last || e.Tag == last && e.Tag.Named()                        // only named entries may repeat a tag
+		if !inOrder || aclLetters[e.Tag] == "" || e.Perm > 7 || e.ID == math.MaxUint32 { // MaxUint32 is Linux's "no ID"
 			return false
 		}
 		seen |= e.Tag
@@ -108,7 +108,7 @@ func (acl PosixACL) Valid() bool {
 }
 
 // Extended tells whether the ACL says more than a mode can.
-func (acl PosixACL) Extended() bool { return len(acl) > 3 }
+func (acl PosixACL) Extended() bool { return len(acl) > 3 } // a mode has owner, group and others
 
 // Perm returns the nine bits that stat(2) shows. The entry before the last is the mask, or else the owning group.
 func (acl PosixACL) Perm() fs.FileMode {
@@ -124,7 +124,8 @@ func (acl PosixACL) withPerm(mode fs.FileMode) PosixACL {
 	return changed
 }
 
-// storedPerm returns the nine bits that AttrMode has beside the ACL.
+// storedPerm returns the nine bits that AttrMode has beside the ACL: those of Perm, with the group bits (the mask)
+// cut down to what the owning group's own entry allows.
 func (acl PosixACL) storedPerm() fs.FileMode {
 	group := slices.IndexFunc(acl, func(e ACLEntry) bool { return e.Tag == ACLOwningGroup })
 	return acl.Perm() & (0o707 | acl[group].Perm<<3)

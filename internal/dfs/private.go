@@ -32,7 +32,7 @@ func (u *UnixUser) Check() error {
 		return Errorf(Invalid, "a key with a user ID has 1 to %d groups", MaxUnixGroups)
 	}
 	for _, id := range append([]uint32{u.UID}, u.Groups...) {
-		if id == 0 || id == math.MaxUint32 {
+		if id == 0 || id == math.MaxUint32 { // root, and Linux's "no ID"
 			return Errorf(Invalid, "a key cannot have the ID %d; to let it read all private files, grant it all-users", id)
 		}
 	}
@@ -64,7 +64,7 @@ func (u *UnixUser) Allowed(a Attributes, wanted fs.FileMode) bool {
 	// As in acl(5), an entry for the user decides first. Otherwise a member of any listed group needs the permission
 	// from one of those groups. Everybody else gets the bits for others. The mask limits users and groups.
 	mask := mode >> 3 & 7
-	inGroup, groupHas := u.InGroup(a), !acl.Extended()
+	inGroup, groupHas := u.InGroup(a), !acl.Extended() // without an ACL, the mask is the group's bits, and decides alone
 	for _, e := range acl {
 		switch {
 		case mask == 0: // Linux then ignores the ACL
@@ -111,7 +111,7 @@ func (a Attributes) ExcludesOthers(directory bool) bool {
 		}
 		mode = acl.Perm()
 	}
-	if _, link := a.Get(AttrTarget); link {
+	if _, link := a.Get(AttrTarget); link { // the mode of a symbolic link means nothing
 		return false
 	}
 	return mode&MayRead == 0 || directory && mode&MaySearch == 0
@@ -150,7 +150,7 @@ func ClosedError(path string, directory bool, a Attributes) error {
 	} else if gid, has := a.ID(AttrGID); has {
 		owner += fmt.Sprint(" and group ", gid)
 	}
-	shared := mode | 0o044
+	shared := mode | 0o044 // the mode to suggest: group and others may read, and search a directory
 	if directory {
 		shared |= 0o011
 	}
@@ -183,5 +183,5 @@ func SharedMode(directory bool, mode, dirMode fs.FileMode) fs.FileMode {
 	if directory {
 		mode |= fs.ModeSetgid
 	}
-	return mode | mode.Perm()>>3&dirMode&0o070
+	return mode | mode.Perm()>>3&dirMode&0o070 // >>3 moves the owner's bits to the group's place
 }

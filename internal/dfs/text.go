@@ -20,12 +20,12 @@ func Printable(text string) string {
 		return text
 	}
 	var shown strings.Builder
-	shown.Grow(len(text) + 16)
+	shown.Grow(len(text) + 16) // room for a few escapes
 	shown.WriteString(text[:first])
 	for i := first; i < len(text); {
 		r, width := utf8.DecodeRuneInString(text[i:])
 		switch {
-		case r == utf8.RuneError && width == 1:
+		case r == utf8.RuneError && width == 1: // a byte that is not UTF-8
 			fmt.Fprintf(&shown, `\x%02x`, text[i])
 		case !hidden(r):
 			shown.WriteRune(r)
@@ -42,7 +42,7 @@ func Printable(text string) string {
 // parts stays.
 func PrintableJSON(text []byte) []byte {
 	first := 0
-	for first < len(text) && text[first] <= '~' {
+	for first < len(text) && text[first] <= '~' { // JSON has escaped the control characters below ' ' already
 		first++
 	}
 	if first == len(text) {
@@ -54,7 +54,7 @@ func PrintableJSON(text []byte) []byte {
 		switch {
 		case r <= '~' || !hidden(r):
 			shown = append(shown, text[i:i+width]...)
-		case r > 0xffff:
+		case r > 0xffff: // JSON needs a surrogate pair
 			high, low := utf16.EncodeRune(r)
 			shown = fmt.Appendf(shown, `\u%04x\u%04x`, high, low)
 		default:

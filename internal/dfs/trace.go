@@ -7,6 +7,8 @@ import (
 	"strings"
 )
 
+// A trace ID marks all requests of one operation, so that they can be found in the logs of every daemon.
+
 const (
 	traceLength    = 16 // of the trace IDs that are made here
 	maxTraceLength = 64 // of those that others send
@@ -60,7 +62,8 @@ func TraceIn(ctx context.Context) []string {
 	return nil
 }
 
-// RequestIDIn is NewRequestID for a context that may come from WithTrace.
+// RequestIDIn is NewRequestID for a context that may come from WithTrace. The trace ID then replaces the first
+// half of the request ID.
 func RequestIDIn(ctx context.Context) RequestID {
 	id := NewRequestID()
 	if trace := TraceIn(ctx); trace != nil && len(trace[0]) == traceLength {
@@ -86,7 +89,7 @@ func ParseTrace(sent string, item int) string {
 		}
 		count++
 	}
-	if count == 1 || item == WholeRequest {
+	if count == 1 || item == WholeRequest { // a single ID holds for all items
 		return sent
 	}
 	return found

@@ -5,15 +5,15 @@ import "slices"
 // Headroom is how many bytes must stay free beside the snapshots, for the log.
 const Headroom = 8 << 20
 
-// Facts is what a member reports about itself. health.Fitness has the same fields, and explains them.
+// Facts is what a member reports about itself. health.Fitness has the same fields.
 type Facts struct {
-	Applied       uint64
-	Settled       uint64
-	StateBytes    int64
-	StateLimit    int64
-	SnapshotBytes int64
-	Free          int64
-	Reaches       []string
+	Applied       uint64   // the log index that it has applied
+	Settled       uint64   // the same, a few seconds ago; all members should have come that far
+	StateBytes    int64    // of memory that its namespace takes
+	StateLimit    int64    // of memory that it has for the namespace; 0 if unknown
+	SnapshotBytes int64    // of its last Raft snapshot
+	Free          int64    // bytes on its disk; 0 if unknown
+	Reaches       []string // the members that have responded to it lately
 }
 
 // Member is a member of the Raft group whose eligibility is to be evaluated.
@@ -27,7 +27,7 @@ type Member struct {
 type Needs struct {
 	Applied       uint64   // the log index that it must have applied
 	StateBytes    int64    // of memory that the state takes
-	StateLimit    int64    // the limit of the group: see MajorityLimit
+	StateLimit    int64    // the group's limit of memory for the state: see MajorityLimit
 	SnapshotBytes int64    // of one snapshot
 	Voters        []string // that run, and that it must reach
 }

@@ -111,9 +111,9 @@ func (a ACL) Expand(bucketOwner string) []Grant {
 		owner.Grantee = bucketOwner
 	}
 	switch given := canned[a.Canned]; {
-	case len(given) == 0 || given[0].toGroup():
+	case len(given) == 0 || given[0].toGroup(): // private or public
 		return append(slices.Clone(given), owner)
-	case owner.Grantee != bucketOwner:
+	case owner.Grantee != bucketOwner: // a grant to the bucket's owner, who is not the object's
 		return []Grant{owner, {given[0].Permission, bucketOwner}}
 	}
 	return []Grant{owner}

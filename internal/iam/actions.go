@@ -76,7 +76,7 @@ var actionNumbers = func() map[string]int {
 
 var lowerActions = strings.Fields(foldASCII(strings.Join(actions, " ")))
 
-var firstBucketAction = slices.Index(actions, CreateBucket)
+var firstBucketAction = slices.Index(actions, CreateBucket) // bucketActions begins with it, behind all objectActions
 
 // OnBucket tells whether the resource of an action is a bucket, not an object.
 func OnBucket(action string) bool { return actionNumbers[action] >= firstBucketAction }
@@ -99,7 +99,7 @@ func (s actionSet) has(number int) bool { return s[number/64]&(1<<(number%64)) !
 func actionsLike(pattern string) (set actionSet) {
 	pattern = foldASCII(pattern)
 	for i, name := range lowerActions {
-		if like(pattern, name) && pattern != "s3:" {
+		if like(pattern, name) && pattern != "s3:" { // "s3:" is only the placeholder of number 0
 			set.add(i)
 		}
 	}

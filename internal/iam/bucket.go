@@ -34,7 +34,7 @@ const (
 	NoOwnership    = "None"                 // the setting was deleted
 )
 
-// Actions returns those that read and that change a setting; "" for what is no setting.
+// Actions returns the S3 actions that read and that change a setting; "" for what is no setting.
 func (s Setting) Actions() (get, put string) {
 	name := map[Setting]string{
 		SettingPolicy: "BucketPolicy", SettingACL: "BucketAcl", SettingOwnership: "BucketOwnershipControls",
@@ -50,8 +50,8 @@ func (s Setting) Actions() (get, put string) {
 type Block struct {
 	BlockPublicAcls       bool // no public ACL can be set
 	IgnorePublicAcls      bool // those that are set give nothing to the public
-	BlockPublicPolicy     bool // likewise for the policy
-	RestrictPublicBuckets bool
+	BlockPublicPolicy     bool // no public policy can be set
+	RestrictPublicBuckets bool // one that is set gives nothing to the public
 }
 
 func (b *Block) flags() [4]*bool {
@@ -89,9 +89,9 @@ type Bucket struct {
 	ACL       ACL
 	Ownership string
 	Block     Block
-	Rules     []Rule
+	Rules     []Rule // for notifications
 
-	texts [len(Settings)]string
+	texts [len(Settings)]string // as they were given, in the order of Settings
 }
 
 // Get returns a setting as it was given.

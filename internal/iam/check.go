@@ -85,7 +85,7 @@ func statementProblem(s object, use policyUse) string {
 	named, _ := s.get("Resource").strings()
 	excepted, _ := s.get("NotResource").strings()
 	canMatch := func(resource string) bool { return whyNothingMatches(patternOf(resource)) == "" }
-	if use == ofSession && s.get("Effect").value == "Allow" && slices.ContainsFunc(named, canMatch) {
+	if use == ofSession && s.get("Effect").value == "Allow" && slices.ContainsFunc(named, canMatch) { // see CheckSessionPolicy
 		return ""
 	}
 	var buckets, objects bool // whether some resource can match a bucket, and whether some can match an object
@@ -102,9 +102,10 @@ func statementProblem(s object, use policyUse) string {
 		return ""
 	}
 	patterns, _ := s.get("Action").strings()
+	// idle has the actions that fit no resource.
 	idle := slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool { return appliesTo(pattern, buckets, objects) })
 	switch {
-	case len(idle) == 0, use != ofBucket && len(idle) < len(patterns):
+	case len(idle) == 0, use != ofBucket && len(idle) < len(patterns): // outside a bucket policy, one action that fits is enough
 		return ""
 	case buckets:
 		return fmt.Sprintf("%.60s is about objects, and no resource matches one; write %sBUCKET/*", idle[0], arnPrefix)

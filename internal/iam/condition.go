@@ -16,7 +16,7 @@ type dialect int
 
 const (
 	basic      dialect = iota // what feature levels 6 and 7 accept; old logs are replayed, so its errors must not change
-	full                      // likewise for level 8
+	full                      // what level 8 accepts; its errors must not change either
 	withClaims                // adds escapes and the claims of tokens
 )
 
@@ -25,10 +25,10 @@ const (
 type condition struct {
 	operator string // in its positive form, without a set and IfExists
 	negated  bool
-	ifExists bool
+	ifExists bool   // it holds if the key is absent
 	set      string // forAll, forAny or ""
 	key      string // in lower case, up to the slash before the name of a tag
-	tag      string
+	tag      string // the name of that tag; "" for other keys
 	values   []string
 	networks []netip.Prefix // of IpAddress
 }
@@ -101,7 +101,7 @@ func parseOperator(text string, d dialect) (c condition) {
 	switch _, accepted := ordering(text); {
 	case d == basic:
 		c.operator = basicOperators[text]
-	case accepted != nil:
+	case accepted != nil: // a Numeric or Date comparison
 		c.operator = text
 	default:
 		c.operator = cmp.Or(basicOperators[text], moreOperators[text])
@@ -173,7 +173,7 @@ func (c condition) test(r *Request) (holds, known bool) {
 	switch {
 	case !known:
 		return false, false
-	case c.operator == "Null":
+	case c.operator == "Null": // tests only whether the key is absent
 		return slices.Contains(c.values, strconv.FormatBool(absent)), true
 	case absent && c.ifExists:
 		return true, true
@@ -227,7 +227,7 @@ func (c condition) matchesText(pattern, value string) bool {
 	case "StringEqualsIgnoreCase":
 		return foldASCII(unquoteWildcards.Replace(pattern)) == foldASCII(value)
 	case "ArnLike":
-		return pattern == "*" || slices.EqualFunc(strings.SplitN(pattern, ":", 6), strings.SplitN(value, ":", 6), like)
+		return pattern == "*" || slices.EqualFunc(strings.SplitN(pattern, ":", 6), strings.SplitN(value, ":", 6), like) // an ARN has six parts
 	}
 	return unquoteWildcards.Replace(pattern) == value
 }

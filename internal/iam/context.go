@@ -65,7 +65,8 @@ func (c Context) At(now time.Time) Context {
 	return stamp + c.Within(MaxContext-len(stamp))
 }
 
-// Within returns the facts or, if they are longer than limit, only those of the connection.
+// Within returns the facts or, if they are longer than limit, only those of the connection, with Truncated set. It
+// cuts those two to 64 and 5 bytes, which is enough for any true address and for "false".
 func (c Context) Within(limit int) Context {
 	if len(c) <= limit {
 		return c

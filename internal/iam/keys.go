@@ -18,7 +18,7 @@ import (
 type reader func(*Request, condition) (values []string, known bool)
 
 type conditionKey struct {
-	dialect dialect
+	dialect dialect // the earliest that has the key
 	read    reader
 }
 
@@ -107,7 +107,7 @@ func readPrincipal(r *Request, c condition) ([]string, bool) {
 	switch {
 	case c.key == "aws:principalarn":
 		return single("arn:aws:iam:::user/"+r.Principal, hasKey), true
-	case c.key != "aws:principaltype":
+	case c.key != "aws:principaltype": // aws:username or aws:userid
 		return single(r.Principal, hasKey), true
 	case hasKey:
 		return []string{"User"}, true
@@ -204,7 +204,7 @@ func readLock(r *Request, c condition) ([]string, bool) {
 	if r.Lock == nil {
 		return nil, r.Action != ""
 	}
-	retained, until := r.Lock.Mode != "", r.Lock.Until/1000
+	retained, until := r.Lock.Mode != "", r.Lock.Until/1000 // Unix seconds
 	switch c.key {
 	case "s3:object-lock-mode":
 		return single(strings.ToUpper(r.Lock.Mode), retained), true
@@ -216,6 +216,7 @@ func readLock(r *Request, c condition) ([]string, bool) {
 		}
 		return single("OFF", r.Action == "s3:PutObjectLegalHold"), true
 	}
+	// What is left is s3:object-lock-remaining-retention-days.
 	const day = 24 * 60 * 60
 	now, err := strconv.ParseInt(r.Context.Get(Time), 10, 64)
 	return single(strconv.FormatInt((until-now+day-1)/day, 10), retained), err == nil || !retained
@@ -231,12 +232,12 @@ func (c condition) evaluatedElsewhere(r *Request) bool {
 	operation := r.Context.Get(Operation)
 	step := slices.Index(multipartSteps, operation)
 	switch {
-	case operation == "" || r.Action != PutObject && r.Action != PutObjectTagging && r.Brings != PutObjectACL:
+	case operation == "" || r.Action != PutObject && r.Action != PutObjectTagging && r.Brings != PutObjectACL: // no S3 upload
 		return false
 	case strings.HasPrefix(c.key, "s3:object-lock-"):
 		return r.Lock == nil
 	case strings.HasPrefix(c.key, "s3:requestobjecttag"):
-		return step > 0 && r.NewTags == ""
+		return step > 0 && r.NewTags == "" // step 0 is CreateMultipartUpload
 	}
 	return step > 0 && strings.HasPrefix(c.key, "s3:x-amz-") && c.key != "s3:x-amz-copy-source" && c.key != "s3:x-amz-content-sha256"
 }

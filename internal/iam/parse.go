@@ -40,7 +40,8 @@ func ParseBucketPolicy(text, bucket string) (*Policy, error) {
 	return p, nil
 }
 
-// IsPublicPolicy is Policy.Public for the text that a bucket has, whatever it is called by now.
+// IsPublicPolicy is Policy.Public for the text of a bucket's policy. It does not check the bucket's name, because
+// the bucket may have been renamed.
 func IsPublicPolicy(text string) bool {
 	p, _ := parsePolicy(text, MaxBucketPolicy, true, withClaims) // "" is none
 	return p.Public()
@@ -100,7 +101,7 @@ func parsePolicy(text string, limit int, principals bool, d dialect) (*Policy, e
 			if field.value != "2012-10-17" && field.value != "2008-10-17" {
 				return nil, malformed("its Version must be 2012-10-17")
 			}
-		case "Id", "ID":
+		case "Id", "ID": // accepted and ignored
 		case "Statement":
 			for _, value := range listOf(field.value) {
 				s, err := parseStatement(value, principals, d)
@@ -128,7 +129,7 @@ func parseStatement(value any, principals bool, d dialect) (s statement, err err
 			return s, malformed("a statement has both %s and Not%[1]s", name)
 		}
 		switch seen = append(seen, name); field.name {
-		case "Sid":
+		case "Sid": // accepted and ignored
 		case "Effect":
 			if s.deny = field.value == "Deny"; !s.deny && field.value != "Allow" {
 				err = malformed("an Effect must be Allow or Deny")
@@ -162,10 +163,10 @@ func parseStatement(value any, principals bool, d dialect) (s statement, err err
 		return s, malformed("the policy of a key names no Principal")
 	case s.notPrincipal && !s.deny:
 		return s, malformed("NotPrincipal needs the Effect Deny")
-	case !principals:
+	case !principals: // a key's policy applies to whoever has it
 		s.principals = []string{everybody}
 	}
-	if s.deny {
+	if s.deny { // a deny also covers the versions of what it names
 		s.actions = s.actions.withVersions()
 	}
 	return s, nil
@@ -218,7 +219,7 @@ func parseActions(field field, not bool) (set actionSet, _ error) {
 		if matched == (actionSet{}) {
 			return set, malformed("%.60q is no action of S3", pattern)
 		}
-		set[0], set[1] = set[0]|matched[0], set[1]|matched[1]
+		set[0], set[1] = set[0]|matched[0], set[1]|matched[1] // the union of the two bit sets
 	}
 	if not {
 		set[0], set[1] = ^set[0], ^set[1]

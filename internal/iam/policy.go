@@ -87,10 +87,11 @@ func (p *Policy) Favoured() (names []string) {
 		return nil
 	}
 	for _, s := range p.statements {
-		if s.deny == s.notPrincipal {
+		if s.deny == s.notPrincipal { // an Allow with Principal, or a Deny with NotPrincipal
 			names = append(names, s.principals...)
 		}
 		for _, c := range s.conditions {
+			// Likewise for conditions on the user: a positive one in an Allow, or a negated one in a Deny.
 			if s.deny != c.negated || c.key != "aws:username" && c.key != "aws:userid" && c.key != "aws:principalarn" {
 				continue
 			}
@@ -159,7 +160,7 @@ func (s *statement) reaches(r *Request, all bool) bool {
 	return s.notResource != slices.ContainsFunc(s.resources, func(pattern string) bool {
 		pattern, ok, known := expand(pattern, r)
 		switch {
-		case !ok, !known && all != s.notResource:
+		case !ok, !known && all != s.notResource: // a variable has no value, or an unknown one
 			return false
 		case !r.Below:
 			return like(pattern, r.Resource)
@@ -187,7 +188,7 @@ func (s *statement) holds(r *Request, ifUnknown bool) bool {
 
 // like matches text against a pattern, in which * is any text and ? any character.
 func like(pattern, text string) bool {
-	var afterStar, retry string
+	var afterStar, retry string // the pattern behind the last *, and the text from which it was last tried
 	starred := false
 	for text != "" {
 		_, size := utf8.DecodeRuneInString(text)
@@ -202,7 +203,7 @@ func like(pattern, text string) bool {
 			pattern, text = pattern[1:], text[size:]
 		case literal:
 			pattern, text = rest, text[size:]
-		case starred:
+		case starred: // a mismatch: let the last * take one more character
 			_, size = utf8.DecodeRuneInString(retry)
 			retry = retry[size:]
 			pattern, text = afterStar, retry
@@ -218,11 +219,11 @@ func mayBegin(pattern, prefix string) bool {
 	for _, got := range prefix {
 		want, size := utf8.DecodeRuneInString(pattern)
 		switch first := pattern[:size]; {
-		case first == literalStar, first == literalMark:
+		case first == literalStar, first == literalMark: // a * or ? that is no wildcard; see variables.go
 			if unquoteWildcards.Replace(first) != string(got) {
 				return false
 			}
-		case want == '*' || size == 0 || want != '?' && want != got:
+		case want == '*' || size == 0 || want != '?' && want != got: // a * matches the rest; the pattern's end or a mismatch fails
 			return want == '*'
 		}
 		pattern = pattern[size:]

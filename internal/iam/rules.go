@@ -67,6 +67,7 @@ func WebhookARN(name string) string { return "arn:dfs:sqs::" + name + ":webhook"
 
 // Webhook returns the name in the ARN, which may also be MinIO's; "" when there is none.
 func (r *Rule) Webhook() string {
+	// What is left must be arn:PARTITION:SERVICE:REGION:NAME, with four colons.
 	if rest, ok := strings.CutSuffix(r.ARN, ":webhook"); ok && strings.HasPrefix(rest, "arn:") && strings.Count(rest, ":") == 4 {
 		return rest[strings.LastIndexByte(rest, ':')+1:]
 	}
@@ -84,6 +85,7 @@ func ParseRules(text string) ([]Rule, error) {
 	return parseRules(text, slices.Concat(basicEvents, []string{"ObjectAccessed:*", ObjectRead, ObjectInspected}))
 }
 
+// parseRules reads rules that may name only the given events.
 func parseRules(text string, events []string) (rules []Rule, _ error) {
 	if text == "" {
 		return nil, nil

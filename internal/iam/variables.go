@@ -60,6 +60,7 @@ func isClaim(variable string) bool {
 	return found && known
 }
 
+// isEscape tells whether a variable is one of ${*}, ${?} and ${$}, which stand for these characters themselves.
 func isEscape(variable string) bool { return variable == "*" || variable == "?" || variable == "$" }
 
 // readClaim is the reader of the condition keys like jwt:email.
@@ -108,7 +109,7 @@ func expand(pattern string, r *Request) (expanded string, ok, known bool) {
 		switch {
 		case isEscape(variable):
 			value = variable
-		case !isClaim(variable):
+		case !isClaim(variable): // ${aws:username}
 			value = r.Principal
 		case r.ClaimsUnknown:
 			known = false

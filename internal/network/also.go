@@ -34,6 +34,7 @@ func ListenAlso(ctx context.Context, n Network, address string, ips []string, wa
 	return m, nil
 }
 
+// listenFree listens on an address even if no interface of the machine has it yet.
 func listenFree(ctx context.Context, n Network, address string) (net.Listener, error) {
 	if n != nil {
 		return n.Listen(ctx, address)

@@ -33,7 +33,7 @@ type Names struct {
 type name struct {
 	addresses []string
 	resolved  time.Time // zero while its lookups fail, and after Restore
-	fails     bool
+	fails     bool      // its last lookup has failed
 }
 
 // Restore takes in what Addresses has returned in an earlier process.
@@ -64,7 +64,7 @@ func (n *Names) get(host string) name {
 // Refresh looks up those of the hosts that are new, have failed, or were not looked up for a while.
 func (n *Names) Refresh(ctx context.Context, hosts []string) {
 	var lookups sync.WaitGroup
-	places := make(chan struct{}, lookupsAtOnce)
+	places := make(chan struct{}, lookupsAtOnce) // a semaphore
 	for _, host := range hosts {
 		if time.Since(n.get(host).resolved) >= nameLife {
 			places <- struct{}{}
@@ -87,7 +87,7 @@ func (n *Names) resolve(ctx context.Context, host string) {
 		n.update(host, func(known *name) {
 			*known = name{addresses: addresses[:min(len(addresses), maxAddresses)], resolved: time.Now()}
 		})
-	case ctx.Err() == nil:
+	case ctx.Err() == nil: // a lookup that the caller has cancelled is no failure of DNS
 		n.recordFailure(host)
 	}
 }
@@ -96,7 +96,7 @@ func (n *Names) recordFailure(host string) {
 	n.update(host, func(known *name) { *known = name{addresses: known.addresses, fails: true} })
 }
 
-// Retain forgets all other names.
+// Retain forgets all names except hosts.
 func (n *Names) Retain(hosts []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

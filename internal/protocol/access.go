@@ -22,7 +22,7 @@ type ListedKey struct {
 	Key
 	Maker  dfs.KeyID `json:"maker,omitempty"`  // the key that has made it, unless that was an admin
 	Lost   bool      `json:"lost,omitempty"`   // encrypted with a cluster secret that is gone: it has to be renewed
-	Policy bool      `json:"policy,omitempty"` // it has one
+	Policy bool      `json:"policy,omitempty"` // it has an S3 policy
 
 	Disabled bool               `json:"disabled,omitempty"`
 	User     *dfs.FederatedUser `json:"user,omitempty"`
@@ -84,13 +84,13 @@ type EnrollRequest struct {
 
 // EnrollReply is all that a DataNode needs to serve a secured cluster.
 type EnrollReply struct {
-	Stamp    string            `json:"stamp"`              // changes when the rest does
-	Chain    []string          `json:"chain" dfs:"max=16"` // its certificates, DER in base64
-	Keys     []string          `json:"keys" dfs:"max=4"`   // to check access tokens with, in base64
-	Epoch    uint64            `json:"epoch"`
-	Required bool              `json:"required"`
-	Believed []dfs.Fingerprint `json:"believed" dfs:"max=4"`
-	Dropped  []dfs.Fingerprint `json:"dropped,omitempty" dfs:"max=256"`
+	Stamp    string            `json:"stamp"`                           // changes when the rest does
+	Chain    []string          `json:"chain" dfs:"max=16"`              // its certificates, DER in base64
+	Keys     []string          `json:"keys" dfs:"max=4"`                // to check access tokens with, in base64
+	Epoch    uint64            `json:"epoch"`                           // of access tokens; it advances to end old ones
+	Required bool              `json:"required"`                        // nobody is served without credentials
+	Believed []dfs.Fingerprint `json:"believed" dfs:"max=4"`            // the cluster secrets that are accepted
+	Dropped  []dfs.Fingerprint `json:"dropped,omitempty" dfs:"max=256"` // those that no longer are
 
 	EncryptTraffic bool `json:"encrypt_traffic,omitempty"` // it is to refuse requests without TLS
 }
@@ -131,8 +131,8 @@ type GuardedMember struct {
 // GuardedNode is the enrolment state of a DataNode.
 type GuardedNode struct {
 	ID        dfs.NodeID        `json:"id"`
-	Key       dfs.Fingerprint   `json:"key,omitempty"`     // none before it has enrolled, and when it is locked out
-	Waiting   []dfs.Fingerprint `json:"waiting,omitempty"` // other keys that want this ID
-	LockedOut bool              `json:"locked_out,omitempty"`
+	Key       dfs.Fingerprint   `json:"key,omitempty"`        // none before it has enrolled, and when it is locked out
+	Waiting   []dfs.Fingerprint `json:"waiting,omitempty"`    // other keys that want this ID
+	LockedOut bool              `json:"locked_out,omitempty"` // an operator has revoked its key
 	Down      bool              `json:"down,omitempty"`
 }

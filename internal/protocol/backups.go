@@ -13,16 +13,16 @@ type ScheduleRequest struct {
 }
 
 // OffsiteRequest is the body of POST /offsite. It reports that a run of an off-site copy has begun or, with Point,
-// that it has completed that restore point. fsm.ReportOffsite explains the fields.
+// that it has completed that restore point; see fsm.ReportOffsite.
 type OffsiteRequest struct {
 	Path    string `json:"path" dfs:"required"`
 	Target  string `json:"target" dfs:"required"`
-	Seconds int64  `json:"every_seconds,omitempty"`
-	Point   string `json:"point,omitempty"`
-	Taken   int64  `json:"taken_ms,omitempty"` // of the point's snapshot
-	Forget  bool   `json:"forget,omitempty"`
+	Seconds int64  `json:"every_seconds,omitempty"` // between two runs; 0 leaves that as it is
+	Point   string `json:"point,omitempty"`         // "" at the beginning of a run
+	Taken   int64  `json:"taken_ms,omitempty"`      // of the point's snapshot
+	Forget  bool   `json:"forget,omitempty"`        // stop watching the copy instead
 
-	Whole *[]uint64 `json:"whole,omitempty" dfs:"max=4096"` // see fsm.ReportOffsite; from level 13 on
+	Whole *[]uint64 `json:"whole,omitempty" dfs:"max=4096"` // inodes of directories that Point holds completely; from level 13 on
 }
 
 // SettingsReply answers GET /settings.
@@ -77,27 +77,28 @@ type ExportPage struct {
 	Version dfs.VersionID `json:"version_id,omitempty"`
 }
 
-// Exported is an entry with all that an off-site copy needs of it; fsm.Exported explains the fields. Only a bucket
-// has a Path: its present one.
+// Exported is an entry with all that an off-site copy needs of it; see fsm.Exported. Only a bucket has a Path: its
+// present one.
 type Exported struct {
 	Entry
-	Key      *string              `json:"key,omitempty"`
-	Object   *dfs.ArchivedVersion `json:"object,omitempty"`
-	Bucket   *dfs.ArchivedBucket  `json:"bucket,omitempty"`
+	Key      *string              `json:"key,omitempty"`    // the S3 key from its directory on, if that is not its name
+	Object   *dfs.ArchivedVersion `json:"object,omitempty"` // of a file that has a version ID or a lock
+	Bucket   *dfs.ArchivedBucket  `json:"bucket,omitempty"` // of a directory with bucket settings
 	Schedule dfs.Schedule         `json:"schedule,omitzero"`
-	Modified int64                `json:"modified_ms,omitempty"`
-	Unlisted string               `json:"unlisted,omitempty"`
-	Withheld string               `json:"withheld,omitempty"`
+	Modified int64                `json:"modified_ms,omitempty"` // when a name in the directory changed last
+	Unlisted string               `json:"unlisted,omitempty"`    // why the entries of a directory do not follow
+	Withheld string               `json:"withheld,omitempty"`    // why a setting of its Bucket is missing
 }
 
-// RestoreVersionRequest is the body of POST /restore/version. fsm.RestoreVersion explains the fields.
+// RestoreVersionRequest is the body of POST /restore/version. It inserts a version into the history of a key in
+// the bucket at Path; see fsm.RestoreVersion.
 type RestoreVersionRequest struct {
 	Path    string              `json:"path" dfs:"required"`
 	Key     string              `json:"key" dfs:"required"`
 	Version dfs.ArchivedVersion `json:"version"`
-	Staged  string              `json:"staged,omitempty"`
+	Staged  string              `json:"staged,omitempty"` // the file that becomes the version; "" for a delete marker
 	ACL     string              `json:"acl,omitempty"`
-	Replace bool                `json:"replace,omitempty"`
+	Replace bool                `json:"replace,omitempty"` // a current file may become noncurrent
 }
 
 // RestoreSettingsRequest is the body of POST /restore/settings.
@@ -106,14 +107,14 @@ type RestoreSettingsRequest struct {
 	ACL      string             `json:"acl,omitempty"`
 	Modified int64              `json:"modified_ms,omitempty"`
 	Bucket   dfs.ArchivedBucket `json:"bucket,omitzero"`
-	Replace  bool               `json:"replace,omitempty"`
+	Replace  bool               `json:"replace,omitempty"` // also overwrite the settings that the bucket has now
 }
 
 // OutcomeRequest is the body of POST /offsite/outcome, which reports the result of a run.
 type OutcomeRequest struct {
 	Path    string `json:"path" dfs:"required"`
 	Target  string `json:"target" dfs:"required"`
-	Problem string `json:"problem,omitempty"`
+	Problem string `json:"problem,omitempty"` // why the run has failed
 	Lease   uint64 `json:"lease,omitempty"`
 }
 

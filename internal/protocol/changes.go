@@ -12,7 +12,7 @@ type Adoption struct {
 	Before  int    `json:"before" dfs:"required"`
 	Path    string `json:"path" dfs:"required"`
 	Inode   uint64 `json:"inode,omitempty"`
-	Version uint64 `json:"version" dfs:"required"`
+	Version uint64 `json:"version" dfs:"required"` // that the other file must still have
 	From    int    `json:"from" dfs:"required"`
 	Count   int    `json:"count" dfs:"required"`
 }
@@ -28,8 +28,8 @@ type DeleteRequest struct {
 	Expendable bool `json:"expendable,omitempty"` // is accepted, and has no effect
 }
 
-// CopyRequest is the body of POST /copy. While the response has a Job, the request is sent again
-// with that.
+// CopyRequest is the body of POST /copy. A large tree is copied in steps: while the response has a Job, the
+// client sends the request again with that Job.
 type CopyRequest struct {
 	RenameRequest
 	Recursive bool   `json:"recursive,omitempty"`
@@ -85,11 +85,12 @@ type DirSnapshots struct {
 	Snapshots []SizedSnapshot `json:"snapshots"`
 }
 
-// SizedSnapshot has no size for a caller who may read only a part of it.
+// SizedSnapshot is a snapshot with the bytes that it holds. It has no size for a caller who may read only a part
+// of it.
 type SizedSnapshot struct {
 	Name  string    `json:"name"`
 	Taken time.Time `json:"taken"`
-	Holds *int64    `json:"holds_bytes,omitempty"`
+	Holds *int64    `json:"holds_bytes,omitempty"` // nil for such a caller
 }
 
 // DirSnapshotRequest is the body of POST /snapshots and POST /snapshots/remove.
@@ -138,10 +139,10 @@ type EmptyTrashRequest struct {
 // is a Token.
 type LeaseRequest struct {
 	Path    string `json:"path,omitempty" dfs:"nonempty"`
-	Owner   string `json:"owner,omitempty"`
-	Deep    bool   `json:"deep,omitempty"`
-	Shared  bool   `json:"shared,omitempty"`
-	Seconds int    `json:"seconds" dfs:"required"`
+	Owner   string `json:"owner,omitempty"`        // for people
+	Deep    bool   `json:"deep,omitempty"`         // the lock also covers all below Path
+	Shared  bool   `json:"shared,omitempty"`       // it tolerates other shared locks
+	Seconds int    `json:"seconds" dfs:"required"` // that it lasts without a renewal
 
 	Exclusive bool `json:"exclusive,omitempty"` // a session that locks the directory at Path
 }
@@ -151,7 +152,7 @@ type Token struct {
 	Token uint64 `json:"token" dfs:"required"`
 }
 
-// Lock is one that is held.
+// Lock is a lock that is held. LeaseRequest explains the fields that both have.
 type Lock struct {
 	Token   uint64 `json:"token"`
 	Path    string `json:"path"`

@@ -30,7 +30,8 @@ type FailedHop struct {
 type StatChunksRequest struct {
 	IDs    []dfs.ChunkID `json:"ids" dfs:"nullable,max=16384"` // at most MaxChunksPerReport
 	Verify bool          `json:"verify,omitempty" dfs:"nullable"`
-	// Lately accepts a verification of the last few seconds, so that one read serves all nodes that trim a stripe.
+	// Lately accepts a verification of the last few seconds, so that one read serves all nodes that are about to
+	// delete their surplus replicas of a stripe.
 	Lately bool `json:"lately,omitempty"`
 	// Await has the DataNode wait for a single chunk that is on its way, MaxAwait at most.
 	Await bool `json:"await,omitempty"`
@@ -39,7 +40,8 @@ type StatChunksRequest struct {
 	Partner dfs.ChunkID `json:"partner,omitempty"`
 }
 
-// MaxAwait is how long a DataNode waits for the chunk of an early commit.
+// MaxAwait is how long a DataNode waits for the chunk of an early commit: one that the client has sent while the
+// chunk was still on its way.
 const MaxAwait = time.Second
 
 // MaxVerifiedChunks bounds what a DataNode is asked to read again at once.

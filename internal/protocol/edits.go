@@ -62,13 +62,13 @@ type WriteRequest struct {
 
 	Unfinished bool  `json:"unfinished,omitempty"` // the file is still open, so webhooks are not told
 	Finish     bool  `json:"finish,omitempty"`     // the file is whole; the request has no edits
-	Late       *Late `json:"late,omitempty"`       // only with Unfinished, and after a KeepOpenReply with a Clock
-	// Before are operations of a delegation that come first, in the same commit.
+	Late       *Late `json:"late,omitempty"`       // conditions if it is delayed; only with Unfinished, after a KeepOpenReply with a Clock
+	// Before are changes that a mount has queued in a subtree delegated to it. They come first, in the same commit.
 	Before *Operations `json:"before,omitempty"`
 
 	Upload      dfs.UploadID     `json:"upload,omitempty"`
 	Pool        dfs.UploadID     `json:"pool,omitempty"`
-	Claim       string           `json:"claim,omitempty"`
+	Claim       string           `json:"claim,omitempty"`       // with a Pool, as the Allocation has given it
 	Replication *int             `json:"replication,omitempty"` // of the chunk of a pool
 	Chunks      []CommittedChunk `json:"chunks,omitempty" dfs:"max=131072"`
 }
@@ -84,13 +84,13 @@ type Late struct {
 type WriteReply struct {
 	Size    int64  `json:"size"`
 	Version uint64 `json:"version"`
-	Foreign bool   `json:"foreign,omitempty"` // the file was not at the Base before
+	Foreign bool   `json:"foreign,omitempty"` // somebody else has changed the file: it was not at the Base before
 	Entry   *Entry `json:"entry,omitempty"`   // as it is by now, if the caller can still find it
 
 	AwaitsFinish bool `json:"awaits_finish,omitempty"` // after an unfinished write: a Finish would have an effect
 
 	// These are for a caller that names a session.
-	Applied uint64  `json:"applied,omitempty"` // as in an OperationsReply, if it has sent some
+	Applied uint64  `json:"applied,omitempty"` // how many operations of its delegation are applied, if it has sent Before
 	File    *Inodes `json:"file,omitempty"`    // like Entry
 }
 

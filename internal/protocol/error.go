@@ -105,7 +105,7 @@ const (
 // maxShownMessage bytes and escaped to one printable line.
 func (b ErrorBody) Err() error {
 	const ellipsis = " ..." // does not count, so that a relayed message is not cut again
-	// Escaping never shortens, so the rest would be cut anyway.
+	// Only a beginning is escaped, with a margin. Escaping never shortens, so the rest would be cut anyway.
 	beginning := b.Message[:min(len(b.Message), 2*maxShownMessage)]
 	message, cut := strings.CutSuffix(dfs.Printable(beginning), ellipsis)
 	if len(message) > maxShownMessage {
@@ -127,6 +127,7 @@ func (b ErrorBody) Err() error {
 	return e
 }
 
+// isWord tells whether text is short enough, and safe to print as it is.
 func isWord(text string, limit int) bool { return len(text) <= limit && dfs.Printable(text) == text }
 
 // WriteError answers a request with err. Headers that the failure needs

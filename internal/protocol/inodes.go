@@ -5,7 +5,7 @@ import "github.com/dfs-go/dfs-go/internal/dfs"
 // Inode is an Entry with what else stat(2) shows. Times are Unix milliseconds.
 type Inode struct {
 	Entry
-	Changed        int64 `json:"changed_ms"`
+	Changed        int64 `json:"changed_ms"`               // its ctime
 	Modified       int64 `json:"modified_ms,omitempty"`    // of a directory whose names have changed since its mtime
 	Subdirectories int   `json:"subdirectories,omitempty"` // of a directory; -1 when it is not known
 	Deleted        bool  `json:"deleted,omitempty"`        // and pinned; its path is where it was opened
@@ -33,7 +33,7 @@ type MakeNodeRequest struct {
 	Target     string         `json:"target,omitempty"` // of a symbolic link
 	Attributes dfs.Attributes `json:"attributes,omitempty"`
 	Session    uint64         `json:"session,omitempty"`    // pins the file; with it, the name may be left out
-	Unfinished bool           `json:"unfinished,omitempty"` // as in a WriteRequest
+	Unfinished bool           `json:"unfinished,omitempty"` // the file is still open, so webhooks are not told
 	// Expect refuses the change unless each Name, a path relative to Dir, leads to its Inode.
 	Expect []dfs.Ref `json:"expect,omitempty" dfs:"max=2"`
 }
@@ -45,7 +45,8 @@ type LinkNameRequest struct {
 	Expect []dfs.Ref `json:"expect,omitempty" dfs:"max=2"` // see MakeNodeRequest
 }
 
-// Keeping has a session pin a file in the step in which it loses its name.
+// Keeping has a session pin a file in the step in which the file loses its name, so that it stays readable while
+// it is open. The zero Keeping pins nothing.
 type Keeping struct {
 	Session uint64 `json:"session" dfs:"required"`
 	Inode   uint64 `json:"inode" dfs:"required"`
@@ -76,7 +77,8 @@ type ChangeNodeRequest struct {
 	Remove []string       `json:"remove,omitempty" dfs:"max=256"`
 }
 
-// KeepOpenRequest is the body of POST /inodes/open.
+// KeepOpenRequest is the body of POST /inodes/open. It pins the files that a mount has opened, and unpins those
+// that it has closed.
 type KeepOpenRequest struct {
 	Session uint64    `json:"session" dfs:"required"`
 	Unpin   []uint64  `json:"unpin,omitempty" dfs:"max=512"`
@@ -92,7 +94,8 @@ type KeepOpenReply struct {
 	Pinned    int            `json:"pinned"`
 	File      *File          `json:"file,omitempty"` // at Edit, with its first extents
 	FreeSpace *dfs.FreeSpace `json:"room,omitempty"` // of its directory, if the caller may know it
-	// Revoked are the inodes that the session has lost, with their locks, while it was silent. A response to Edit has none.
+	// Revoked are the inodes that the session has lost, with their locks, while it did not renew its lease. A
+	// response to Edit has none.
 	Revoked []uint64 `json:"revoked,omitempty"`
 	Clock   int64    `json:"clock_ms,omitempty"` // of the cluster, from dfs.Level012 on; see Late. A response to Edit has none
 }

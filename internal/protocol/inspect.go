@@ -40,7 +40,7 @@ const (
 	MaxUses          = 100     // files that are listed for a chunk
 )
 
-// ScrubRequest is the body of POST /scrubs.
+// ScrubRequest is the body of POST /scrubs. It has a DataNode read chunks again and verify their checksums.
 type ScrubRequest struct {
 	// Name is chosen by the caller, like a request ID: the same name again begins nothing.
 	Name   dfs.RequestID `json:"name" dfs:"required"`
@@ -89,7 +89,7 @@ type ReplicaLocation struct {
 	Chunk  dfs.ChunkID `json:"chunk"`
 	Disk   string      `json:"disk"`   // the data directory
 	File   string      `json:"file"`   // absolute
-	Packed bool        `json:"packed"` // File is a segment
+	Packed bool        `json:"packed"` // File is a segment, which holds many small chunks
 	Offset int64       `json:"offset"` // of the first byte of the data in File
 }
 
@@ -104,7 +104,7 @@ type ReplicatedChunk struct {
 	ID       dfs.ChunkID  `json:"id"`
 	Size     int64        `json:"size"`
 	CRC32C   dfs.Checksum `json:"crc32c"`
-	Uses     []Use        `json:"files"`                // asked by path: that file alone
+	Uses     []Use        `json:"files"`                // the files that use it; if asked by path, that file alone
 	MoreUses int          `json:"more_files,omitempty"` // that are not listed
 	Replicas []Replica    `json:"replicas"`
 

@@ -12,18 +12,18 @@ const CallbackPath = "/ui/callback"
 // Session is what is asked of a temporary credential. It is the body of POST /credentials/temporary.
 type Session struct {
 	TTLSeconds int64  `json:"ttl_seconds,omitempty"`
-	Policy     string `json:"session_policy,omitempty"`
-	Buckets    string `json:"buckets,omitempty"` // the directory of those that the policy names
+	Policy     string `json:"session_policy,omitempty"` // narrows what the credential may do
+	Buckets    string `json:"buckets,omitempty"`        // the directory of the buckets that Policy names
 	Name       string `json:"session_name,omitempty"`
 }
 
-// TemporaryCredential is one without its secrets.
+// TemporaryCredential describes a credential that expires, without its secrets.
 type TemporaryCredential struct {
 	ID            string    `json:"id"`
 	Key           dfs.KeyID `json:"key"`
 	Created       time.Time `json:"created"`
 	Expires       time.Time `json:"expires"`
-	Login         bool      `json:"login,omitempty"` // else it opens S3 only
+	Login         bool      `json:"login,omitempty"` // it is accepted wherever a key is; else by S3 only
 	SessionPolicy bool      `json:"session_policy,omitempty"`
 	SessionName   string    `json:"session_name,omitempty"`
 
@@ -58,7 +58,7 @@ type LoginOptions struct {
 	Providers    []string `json:"providers"`               // at which people sign in
 }
 
-// AuthorizeRequest is the body of POST /login/authorize.
+// AuthorizeRequest is the body of POST /login/authorize, which begins an OpenID Connect login with a code.
 type AuthorizeRequest struct {
 	Provider     string `json:"provider" dfs:"required"`
 	DashboardURL string `json:"dashboard_url" dfs:"required"`
@@ -73,12 +73,12 @@ type AuthorizeReply struct {
 	URL string `json:"url"`
 }
 
-// CodeRequest is the body of POST /login/code.
+// CodeRequest is the body of POST /login/code, which exchanges the provider's code for a credential.
 type CodeRequest struct {
 	Provider     string `json:"provider" dfs:"required"`
 	DashboardURL string `json:"dashboard_url" dfs:"required"`
 	Code         string `json:"code" dfs:"required"`
-	Verifier     string `json:"verifier" dfs:"required"`
+	Verifier     string `json:"verifier" dfs:"required"` // of PKCE: the secret behind the Challenge
 	Nonce        string `json:"nonce" dfs:"required"`
 	TTLSeconds   int64  `json:"ttl_seconds,omitempty"`
 	Issuer       string `json:"issuer,omitempty"` // the parameter iss that came with the code (RFC 9207)

@@ -13,7 +13,7 @@ type MkdirRequest struct {
 	Parents    bool           `json:"parents" dfs:"nullable"`
 	If         dfs.Condition  `json:"if,omitzero"`
 	Attributes dfs.Attributes `json:"attributes,omitzero"`
-	Anchor     uint8          `json:"anchor,omitempty"` // as in dfs.Conditions; the parents that are made below it are implicit
+	Anchor     uint8          `json:"anchor,omitempty"` // the directory so many steps up must exist; parents made below it are implicit
 }
 
 // PathReply names the path that a mutation made or changed.
@@ -82,11 +82,11 @@ type Allocation struct {
 	Path        string           `json:"path"`
 	ChunkSize   int64            `json:"chunk_size"`
 	Replication int              `json:"replication"`
-	MinReplicas int              `json:"min_replicas"`
+	MinReplicas int              `json:"min_replicas"` // that a chunk needs for the commit
 	ExpiresIn   int64            `json:"expires_in"`
 	Chunks      []AllocatedChunk `json:"chunks"`
-	Claim       string           `json:"claim,omitempty"` // with a Pool, for the holder of a key; goes into PUT /files, too
-	Reduction   *Reduction       `json:"reduction,omitempty"`
+	Claim       string           `json:"claim,omitempty"`     // with a Pool, for a caller with a key; it must be sent back in PUT /files
+	Reduction   *Reduction       `json:"reduction,omitempty"` // the compression and deduplication that the policy asks for
 }
 
 // PutRequest is the body of PUT /files: a whole file at once. Its Chunk was
@@ -123,7 +123,7 @@ type CommittedChunk struct {
 	Size   int64        `json:"size" dfs:"required"`
 	CRC32C dfs.Checksum `json:"crc32c" dfs:"required"`
 	Nodes  []dfs.NodeID `json:"nodes" dfs:"required,max=64"`
-	Form   Form         `json:"form,omitempty"`
+	Form   Form         `json:"form,omitempty"` // plain, compressed, or claimed from another file
 }
 
 // CommitRequest is the body of POST /uploads/{id}/commit: the chunks of the
@@ -132,7 +132,7 @@ type CommittedChunk struct {
 type CommitRequest struct {
 	Chunks     []CommittedChunk `json:"chunks" dfs:"nullable,max=131072"`
 	Conditions *dfs.Conditions  `json:"terms,omitempty"`
-	Adopt      []Adoption       `json:"adopt,omitempty" dfs:"max=16384"`
+	Adopt      []Adoption       `json:"adopt,omitempty" dfs:"max=16384"` // chunks that are reused from existing files
 }
 
 // CommitReply answers a commit.
@@ -163,8 +163,8 @@ type Entry struct {
 	Chunks      int            `json:"chunks,omitempty"`
 	Version     uint64         `json:"version,omitempty"`
 	Attributes  dfs.Attributes `json:"attributes,omitzero"`
-	Implicit    bool           `json:"implicit,omitempty"`
-	Closed      bool           `json:"closed,omitempty"` // it is private, and the caller has no access to it
+	Implicit    bool           `json:"implicit,omitempty"` // a directory that nobody has made on purpose
+	Closed      bool           `json:"closed,omitempty"`   // it is private, and the caller has no access to it
 	Edited
 }
 

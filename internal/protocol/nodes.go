@@ -44,7 +44,8 @@ type HeartbeatRequest struct {
 	// registers it and takes no report, so that it is not up before it takes chunks. The node
 	// repeats the report at once.
 	Starting bool `json:"starting,omitempty"`
-	// Stamp is the EnrollReply.Stamp of the node's current enrolment.
+	// Stamp is the EnrollReply.Stamp of the node's current enrolment. It shows whether its certificates and keys
+	// are up to date.
 	Stamp string `json:"stamp,omitempty"`
 	// Batching says that the node copies and trims small chunks in batches, and queues
 	// MaxQueuedCommands of each kind. Only a leader of level 12 looks at it.
@@ -60,7 +61,7 @@ type HeartbeatRequest struct {
 	// Vitals are only shown: the leader acts on none of them.
 	Vitals *health.Vitals `json:"vitals,omitempty"`
 
-	PairReport
+	PairReport // about the stripes of which the node holds two shards; see pairs.go
 }
 
 // UnreachableRequest is the body of POST /nodes/unreachable: DataNodes that a
@@ -97,7 +98,8 @@ type HeartbeatReply struct {
 	Coded         bool          `json:"coded,omitempty"` // there are stripes, so a chunk that the node lacks may be one to reconstruct
 	Level         uint64        `json:"level,omitempty"` // the feature level; 0 from a release before dfs.Level012
 
-	// Pairs says that the cluster has pairs or may have some: shards-per-server is 2, or once was.
+	// Pairs says that a DataNode may hold two shards of one stripe, on different disks: shards-per-server is 2, or
+	// once was.
 	Pairs bool `json:"pairs,omitempty"`
 
 	EncryptionRequired bool `json:"encryption_required,omitempty"` // the node is to refuse plain directories
@@ -112,8 +114,8 @@ type HeartbeatReply struct {
 const (
 	CommandCopy   = "copy"   // fetch Chunk from one of the sources and keep it
 	CommandVerify = "verify" // read Chunk again; quarantine it when it is damaged
-	CommandDelete = "delete" // give up Chunks: no file and no upload will ever use them
-	CommandTrim   = "trim"   // give up the replica of Chunk, if enough retained replicas confirm theirs
+	CommandDelete = "delete" // delete Chunks: no file and no upload will ever use them
+	CommandTrim   = "trim"   // delete a surplus replica of Chunk, if enough other nodes confirm theirs
 
 	// CommandSalvage rebuilds Chunk, which has no good replica, from the good blocks on its Sources and in
 	// its Stripe, or from Twin.
@@ -320,8 +322,8 @@ type AnnounceRequest struct {
 	URL      string     `json:"url" dfs:"required"`
 	RaftAddr string     `json:"raft_addr" dfs:"required"`
 
-	Incarnation uint64 `json:"incarnation,omitempty"`
-	Nonce       uint64 `json:"nonce,omitempty,string"`
+	Incarnation uint64 `json:"incarnation,omitempty"`  // counts its starts
+	Nonce       uint64 `json:"nonce,omitempty,string"` // random; tells apart two processes that run from copies of one meta-dir
 	// These say that the address was not configured, but guessed from where the NameNode listens. An address that an
 	// operator has given to the group takes precedence over a guessed one.
 	GuessedURL      bool `json:"guessed_url,omitempty"`
@@ -335,7 +337,7 @@ type LastCommitted struct {
 	Generation     uint64 `json:"generation,omitempty"`
 	CommittedIndex uint64 `json:"committed_index,omitempty"`
 	CommittedTerm  uint64 `json:"committed_term,omitempty"`
-	CommittedCRC   uint32 `json:"committed_crc,omitempty"`
+	CommittedCRC   uint32 `json:"committed_crc,omitempty"` // the checksum of that entry
 }
 
 // AnnounceReply answers POST /cluster/announce.

@@ -54,11 +54,11 @@ func (r *Route) ParseQuery(raw string) (Query, error) {
 			return nil, err
 		}
 		switch {
-		case slices.Contains(query, p):
+		case slices.Contains(query, p): // an exact repetition is harmless
 			continue
 		case slices.ContainsFunc(query, func(other parameter) bool { return other.name == p.name }):
 			return nil, dfs.Errorf(dfs.Invalid, "the query has %s twice", p.name)
-		case p.value == "" && slices.Contains(mayBeEmpty, p.name):
+		case p.value == "" && slices.Contains(mayBeEmpty, p.name): // accepted, even if the route does not know the name
 		case !slices.Contains(known, p.name):
 			return nil, dfs.Errorf(dfs.Invalid, "the query has %.40q, which %s %s does not know; it knows %s", p.name, r.Method, r.Pattern, listNames(known))
 		case p.value == "":
@@ -88,6 +88,7 @@ func parseParameter(pair string) (p parameter, err error) {
 	return p, nil
 }
 
+// count returns how many elements are in use.
 func (p Parameters) count() int {
 	if end := slices.Index(p[:], ""); end >= 0 {
 		return end

@@ -106,11 +106,11 @@ type Route struct {
 	Pattern       string   // of net/http.ServeMux
 	Server        dfs.Role // who answers it; "" for every daemon
 	Permission    Permission
-	Rule          Rule
-	Class         Class
+	Rule          Rule  // which NameNode may answer
+	Class         Class // for admission control
 	MaxBody       int64 // bytes of the request's body; 0: no body is read
 	ResponseLimit ResponseLimit
-	Query         Parameters
+	Query         Parameters // that it accepts
 	Traits        Traits
 }
 

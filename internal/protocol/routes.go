@@ -40,7 +40,7 @@ var (
 
 // The table of all routes; route.go explains the fields. The columns are: method, pattern, the role that serves it,
 // permission, which NameNode may respond, admission class, limit of the request body, limit of the response, query
-// parameters, and traits.
+// parameters, and traits (0 for none). A ResponseLimit is bytes, the name of the long list, and its most elements.
 var (
 	CreateFile     = add(Route{post, "/files", nameNode, Write, LeaderOnly, ClientClass, smallBody, largeResponse, noQuery, Short | Harmless})
 	PutFile        = add(Route{put, "/files", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualResponse, noQuery, Slow})
@@ -138,9 +138,10 @@ var (
 	ApplyOperations = add(Route{post, "/inodes/operations", nameNode, Write, LeaderOnly, ClientClass, batchBody, usualResponse, noQuery, 0})
 	// ReportUnreachable is a client's report that it cannot reach DataNodes.
 	ReportUnreachable = add(Route{post, "/nodes/unreachable", nameNode, Read, LeaderOnly, ClientClass, smallBody, usualResponse, noQuery, 0})
-	ListKept          = add(Route{get, "/cluster/kept", nameNode, Admin, Linearizable, ClientClass, noBody, ResponseLimit{32 << 20, "chunks", MaxKept}, Parameters{QueryCursor, QueryLimit, QueryConsistency}, 0})
-	Fsck              = add(Route{get, "/fsck", nameNode, Admin, Linearizable, WaitingClass, noBody, ResponseLimit{32 << 20, "problems", MaxProblems}, staleQuery, Slow | Scans})
-	GetLeader         = add(Route{get, "/leader", nameNode, Known, AnyNode, ProbeClass, noBody, usualResponse, noQuery, 0})
+	// Kept chunks are from a history that a restore has given up, and only an operator deletes them.
+	ListKept  = add(Route{get, "/cluster/kept", nameNode, Admin, Linearizable, ClientClass, noBody, ResponseLimit{32 << 20, "chunks", MaxKept}, Parameters{QueryCursor, QueryLimit, QueryConsistency}, 0})
+	Fsck      = add(Route{get, "/fsck", nameNode, Admin, Linearizable, WaitingClass, noBody, ResponseLimit{32 << 20, "problems", MaxProblems}, staleQuery, Slow | Scans})
+	GetLeader = add(Route{get, "/leader", nameNode, Known, AnyNode, ProbeClass, noBody, usualResponse, noQuery, 0})
 
 	GetStatus    = add(Route{get, "/status", nameNode, Monitor, AnyNode, WaitingClass, noBody, longResponse, Parameters{QueryOwn}, Slow})
 	GetHistory   = add(Route{get, "/events/cluster", nameNode, Monitor, AnyNode, WaitingClass, noBody, longResponse, Parameters{QuerySince}, Slow})

@@ -81,17 +81,18 @@ type BucketAccessReply struct {
 	Ownership string `json:"ownership,omitempty"`
 	Value     string `json:"value,omitempty"`
 
-	// See fsm.State.IsPublic.
+	// Public says that a policy, an ACL or a grant opens a part of the bucket to everybody. ObjectsCanBePublic says
+	// that the ACLs of single objects can do so.
 	Public             *bool `json:"public,omitempty"`
 	ObjectsCanBePublic bool  `json:"objects_can_be_public,omitempty"`
 }
 
-// ImportRequest is the body of POST /keys/import.
+// ImportRequest is the body of POST /keys/import. It gives a key an S3 policy and access key pairs from another store.
 type ImportRequest struct {
 	ID          dfs.KeyID            `json:"id" dfs:"required"`
 	Create      bool                 `json:"create,omitempty"`              // the key, if there is none,
 	Grants      []string             `json:"grants,omitempty" dfs:"max=64"` // with these
-	Buckets     string               `json:"buckets,omitempty"`             // the directory of those that the policies name
+	Buckets     string               `json:"buckets,omitempty"`             // the directory of the buckets that the policies name
 	Policy      *string              `json:"policy,omitempty"`              // replaces that of the key; "" removes it
 	Credentials []ImportedCredential `json:"credentials,omitempty" dfs:"max=4"`
 }
@@ -110,7 +111,7 @@ type KeyPolicyReply struct {
 	Buckets string `json:"buckets"`
 }
 
-// Credential is one of S3 without its secret.
+// Credential is an S3 access key pair that stands for a key, without its secret.
 type Credential struct {
 	ID      string    `json:"id"`
 	Key     dfs.KeyID `json:"key"`
@@ -129,7 +130,7 @@ type NameRequest struct {
 	Name string `json:"name" dfs:"required"`
 }
 
-// S3Signer is a secret that may have signed for an access key ID.
+// S3Signer is a secret that may have signed for an access key ID. A gateway verifies signatures with it.
 type S3Signer struct {
 	Secret string    `json:"secret"`
 	Key    dfs.KeyID `json:"key"`
@@ -155,13 +156,13 @@ type WebhookRequest struct {
 	Token string `json:"token,omitempty"`
 }
 
-// Webhook is one without its token.
+// Webhook describes a webhook and its queue, without its token.
 type Webhook struct {
 	Name    string `json:"name"`
 	ARN     string `json:"arn"`
 	URL     string `json:"url"`
 	Queued  int    `json:"queued"`
-	Dropped uint64 `json:"dropped"`
+	Dropped uint64 `json:"dropped"`           // events that it never got
 	Problem string `json:"problem,omitempty"` // why the last delivery failed
 
 	Blocking WebhookEvent `json:"blocking,omitzero"` // the event of that delivery

@@ -18,9 +18,9 @@ const (
 // that compares the text with the shape of the target type (shape.go). It makes one pass, and builds no values.
 type scanner struct {
 	data   []byte
-	at     int
+	at     int // the next byte of data
 	depth  int
-	strict bool
+	strict bool // unknown fields are refused, and so is null unless the field is nullable
 }
 
 // fault is an error in the JSON text. Its path, like "chunks[2].id", is built from the inside out as the scanner
@@ -138,8 +138,8 @@ func (s *scanner) object(shape *shape) *fault {
 	if s.take('}') {
 		return s.complete(shape, 0)
 	}
-	var seen uint64
-	next := 0 // field that is likely to come
+	var seen uint64 // a bit for each field
+	next := 0       // field that is likely to come
 	for {
 		if s.next() != '"' {
 			return s.broken()
@@ -186,7 +186,7 @@ func (s *scanner) field(shape *shape, name []byte, next int, seen *uint64) (int,
 		return 0, faultf("the field %q is there twice", known.name)
 	}
 	*seen |= bit
-	if s.next() == 'n' {
+	if s.next() == 'n' { // null
 		if s.strict && !known.nullable || shape.required&bit != 0 {
 			return 0, faultf("it cannot be null").in(known.name)
 		}
@@ -272,9 +272,10 @@ func (s *scanner) escape() *fault {
 		if !ok {
 			return s.broken()
 		}
-		if high < 0xd800 || high > 0xdfff {
+		if high < 0xd800 || high > 0xdfff { // no surrogate, so a whole character
 			return nil
 		}
+		// A high surrogate (d800 to dbff) must be followed by a low one (dc00 to dfff).
 		if low, ok := s.unit(); !ok || high > 0xdbff || low < 0xdc00 || low > 0xdfff {
 			return faultf("\\u%04x is half of a character, and the other half is not beside it", high)
 		}

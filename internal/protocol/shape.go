@@ -11,8 +11,9 @@ import (
 	"sync"
 )
 
-// shape is what the scanner needs to know of a Go type: the names of its fields, which of them are required, and how
-// long a list may be. Whether a value has the right JSON type is left to encoding/json.
+// shape is what the scanner (scan.go), which checks JSON before it is decoded, needs to know of a Go type: the names
+// of its fields, which of them are required, and how long a list may be. Whether a value has the right JSON type is
+// left to encoding/json.
 type shape struct {
 	fields   []field // of an object; nil for all else
 	required uint64  // which fields must be there, a bit for each: a type has at most 64
@@ -63,7 +64,7 @@ func makeShape(t reflect.Type) *shape {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	if at := reflect.PointerTo(t); at.Implements(unmarshaler) || at.Implements(textUnmarshaler) {
+	if at := reflect.PointerTo(t); at.Implements(unmarshaler) || at.Implements(textUnmarshaler) { // it decodes itself
 		return anything
 	}
 	switch t.Kind() {
@@ -102,7 +103,7 @@ func (s *shape) add(t reflect.Type) {
 				nullable = true
 			}
 			if most, ok := strings.CutPrefix(rule, "max="); ok {
-				made.most, _ = strconv.Atoi(most) // TestTags reads them all
+				made.most, _ = strconv.Atoi(most) // TestTags checks that every tag is well formed
 			}
 		}
 		s.fields = append(s.fields, field{name, nonempty, nullable, made})

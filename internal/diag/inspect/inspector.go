@@ -33,7 +33,7 @@ type Config struct {
 type Inspector struct {
 	config   Config
 	started  time.Time
-	level    level
+	level    level         // the state of a change of the log level
 	profiles chan struct{} // a semaphore for the profiles that are being taken
 }
 
@@ -80,6 +80,7 @@ func (i *Inspector) About() protocol.AboutReply {
 func addSettings(settings map[string]string, prefix string, of reflect.Value) {
 	for field, value := range of.Fields() {
 		switch kind := value.Kind(); {
+		// The first case skips what is no plain value.
 		case !field.IsExported(), kind == reflect.Func, kind == reflect.Interface, kind == reflect.Pointer, kind == reflect.Chan:
 		case kind == reflect.Struct && field.Anonymous:
 			addSettings(settings, prefix, value)

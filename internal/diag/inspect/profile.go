@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	maxProfiles    = 2 // at a time
-	cpuProfile     = "profile"
+	maxProfiles    = 2         // at a time
+	cpuProfile     = "profile" // pprof's name for it
 	defaultCPUTime = 10 * time.Second
 )
 
 // Profile is a profile that somebody asks for.
 type Profile struct {
 	name string
-	text bool
+	text bool          // for people, not in the format of pprof
 	gc   bool          // collect garbage first, so that it shows the live heap of now
-	Time time.Duration // that it takes; 0 for all but that of the processor
+	Time time.Duration // for how long the CPU profile samples; 0 for the others
 }
 
 // ParseProfile reads the name and the parameters that 'go tool pprof' knows. Errors:

@@ -18,7 +18,7 @@ const (
 	warningBurst      = 100
 )
 
-// shortened keeps a method or a path that no route has from filling the log.
+// shortened cuts a method or a path to 200 bytes, so that one that no route has cannot fill the log.
 func shortened(text string) string { return dfs.Printable(text[:min(len(text), 200)]) }
 
 // RequestLog writes one line for each request that has ended, with its trace ID. It is safe for
@@ -79,7 +79,7 @@ func (l *RequestLog) Record(route *protocol.Route, e Ended) {
 	if e.Chunk != 0 {
 		args = append(args, "chunk", e.Chunk.String())
 	}
-	for i, name := range []string{"name", "to"}[:min(len(e.Paths), 2)] {
+	for i, name := range []string{"name", "to"}[:min(len(e.Paths), 2)] { // a rename has two paths
 		args = append(args, name, dfs.Printable(e.Paths[i].String()))
 	}
 	if e.Err != nil {
@@ -91,7 +91,7 @@ func (l *RequestLog) Record(route *protocol.Route, e Ended) {
 // classify returns the log level and the message for a request.
 func (l *RequestLog) classify(route *protocol.Route, traced bool, err error) (hclog.Level, string) {
 	switch dfs.CodeOf(err) {
-	case "":
+	case "": // no error
 		// The items of a batch have their own lines, and heartbeats and probes would bury all others.
 		if route.Is(protocol.Framed) || !traced && (route.Class == protocol.NodeClass || route.Class == protocol.ProbeClass) {
 			return hclog.Trace, "request served"

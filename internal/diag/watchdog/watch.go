@@ -24,12 +24,12 @@ type Work struct {
 // Watch looks after the work of one daemon.
 type Watch struct {
 	works []*watched
-	still atomic.Pointer[error]
+	still atomic.Pointer[error] // the result of the last look; see Standstill
 }
 
 type watched struct {
 	Work
-	mark uint64
+	mark uint64        // the progress counter at the last look
 	idle time.Duration // how long it has been under way without progress
 }
 

@@ -29,7 +29,7 @@ const copiesDir = "dfs-keys"
 type keyCopy struct {
 	file    string // "" for the attribute
 	wrapped []byte // nil if it is missing or cannot be read
-	label          // zero unless it claims to be the key of this directory
+	label          // what it says in the clear; zero unless it claims to be the key of this directory
 }
 
 // copyFiles returns where the key of a directory belongs, besides its attribute.
@@ -94,7 +94,7 @@ func (d *directory) mend(master *agekey.Key, key []byte, copies []keyCopy) error
 			failures = append(failures, err)
 		}
 	}
-	if len(unmade) == len(copies)-1 {
+	if len(unmade) == len(copies)-1 { // all files; copies[0] is the attribute
 		failures = append(failures, unmade[0])
 	}
 	return errors.Join(failures...)
@@ -174,7 +174,7 @@ func rewrapCopies(dir string, master *agekey.Key) error {
 func rewrapCopy(file string, master *agekey.Key) error {
 	wrapped, _ := owner.ReadFile(file, maxAttribute) // one that cannot be read has no label
 	said, _ := labelOf(wrapped)
-	if said.keyID != filepath.Base(file) || said.fingerprint == master.Fingerprints[0] {
+	if said.keyID != filepath.Base(file) || said.fingerprint == master.Fingerprints[0] { // not a key's file, or up to date
 		return nil
 	}
 	key, err := unwrapKey(master, wrapped)

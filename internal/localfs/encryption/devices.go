@@ -48,6 +48,7 @@ func (s Sysfs) all(devices []string, depth int) Verdict {
 	return verdict
 }
 
+// one returns the verdict for one device, and follows it down through at most depth layers.
 func (s Sysfs) one(device string, depth int) Verdict {
 	if !s.has(device+"/dev") || depth == 0 {
 		return CannotTell
@@ -58,14 +59,14 @@ func (s Sysfs) one(device string, depth int) Verdict {
 		// cryptsetup makes these, too, and they hide nothing.
 	case strings.HasPrefix(uuid, "CRYPT-"):
 		return Encrypted
-	case s.has(device + "/loop/backing_file"):
+	case s.has(device + "/loop/backing_file"): // a loop device: its file may lie on any disk
 		return CannotTell
 	}
 	below, err := s.below(device)
 	if err != nil {
 		return CannotTell
 	}
-	if len(below) == 0 {
+	if len(below) == 0 { // a physical disk, reached without passing dm-crypt
 		return NotEncrypted
 	}
 	return s.all(below, depth-1)

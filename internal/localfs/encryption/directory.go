@@ -27,7 +27,7 @@ var (
 type policy struct {
 	encrypted bool
 	keyID     string // in hexadecimal; "" for a policy of version 1
-	locked    bool
+	locked    bool   // the kernel does not have its key
 }
 
 // directory is the open directory that decides how a path is encrypted: the outermost one that has
@@ -48,7 +48,7 @@ func openDirectory(path string) (*directory, error) {
 	if err != nil {
 		return nil, err
 	}
-	for d.keyID != "" && path != filepath.Dir(path) {
+	for d.keyID != "" && path != filepath.Dir(path) { // climb while the parent has the same key
 		path = filepath.Dir(path)
 		parent, err := openExactly(path)
 		if err != nil {
@@ -100,7 +100,7 @@ func (d *directory) unlock(master *agekey.Key, copies []keyCopy) (key []byte, fi
 	}
 	wanted := "" // a master key that the key file lacks
 	for _, c := range copies {
-		if c.fingerprint == "" {
+		if c.fingerprint == "" { // missing, damaged, or of another directory
 			continue
 		}
 		key, err := unwrapKey(master, c.wrapped)
@@ -124,7 +124,7 @@ func (d *directory) unlock(master *agekey.Key, copies []keyCopy) (key []byte, fi
 		return nil, wanted, d.wrongKey(master, wanted)
 	case d.locked:
 		return nil, "", dfs.Errorf(dfs.Corrupt, "%s is encrypted and cannot be unlocked: %w, and there is no good copy of it in %s; nothing was changed",
-			d.Name(), errDamaged, filepath.Dir(copies[1].file))
+			d.Name(), errDamaged, filepath.Dir(copies[1].file)) // copies[0] is the attribute
 	}
 	return nil, "", nil
 }

@@ -29,11 +29,11 @@ func getPolicy(dir *os.File) (policy, error) {
 	var arg unix.FscryptGetPolicyExArg
 	arg.Size = uint64(len(arg.Policy))
 	switch err := ioctl(dir, unix.FS_IOC_GET_ENCRYPTION_POLICY_EX, unsafe.Pointer(&arg)); {
-	case errors.Is(err, unix.ENODATA):
+	case errors.Is(err, unix.ENODATA): // it could be encrypted, and is not
 		return policy{}, nil
 	case errors.Is(err, unix.EOPNOTSUPP) && fileSystemType(dir) == unix.EXT4_SUPER_MAGIC:
 		return policy{}, errNoFeature
-	case errors.Is(err, unix.EIO), errors.Is(err, unix.EUCLEAN), errors.Is(err, unix.EBADMSG):
+	case errors.Is(err, unix.EIO), errors.Is(err, unix.EUCLEAN), errors.Is(err, unix.EBADMSG): // the disk or the file system is damaged
 		return policy{}, err
 	case err != nil: // file systems without fscrypt, and sandboxes, refuse in many ways
 		return policy{}, errNoFscrypt
@@ -139,7 +139,7 @@ func devicesOf(file *os.File) (devices []string) {
 		return []string{fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(uint64(stat.Dev)), unix.Minor(uint64(stat.Dev)))}
 	}
 	// The device number of btrfs is that of no block device, and it may span several.
-	var info struct {
+	var info struct { // struct btrfs_ioctl_fs_info_args, of 1024 bytes; id is the file system's UUID
 		_  [2]uint64
 		id [16]byte
 		_  [992]byte

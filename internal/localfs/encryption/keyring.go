@@ -27,10 +27,10 @@ var errTimeout = errors.New("the disk does not respond")
 // encrypted. It is safe for concurrent use. The zero value has no master key: it unlocks and
 // encrypts nothing, and still refuses a locked directory.
 type Keyring struct {
-	file      string
-	serverDir string
+	file      string // the key file; "" for none
+	serverDir string // see NewServerKeyring; "" otherwise
 	master    atomic.Pointer[agekey.Key]
-	required  atomic.Bool
+	required  atomic.Bool // the cluster admits no plain directory
 
 	mending iolock.Mutex // one Mend at a time
 	busy    sync.Map     // the directories on which Mend is at work, or hangs
@@ -113,7 +113,7 @@ func (k *Keyring) Unlock(dir string) error {
 		return err
 	}
 	k.setReport(dir, report)
-	if isMarked(dir) {
+	if isMarked(dir) { // it has the record that encryption is required; see required.go
 		k.SetRequired()
 	}
 	return err
@@ -181,7 +181,7 @@ func (k *Keyring) UnlockDisks(dirs []string, logger hclog.Logger) error {
 			return err
 		}
 	}
-	if lost == len(dirs) {
+	if lost == len(dirs) { // no directory is left to go on with
 		return faults.join()
 	}
 	if err := faults.join(); err != nil {
@@ -228,7 +228,7 @@ func (k *Keyring) Prepare(dir string) error {
 	return k.Encrypt(dir)
 }
 
-// Reload reads the key file again, and then does what Mend does. It keeps the previous keys if
+// Reload reads the key file again, and then calls Mend to rewrap the keys. It keeps the previous keys if
 // the file is bad, or lacks a key that a directory needs.
 func (k *Keyring) Reload() error {
 	master, err := readMasterKey(k.file)

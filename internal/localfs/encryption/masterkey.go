@@ -131,6 +131,7 @@ func wrapKey(master *agekey.Key, key []byte, keyID string) ([]byte, error) {
 func labelOf(wrapped []byte) (label, bool) {
 	for line := range bytes.Lines(wrapped) {
 		words := strings.Fields(string(line))
+		// The stanza is the line "-> dfs-key FINGERPRINT KEYID", with 16 and 32 digits.
 		if len(words) == 4 && words[0] == "->" && words[1] == labelType && isHex(words[2], 16) && isHex(words[3], 32) {
 			return label{words[2], words[3]}, true
 		}
@@ -148,7 +149,7 @@ func unwrapKey(master *agekey.Key, wrapped []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, err := io.ReadAll(io.LimitReader(r, keySize+1))
+	key, err := io.ReadAll(io.LimitReader(r, keySize+1)) // one more, to notice a longer key
 	if err == nil && len(key) != keySize {
 		err = fmt.Errorf("the key has %d bytes", len(key))
 	}

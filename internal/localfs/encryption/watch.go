@@ -79,7 +79,7 @@ func (k *Keyring) mendDirectory(dir string) error {
 		return nil // the code that uses the directory reports that
 	}
 	defer d.close()
-	if d.keyID == "" {
+	if d.keyID == "" { // plain, or encrypted by another tool with a policy of version 1
 		return nil
 	}
 	master := k.Master()
@@ -108,7 +108,7 @@ func (k *Keyring) mendDirectory(dir string) error {
 func (k *Keyring) keyFileProblem(fingerprint string) string {
 	master, err := parseMasterKey(k.file)
 	switch {
-	case err != nil && isFetchedAtBoot(k.file):
+	case err != nil && isFetchedAtBoot(k.file): // the next boot must fetch it anyway
 		return ""
 	case err != nil:
 		return dfs.MessageOf(err)

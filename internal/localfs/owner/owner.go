@@ -122,9 +122,9 @@ func backupIn(dir string) string {
 // itself checks that the identity is its own.
 func (d *Directory) ForNameNode() error {
 	switch {
-	case d.Role == dfs.RoleDataNode, d.strange(), d.Role == "" && d.chunks:
+	case d.Role == dfs.RoleDataNode, d.strange(), d.Role == "" && d.chunks: // it is, or may be, another daemon's
 		return dfs.Errorf(dfs.Conflict, "%s; nothing was changed; use another meta-dir", d)
-	case d.Identified:
+	case d.Identified: // a NameNode's, as far as can be told
 		return nil
 	case d.raft:
 		return dfs.Errorf(dfs.Conflict, "%s has the Raft log of a NameNode (raft/) but no %s; nothing was changed; put that file back; or remove the NameNode from its group (dfs admin remove ID), move %s away, and let it join again with a new meta-dir", d.path, IdentityFile, d.path)
@@ -137,7 +137,7 @@ func (d *Directory) ForNameNode() error {
 // ForDataNode returns nil if a DataNode may use the directory, like ForNameNode. Entries that belong to no daemon,
 // such as lost+found, are ignored.
 func (d *Directory) ForDataNode() error {
-	alien := d.raft || d.copied == filesDocument || d.copied == nodesDocument
+	alien := d.raft || d.copied == filesDocument || d.copied == nodesDocument // a NameNode's things; a mere backup file may lie here
 	if d.Role == dfs.RoleNameNode || d.strange() || d.Role == "" && d.raft || !d.Identified && alien {
 		return dfs.Errorf(dfs.Conflict, "%s; nothing was changed; choose another -data-dir (on a server, give it up with --drop-data-dir)", d)
 	}

@@ -50,7 +50,7 @@ func ReadFile(path string, most int64) ([]byte, error) {
 	if _, err := content.ReadFrom(io.LimitReader(f, most+1)); err != nil {
 		return nil, err
 	}
-	if int64(content.Len()) > most { // it grows
+	if int64(content.Len()) > most { // it has grown since it was checked
 		return nil, tooLarge(path, most)
 	}
 	return content.Bytes(), nil

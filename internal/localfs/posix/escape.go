@@ -19,14 +19,14 @@ import (
 
 const (
 	escapeMarker = "~x"
-	headerLength = len(escapeMarker) + 16 + len("~")
-	cutMark      = "%%" // ends a TEXT that was cut to fit
+	headerLength = len(escapeMarker) + 16 + len("~") // "~xHASH~"; HASH has 16 digits
+	cutMark      = "%%"                              // ends a TEXT that was cut to fit
 )
 
 // EscapeName returns the stored form of a name. If that had to be cut, Unescape cannot reverse it; see LongName.
 func EscapeName(name string) string {
 	acceptable := utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
-	if acceptable && Unescape(name) == name {
+	if acceptable && Unescape(name) == name { // a name that Unescape would change needs escaping itself
 		return name
 	}
 	return encodeName(name)
@@ -50,7 +50,7 @@ func percent(name string) string {
 	for name != "" {
 		r, size := utf8.DecodeRuneInString(name)
 		if r == utf8.RuneError || r == '%' || r == '/' || unicode.IsControl(r) {
-			size = 1
+			size = 1 // escape byte by byte
 			fmt.Fprintf(&text, "%%%02X", name[0])
 		} else {
 			text.WriteRune(r)

@@ -55,6 +55,8 @@ func (m Metadata) GiveLink(name string, s Scope) error {
 	return m.give(file{name: name}, info, s)
 }
 
+// give closes the file to all but its owner, then sets the owner, the extended attributes and the ACLs, and the
+// mode last.
 func (m Metadata) give(f file, info fs.FileInfo, s Scope) error {
 	now, err := f.read(info, s)
 	if err != nil {
@@ -71,7 +73,7 @@ func (m Metadata) give(f file, info fs.FileInfo, s Scope) error {
 	if differs&InOwner != 0 {
 		if err := f.chown(want.UID, want.GID); err != nil {
 			lost = append(lost, fmt.Sprintf("its owner %d:%d (%v; --no-owner leaves owners out)", want.UID, want.GID, errors.Unwrap(err)))
-			s.Unprivileged, s.groups = true, nil
+			s.Unprivileged, s.groups = true, nil // compute the mode again, for the owner and group that it keeps
 			limited := m.OverLocal(now, s)
 			want.Mode, want.ACL = limited.Mode, limited.ACL
 		}
@@ -137,7 +139,7 @@ func (f file) read(info fs.FileInfo, s Scope) (Metadata, error) {
 			m.DefaultACL = acl
 		case xattr != AccessACL:
 			m.Xattrs[xattr] = string(value)
-		case acl.Extended():
+		case acl.Extended(): // an access ACL that only repeats the mode is dropped
 			m.ACL = acl
 		}
 	}

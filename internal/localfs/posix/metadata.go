@@ -18,9 +18,9 @@ const NoID = -1
 
 // Metadata is what a file has besides its name, its content and its times. No method changes it.
 type Metadata struct {
-	Mode            fs.FileMode // the type, and the dfs.ModeBits that stat shows
-	Bare            bool        // no permissions are stored, so Mode is made up
-	UID, GID        int
+	Mode            fs.FileMode       // the type, and the dfs.ModeBits that stat shows
+	Bare            bool              // no permissions are stored, so Mode is made up
+	UID, GID        int               // or NoID
 	ACL, DefaultACL dfs.PosixACL      // nil for none
 	Xattrs          map[string]string // by the names and with the values of Linux
 }
@@ -98,7 +98,7 @@ func FromStored(kind fs.FileMode, a Attributes) Metadata {
 
 func idOf(a Attributes, name string) int {
 	text, _ := a.Get(name)
-	if id, err := strconv.ParseUint(text, 10, 32); err == nil && uint32(id)+1 != 0 {
+	if id, err := strconv.ParseUint(text, 10, 32); err == nil && uint32(id)+1 != 0 { // the highest number is Linux's "no ID"
 		return int(id)
 	}
 	return NoID
@@ -141,7 +141,7 @@ func (m Metadata) isLink() bool { return m.Mode.Type() == fs.ModeSymlink }
 
 // Private tells whether somebody may not read the file, or may not list or enter the directory.
 func (m Metadata) Private() bool {
-	open := fs.FileMode(0o044)
+	open := fs.FileMode(0o044) // the group and others may read
 	if m.Mode.IsDir() {
 		open = 0o055
 	}
@@ -169,7 +169,7 @@ func (m Metadata) PlainPerm() fs.FileMode {
 func (m Metadata) LocalPerm() fs.FileMode {
 	perm := m.PlainPerm()
 	if m.GID != NoID && m.GID != os.Getegid() {
-		perm &^= (7 &^ perm) << 3
+		perm &^= (7 &^ perm) << 3 // the group loses the bits that others lack
 	}
 	return perm
 }
@@ -240,9 +240,9 @@ func (m Metadata) OverLocal(now Metadata, s Scope) Metadata {
 		want.Mode &^= fs.ModeSetgid
 	}
 	switch others := m.Mode & 7; {
-	case want.GID == m.GID || m.GID == NoID || s.NoOwner:
+	case want.GID == m.GID || m.GID == NoID || s.NoOwner: // the group is kept, or means nothing
 	case m.ACL == nil:
-		want.Mode &^= (7 &^ others) << 3
+		want.Mode &^= (7 &^ others) << 3 // the group loses the bits that others lack
 	default:
 		want.ACL = slices.Clone(m.ACL)
 		want.ACL[slices.IndexFunc(m.ACL, func(e dfs.ACLEntry) bool { return e.Tag == dfs.ACLOwningGroup })].Perm &= others

@@ -98,10 +98,10 @@ func (m Metadata) edited(local Metadata, p Location, s Scope) Metadata {
 		m.GID, m.ACL, m.DefaultACL = old.GID, withMode(old.ACL, m.Mode), old.DefaultACL
 	} else if old.GID == NoID && m.GID == s.primary && m.Mode == old.Mode && slices.Equal(m.ACL, old.ACL) {
 		m.GID = NoID // nothing has changed, so the user's default group is not stored
-	} else if old.GID == NoID && m.GID != NoID {
+	} else if old.GID == NoID && m.GID != NoID { // it gets its first group, as a new file would
 		m = m.createdIn(p.Shared, local, s)
 	}
-	if m.Mode&fs.ModeSetuid == 0 && old.UID != NoID {
+	if m.Mode&fs.ModeSetuid == 0 && old.UID != NoID { // At then keeps the stored owner
 		m.UID = NoID
 	}
 	if !p.Rewritten && m.Mode.Perm() == old.Mode.Perm() && m.UID == NoID && (m.GID == NoID || m.GID == old.GID) {
@@ -128,10 +128,10 @@ func (m Metadata) changedPerm(old, download Metadata, owner bool) fs.FileMode {
 		perm |= added
 	}
 	switch {
-	case !m.Mode.IsRegular():
+	case !m.Mode.IsRegular(): // only files have the rule for execute bits
 	case added&0o100 != 0:
 		perm |= perm & 0o044 >> 2 // whoever may read may also execute
-	case removed&0o100 != 0:
+	case removed&0o100 != 0: // the owner may no longer execute it, so nobody may
 		perm &^= 0o111
 	}
 	return perm
@@ -145,5 +145,6 @@ func withMode(acl dfs.PosixACL, mode fs.FileMode) dfs.PosixACL {
 // Withheld tells whether a stored copy lacks a right or an ACL entry of m, a user's local file.
 func (m Metadata) Withheld(copied Metadata) bool {
 	lacks := func(e dfs.ACLEntry) bool { return e.Tag.Named() && !slices.Contains(copied.ACL, e) }
+	// 0o066 is reading and writing by the group and by others.
 	return !m.isLink() && m.Mode&0o066&^copied.Mode != 0 || slices.ContainsFunc(m.ACL, lacks)
 }

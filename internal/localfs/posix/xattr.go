@@ -53,7 +53,7 @@ func EncodeACL(acl dfs.PosixACL) []byte {
 	data := binary.LittleEndian.AppendUint32(nil, aclVersion)
 	for _, e := range acl {
 		if !e.Tag.Named() {
-			e.ID = math.MaxUint32
+			e.ID = math.MaxUint32 // Linux's "no ID"
 		}
 		data = binary.LittleEndian.AppendUint16(data, uint16(e.Tag))
 		data = binary.LittleEndian.AppendUint16(data, uint16(e.Perm))
@@ -64,7 +64,7 @@ func EncodeACL(acl dfs.PosixACL) []byte {
 
 // DecodeACL reverses EncodeACL.
 func DecodeACL(data []byte) (acl dfs.PosixACL, valid bool) {
-	if len(data)%aclEntrySize != aclHeaderSize || binary.LittleEndian.Uint32(data) != aclVersion {
+	if len(data)%aclEntrySize != aclHeaderSize || binary.LittleEndian.Uint32(data) != aclVersion { // a header and whole entries
 		return nil, false
 	}
 	for entry := range slices.Chunk(data[aclHeaderSize:], aclEntrySize) {
@@ -77,7 +77,8 @@ func DecodeACL(data []byte) (acl dfs.PosixACL, valid bool) {
 	return acl, acl.Valid()
 }
 
-// splitXattr also tells whether the class is one that is kept. The kernel checks who may use each.
+// splitXattr splits a name like user.color into its class and the rest, and tells whether the cluster stores that
+// class. The kernel checks who may use each class.
 func splitXattr(name string) (class, rest string, kept bool) {
 	class, rest, dotted := strings.Cut(name, ".")
 	return class, rest, dotted && dfs.IsXattrClass(class)

@@ -33,7 +33,7 @@ func (p Range) Whole() bool { return p.Length() == p.Size }
 // Blocks returns the range widened to whole blocks.
 func (p Range) Blocks() Range {
 	from := p.From / dfs.BlockSize * dfs.BlockSize
-	to := (p.To + dfs.BlockSize - 1) / dfs.BlockSize * dfs.BlockSize
+	to := (p.To + dfs.BlockSize - 1) / dfs.BlockSize * dfs.BlockSize // rounded up
 	return Range{LocatedChunk: p.LocatedChunk, From: from, To: min(to, p.Size), At: p.At - (p.From - from)}
 }
 
@@ -59,6 +59,7 @@ func (p Range) Read(response *http.Response, fill func([]byte) error, buffer []b
 		return err
 	}
 	sum := around.Before
+	// If whole blocks were sent, the bytes before and after the range are read only for the checksum.
 	for _, part := range [][]byte{make([]byte, p.From-sent.From), buffer, make([]byte, sent.To-p.To)} {
 		for step := range slices.Chunk(part, readStep) {
 			if err := fill(step); err != nil {
@@ -80,7 +81,7 @@ func (p Range) accept(response *http.Response) (sent Range, around Outer, err er
 	}
 	exact := response.Header.Get(protocol.HeaderOuterChecksums)
 	sent = p
-	if exact == "" {
+	if exact == "" { // the DataNode has sent whole blocks, with their checksums
 		sent = p.Blocks()
 	}
 	if err := sent.expect(response, http.StatusPartialContent, fmt.Sprintf("bytes %d-%d/%d", sent.From, sent.To-1, p.Size)); err != nil {

@@ -14,7 +14,7 @@ import (
 
 const (
 	magic       = "DFZ1"
-	entrySize   = 8
+	entrySize   = 8 // of the table: a length and a checksum
 	trailerSize = 4 + len(magic)
 
 	// After giveUpAfter frames in a row that did not compress, only every retryEvery-th is tried.
@@ -42,12 +42,12 @@ func Compress(content []byte) []byte {
 	var frames [][]byte
 	// misses counts the blocks in a row that are stored uncompressed. A block must shrink by more than an eighth.
 	size, misses := trailerSize, 0
-	scratch := make([]byte, 0, min(len(content), dfs.BlockSize)+64)
+	scratch := make([]byte, 0, min(len(content), dfs.BlockSize)+64) // with room for zstd's own headers
 	for block := range slices.Chunk(content, dfs.BlockSize) {
 		frame := block
 		if misses < giveUpAfter || misses%retryEvery == 0 {
 			if scratch = encoder.EncodeAll(block, scratch[:0]); len(scratch) < len(block)-len(block)/8 {
-				frame, misses = slices.Clone(scratch), -1
+				frame, misses = slices.Clone(scratch), -1 // 0 after the increment below
 			}
 		}
 		misses++
@@ -68,7 +68,8 @@ func Compress(content []byte) []byte {
 	return append(binary.LittleEndian.AppendUint32(chunk, uint32(len(content))), magic...)
 }
 
-// Memory is how many bytes a Reader needs at most, whatever the chunk claims.
+// Memory is how many bytes a Reader needs at most, whatever the chunk claims: a frame, a block, and three times
+// the longest table, for the table itself and the lists made from it.
 const Memory = 2*dfs.BlockSize + 3*entrySize*dfs.MaxChunkSize/dfs.BlockSize
 
 // Reader gives the content of a compressed chunk. It is not safe for concurrent use.
@@ -79,7 +80,7 @@ type Reader struct {
 
 	source       io.ReaderAt
 	starts       []int64 // of the frames, and their end
-	frame, block []byte
+	frame, block []byte  // buffers that are reused
 }
 
 // NewReader reads the table of a chunk of size bytes. Errors: Corrupt, and those of source.
@@ -92,12 +93,12 @@ func NewReader(source io.ReaderAt, size int64) (*Reader, error) {
 		return nil, err
 	}
 	r := &Reader{source: source, Length: int64(binary.LittleEndian.Uint32(trailer)), starts: []int64{0}}
-	count := (r.Length + dfs.BlockSize - 1) / dfs.BlockSize
+	count := (r.Length + dfs.BlockSize - 1) / dfs.BlockSize // frames, rounded up
 	tableAt := size - int64(trailerSize) - count*entrySize
 	switch {
 	case string(trailer[4:]) != magic:
 		return nil, malformed("it does not end in %s", magic)
-	case r.Length <= size || r.Length > dfs.MaxChunkSize || tableAt < 0:
+	case r.Length <= size || r.Length > dfs.MaxChunkSize || tableAt < 0: // a compressed chunk is always shorter than its content
 		return nil, malformed("its %d bytes cannot hold the %d that it claims", size, r.Length)
 	}
 	table := make([]byte, count*entrySize)
@@ -145,7 +146,7 @@ func (r *Reader) Fill(content []byte) error {
 }
 
 func (r *Reader) decode(i int, block []byte) error {
-	frame := block
+	frame := block // a frame that is not compressed is read straight into block
 	length := int(r.starts[i+1] - r.starts[i])
 	if length < len(block) {
 		r.frame = slices.Grow(r.frame[:0], length)[:length]

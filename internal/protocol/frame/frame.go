@@ -24,7 +24,7 @@ const (
 
 	maxCode    = 64      // bytes
 	maxMessage = 2 << 10 // bytes
-	usualItem  = 256     // bytes, without the data of a chunk
+	usualItem  = 256     // bytes, without the data of a chunk; only to size a buffer
 )
 
 // ErrAlone is the result of an item that the server did not process. The client must send it as a plain request.
@@ -108,7 +108,7 @@ func (k *Kind[Q, A]) ReadResults(body io.Reader, length int64, count int) ([]Res
 const (
 	done uint8 = iota
 	refused
-	alone
+	alone // see ErrAlone
 	refusedWithReason
 )
 
@@ -125,7 +125,7 @@ func (k *Kind[Q, A]) resultWith(reason dfs.Reason, o *Result[A], x *codec.Coder)
 		state, rejection = refused, protocol.BodyOf(o.Err)
 		limit := maxMessage
 		if reason != "" {
-			state, limit = refusedWithReason, maxMessage-1-dfs.MaxReasonLength
+			state, limit = refusedWithReason, maxMessage-1-dfs.MaxReasonLength // room for the reason and its length
 		}
 		rejection.Message = strings.ToValidUTF8(rejection.Message[:min(len(rejection.Message), limit)], "")
 	}

@@ -50,11 +50,12 @@ const (
 	maxWord = 128 // bytes of an access token, a proof, a claim or a type
 )
 
-// Reserved is a chunk of a pool that was handed out before its file is known.
+// Reserved is a chunk that was handed out before its file is known. It comes from a pool: a run of IDs that the
+// leader has allocated in advance.
 type Reserved struct {
 	protocol.AllocatedChunk
 	Pool        dfs.UploadID
-	Claim       string
+	Claim       string // must be sent back with the file, like Pool
 	Replication int
 }
 
@@ -146,7 +147,7 @@ func (p *Page) code(x *codec.Coder) {
 // Keys names a page of a tree. Limit is 1 to protocol.MaxListLimit.
 type Keys struct {
 	Path, Prefix, Cursor string
-	Shallow              bool
+	Shallow              bool // as with the delimiter "/" of S3
 	Limit                int
 }
 
@@ -214,6 +215,7 @@ func codePutReply(r *protocol.PutReply, x *codec.Coder) {
 	codeReplication(&r.Replication, x)
 }
 
+// codeLayout codes a file with its chunks and their locations.
 func codeLayout(f *protocol.File, x *codec.Coder) {
 	codePath(&f.Path, x)
 	codec.Text(x, &f.Type, maxWord)
@@ -246,7 +248,7 @@ func codeHead(e *protocol.Entry, x *codec.Coder) {
 	x.Small(&e.Chunks)
 }
 
-// Version 2 of an item is version 1, and then what came with level 4.
+// Version 2 of an item is version 1, and then the fields that came with feature level 4.
 
 func codeFile2(f *File, x *codec.Coder) {
 	f.code(x)

@@ -34,8 +34,8 @@ func (w *WantedObject) code(x *codec.Coder) {
 // ObjectQuery names a page of a bucket. Limit is 1 to protocol.MaxListLimit.
 type ObjectQuery struct {
 	Path, Prefix, Delimiter string
-	Versions                bool
-	AfterKey                string
+	Versions                bool   // also noncurrent versions and delete markers
+	AfterKey                string // with AfterVersion, where the last page has ended
 	AfterVersion            dfs.VersionID
 	Limit                   int
 }
@@ -59,7 +59,7 @@ func codeObjectPut(r *protocol.PutReply, x *codec.Coder) {
 
 func codeObject(o *protocol.Object, x *codec.Coder) {
 	codePath(&o.Name, x)
-	if x.Bool(&o.Prefix); o.Prefix {
+	if x.Bool(&o.Prefix); o.Prefix { // a common prefix has only its name
 		return
 	}
 	nameless := o.Entry // a key can be longer than a name
