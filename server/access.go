@@ -19,6 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/server/serverdir"
 )
 
+// renewInterval is how often the certificate is written again, and the key looked up.
 const renewInterval = time.Hour
 
 // accessFiles keeps what users need to reach this server: the certificate of the gateway, and the env file.
@@ -32,7 +33,7 @@ type accessFiles struct {
 
 	certificate atomic.Pointer[tls.Certificate] // as last written; the DataNode reads it at any time
 
-	key         string    // the text of firstKey; "" if the cluster has none
+	key         string    // the secret of the admin key that --init makes (firstKey); "" for none
 	known       bool      // the cluster was asked for it
 	hosts       []string  // in the certificate
 	renewed     time.Time // when the certificate was written, and the key looked up
@@ -42,8 +43,8 @@ type accessFiles struct {
 // expire makes the next call of renew rewrite the certificate and look up the key.
 func (a *accessFiles) expire() { a.renewed = time.Time{} }
 
-// renew writes the certificate of the gateway, and looks up the key, when that is due. The gateway is
-// nil until the gateway has started.
+// renew writes the certificate of the gateway, and looks up the key. That is due after renewInterval, when the host
+// names have changed, or when a clock has outdated the certificate. gw is nil until the gateway has started.
 func (a *accessFiles) renew(ctx context.Context, of serverdir.Settings, secret *secretFollower, gw *gateway.Gateway) error {
 	// The age is that by the wall clock, so a certificate of a wrong date is replaced once the clock is set.
 	now := a.plan.dataNode.Now().Round(0)
@@ -60,7 +61,7 @@ func (a *accessFiles) renew(ctx context.Context, of serverdir.Settings, secret *
 			return err
 		}
 		a.certificate.Store(&certificate)
-		if gw == nil || a.plan.gateway.Gateway.CertFile != "" {
+		if gw == nil || a.plan.gateway.Gateway.CertFile != "" { // no gateway uses this certificate
 			return a.renewRelay()
 		}
 		return errors.Join(gw.ReloadCertificate(), a.renewRelay())
@@ -88,6 +89,7 @@ func certificateHosts(of serverdir.Settings, addresses []string, domain string) 
 	return hosts
 }
 
+// lookUpKey sets a.key to the secret of firstKey, or to "" if that is no longer a usable admin key.
 func (a *accessFiles) lookUpKey(ctx context.Context) error {
 	operator := admin.New(a.client)
 	keys, err := operator.Keys(ctx)
@@ -103,6 +105,7 @@ func (a *accessFiles) lookUpKey(ctx context.Context) error {
 	return err
 }
 
+// writeEnv writes DIR/env, with the variables that dfs and aws need to reach this server.
 func (a *accessFiles) writeEnv(r *serverdir.Record, members []string) error {
 	var name, bundle string
 	if a.key != "" {

@@ -44,8 +44,8 @@ func DirOf(file string) string {
 	return dir
 }
 
-// inspect plans the next start in a directory, and changes nothing. The record is nil if no server has started
-// there yet.
+// inspect plans the next start in a directory, and changes nothing. file replaces its config file, unless it is "".
+// The record is nil if no server has started there yet.
 func inspect(c *daemon.Console, dir, file string) (*serverSetup, *serverdir.Record, error) {
 	s := &serverSetup{console: c, dir: serverdir.Inspect(roles.Resolve(dir)), logger: hclog.NewNullLogger()}
 	s.flags = &Config{dir: dir, given: func(string) bool { return false }}
@@ -76,9 +76,9 @@ func Describe(c *daemon.Console, dir, file string) ([]roles.Description, error) 
 		return nil, err
 	}
 	p := s.plan
-	checked := func() error { return nil } // by makePlan, or with the DataNode
+	checked := func() error { return nil } // makePlan has checked the role, or the DataNode's check does
 	nameNode := roles.DescribeNameNode(p.nameNode, p.settings[settings.NameNode], checked)
-	nameNode.ID = ""
+	nameNode.ID = "" // unless this server starts with a NameNode
 	if p.hasNameNode(s.record) {
 		nameNode.ID = string(s.record.NameNodeID)
 	}

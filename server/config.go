@@ -33,13 +33,13 @@ type gatewayConfig struct {
 	node   string // the name of the server
 	logger hclog.Logger
 
-	cluster   []health.Setting // as last heard; the directory has a copy, for a start without a leader
-	heard     bool             // from a leader, since the start
-	version   string           // of cluster, as the leader names it; "" if it is not known
-	s3        atomic.Pointer[s3.Config]
-	addresses atomic.Pointer[[]string]
-	audit     *audit.Log       // nil until the gateway starts
-	protocols *roles.Protocols // nil until the gateway has started
+	cluster   []health.Setting          // as last heard; the directory has a copy, for a start without a leader
+	heard     bool                      // a leader has told the settings since the start
+	version   string                    // of cluster, as the leader names it; "" if it is not known
+	s3        atomic.Pointer[s3.Config] // the S3 settings in force
+	addresses atomic.Pointer[[]string]  // the shared addresses
+	audit     *audit.Log                // nil until the gateway starts
+	protocols *roles.Protocols          // nil until the gateway has started
 }
 
 func newGatewayConfig(dir *serverdir.Dir, plan *serverPlan, node string, logger hclog.Logger) *gatewayConfig {
@@ -60,6 +60,7 @@ func newGatewayConfig(dir *serverdir.Dir, plan *serverPlan, node string, logger 
 // S3 returns the settings in force.
 func (g *gatewayConfig) S3() *s3.Config { return g.s3.Load() }
 
+// values combines the cluster's settings with those that this server's config file and variables give.
 func (g *gatewayConfig) values() *clusterconfig.Values {
 	return clusterconfig.ValuesOn(g.node, g.plan.local.Load(), g.cluster)
 }
@@ -99,6 +100,7 @@ func (g *gatewayConfig) follow(ctx context.Context, c *client.Client, version st
 	return errors.Join(err, g.apply())
 }
 
+// apply puts the present values into force: shared addresses, the audit log, and the settings of S3.
 func (g *gatewayConfig) apply() error {
 	values := g.values()
 	g.addresses.Store(new(clusterconfig.Hosts(values.Text(clusterconfig.Address))))

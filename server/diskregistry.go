@@ -68,6 +68,8 @@ func (r diskRegistry) Remove(ctx context.Context, dir string) error {
 	return err
 }
 
+// recordRemoved takes dir out of the record, and lists it among the latest removed ones. If --data-dir names it,
+// that flag is ignored from now on.
 func recordRemoved(record *serverdir.Record, dir string, flags *Config) {
 	record.DataDirs, record.Draining = without(record.DataDirs, []string{dir}), without(record.Draining, []string{dir})
 	record.Removed = with(record.Removed, dir)
@@ -95,7 +97,7 @@ func (r diskRegistry) change(ctx context.Context, edit func(*serverdir.Record)) 
 	}
 	defer r.mu.Unlock()
 	changed := *r.record
-	if len(changed.DataDirs) == 0 {
+	if len(changed.DataDirs) == 0 { // none stands for DIR/data
 		changed.DataDirs = []string{r.dir.File(serverdir.Data)}
 	}
 	edit(&changed)

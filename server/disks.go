@@ -161,14 +161,15 @@ func (s *serverSetup) changeDisks() error {
 	if err := s.forgetDrops(); err != nil {
 		return err
 	}
+	// Ignore what an earlier start has dropped, and what is removed already.
 	drop := without(s.flags.dropDirs, slices.Concat(r.Dropped, without(r.Removed, before)))
 	if unknown := without(drop, before); len(unknown) > 0 {
 		return arguments.Errorf("--drop-data-dir: %s is none of the data directories of this server (%s)", unknown[0], strings.Join(before, ", "))
 	}
-	wanted := s.wantedDisks()
+	wanted := s.wantedDisks() // those of --data-dir
 	draining := s.drainable(without(drop, wanted), slices.Concat(without(before, drop), wanted))
 	drop = without(drop, draining)
-	kept := without(before, drop)
+	kept := without(before, drop) // includes the draining ones
 	added := without(wanted, kept)
 	r.Draining = slices.Concat(without(r.Draining, slices.Concat(drop, draining)), draining)
 	if len(drop)+len(draining) > 0 && len(without(kept, r.Draining))+len(added) == 0 {
@@ -186,6 +187,7 @@ func (s *serverSetup) changeDisks() error {
 	if err := s.checkDisks(disks, kept); err != nil {
 		return err
 	}
+	// The last check. From here on, directories are created and changed.
 	if len(storesOn(disks)) == 0 && len(storesOn(lookAtDisks(drop))) > 0 {
 		return arguments.Errorf("--drop-data-dir would drop every working disk at once; add the new one first and drop the old one at a later start, or copy the old one into it")
 	}
@@ -280,7 +282,7 @@ func (s *serverSetup) forgetDrops() error {
 
 // checkDisks refuses a start at which the DataNode would take a remembered directory for a new one.
 func (s *serverSetup) checkDisks(disks []dataDisk, remembered []string) error {
-	if !s.record.HasStore && !s.record.Welcomed {
+	if !s.record.HasStore && !s.record.Welcomed { // no directory has had a store yet
 		return nil
 	}
 	missed, err := s.missingVolumes(disks)
@@ -295,6 +297,7 @@ func (s *serverSetup) checkDisks(disks []dataDisk, remembered []string) error {
 	return nil
 }
 
+// missingDisk returns the error for a remembered disk without a store. noneLeft means that no other disk has one.
 func (s *serverSetup) missingDisk(disk dataDisk, noneLeft bool) error {
 	dir := dfs.ShellQuote(disk.Dir)
 	if errors.Is(disk.fault, fs.ErrPermission) {
@@ -340,6 +343,7 @@ func (s *serverSetup) releaseReplaced(disks []dataDisk, drop []string) error {
 	if len(others) == len(disks) || len(storesOn(disks)) == 0 {
 		return nil
 	}
+	// Opening the stores without that directory makes them forget it.
 	planned := &s.plan.dataNode
 	store, err := chunkstore.Open(chunkstore.Config{Dirs: others, NodeID: s.record.DataNodeID, Reserve: planned.Reserve, TrashKeep: planned.TrashKeep})
 	if err != nil {

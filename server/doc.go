@@ -8,6 +8,9 @@
 //   - A founder is a server that creates its cluster, with --init or --peers.
 //   - A voter is a server whose NameNode is in the Raft group. On other servers, a relay serves the NameNode's port.
 //   - A store is the content of one data directory (package chunkstore).
+//   - A server is welcomed (Record.Welcomed) once its first start is complete.
+//   - Shared addresses are those of the setting address: names or IP addresses under which users reach any server.
+//   - Requests under entry.ByItself are marked as made by the cluster itself, and not by an operator.
 //
 // Start reading at Run in run.go. flags.go has its Config; nextstart.go stores flags for one start.
 //

@@ -18,7 +18,8 @@ import (
 // Encryption at rest. New directories are encrypted by serverdir.Dir.Prepare, and the roles check
 // their own directories again.
 
-// checkMasterKey takes the default of --master-key. An empty name would leave new directories plain.
+// checkMasterKey fills in the default of --master-key. It refuses an empty name, which would leave new directories
+// unencrypted.
 func (f *Config) checkMasterKey(set *pflag.FlagSet) (err error) {
 	if !set.Changed("master-key") {
 		f.masterKey, err = arguments.MasterKeyFile()
@@ -44,8 +45,8 @@ func unlockServerDir(dir, file string) (*encryption.Keyring, error) {
 	return keyring, keyring.CheckRequired(dir)
 }
 
-// unlockRoleDirs comes before anything else looks at the meta-dir and the data directories. Those
-// that are about to be dropped are among them: they may have the only copy of a chunk.
+// unlockRoleDirs unlocks the meta-dir and the data directories, and must run before anything else looks at them. It
+// includes those that are about to be dropped: they may have the only copy of a chunk.
 func (s *serverSetup) unlockRoleDirs(settings serverdir.Settings) error {
 	if err := s.dir.Keyring.Unlock(s.dir.File(serverdir.Meta)); err != nil {
 		return err

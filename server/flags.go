@@ -19,24 +19,25 @@ import (
 
 // Config is the command line of 'dfs server'.
 type Config struct {
-	serverdir.Settings
-	given func(name string) bool
+	serverdir.Settings // the flags that a server remembers
 
-	arguments  []string // as they were given, each like --name=value
+	given func(name string) bool // whether a flag was given
+
+	arguments  []string // all given flags, each like --name=value
 	stored     []string // those of them that come from 'dfs server next-start'
-	overridden []string // those of the command line that gave way to them
+	overridden []string // those of the command line that the stored ones have replaced
 
-	dir, id, join, joinFile, peerList string
+	dir, id, join, joinFile, peerList string // see Define for these and the next
 	logLevel, logFormat               string
 	init, quiet, adoptSecret          bool
 
-	dropDirs []string
-	encrypt  bool
+	dropDirs []string // --drop-data-dir
+	encrypt  bool     // --encrypt-traffic
 
 	masterKey string // a file; "" for none
 
 	token *credential.Token // of --join
-	peers []entry.Peer
+	peers []entry.Peer      // of --peers
 }
 
 // Define adds the flags of a server to a set, and binds them to f.
@@ -113,6 +114,7 @@ func parseBind(text string) (string, error) {
 	return ip.Unmap().String(), nil
 }
 
+// normalize replaces the value of the flag name by what parse makes of it, unless it is empty.
 func normalize(name string, parse func(string) (string, error), value *string) (err error) {
 	if *value != "" {
 		*value, err = arguments.Named(name, parse, *value)
@@ -129,7 +131,7 @@ func normalizeAll(name string, parse func(string) (string, error), values []stri
 
 // over returns the remembered settings s, overridden by the flags that were given. For the disks, see changeDisks.
 func (f *Config) over(s serverdir.Settings) serverdir.Settings {
-	override(f.Bind != "" && s.Host == s.Bind, &s.Host, f.Bind) // it was the default
+	override(f.Bind != "" && s.Host == s.Bind, &s.Host, f.Bind) // --advertise follows --bind, as its default
 	override(f.given("bind"), &s.Bind, f.Bind)
 	override(f.given("advertise"), &s.Host, f.Host)
 	override(f.given("port-base"), &s.PortBase, f.PortBase)

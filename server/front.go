@@ -91,7 +91,7 @@ func (s *serverSetup) planFront(p *serverPlan) error {
 	if len(proxies) > 0 || len(nameNode.TrustedProxies) == 0 {
 		nameNode.TrustedProxies = gateway.TrustedProxies
 	}
-	p.s3Endpoint = p.s3URL
+	p.s3Endpoint = p.s3URL // unless the operator's certificate needs another name: see below
 	if gateway.CertFile == "" {
 		return nil
 	}
@@ -102,6 +102,7 @@ func (s *serverSetup) planFront(p *serverPlan) error {
 	if err != nil {
 		return arguments.Errorf("%s", err)
 	}
+	// Announce S3 under the first name without a wildcard that the certificate is valid for.
 	names := slices.Concat([]string{s.record.Host}, s.record.TLSNames, certificate.Names())
 	i := slices.IndexFunc(names, func(name string) bool { return !strings.Contains(name, "*") && certificate.Covers(name) })
 	if i >= 0 {

@@ -19,6 +19,9 @@ import (
 	"github.com/dfs-go/dfs-go/server/serverdir"
 )
 
+// This file is 'dfs server next-start'. It stores flags in the server's directory, for a server that systemd starts
+// with a fixed command line. The next start applies them (withNextStart), and removes them once they have worked.
+
 var (
 	// EntryFlags exclude each other: they say how a new server gets its cluster.
 	EntryFlags = []string{"init", "join", "join-file", "peers"}
@@ -244,7 +247,7 @@ func (n *storedFlags) finish(record *serverdir.Record) error {
 	if err != nil {
 		return err
 	}
-	if len(withoutFlags(n.stored, "drop-data-dir")) < len(n.stored) {
+	if len(withoutFlags(n.stored, "drop-data-dir")) < len(n.stored) { // they include --drop-data-dir
 		record.Dropped = nil // the flag is gone, so it counts again when it comes back
 		if err := n.dir.Save(record); err != nil {
 			return err

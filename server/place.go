@@ -14,7 +14,8 @@ import (
 
 // A server's place in its cluster: its name, its address, and whether it still has one.
 
-// chooseIDs names a new server.
+// chooseIDs names a new server. A hostname must be reserved first, because a clone of the machine may choose it at
+// the same moment. The loser is named by its address.
 func (s *serverSetup) chooseIDs(ctx context.Context, found *entry.Cluster) error {
 	r := s.record
 	machine := entry.Machine{
@@ -65,7 +66,7 @@ func (s *server) addressHint() string {
 // must not ask to join the Raft group. checkAccepted also advances the replacement of an earlier server of that
 // name, and ends a server that was removed or whose name belongs to another.
 func (s *server) checkAccepted(ctx context.Context, group admin.Group) (bool, error) {
-	standing := s.dataNode.Load().Standing()
+	standing := s.dataNode.Load().Standing() // what the leader has said to its heartbeats
 	switch {
 	case standing.Refused:
 		return false, s.explainRejection(ctx, string(standing.Key))
@@ -95,18 +96,18 @@ func (s *server) explainRejection(ctx context.Context, key string) error {
 	if err != nil {
 		return err
 	}
-	var listed *admin.Node
+	var listed *admin.Node // the DataNode that has this name in the cluster; nil for none
 	if i := slices.IndexFunc(nodes, func(n admin.Node) bool { return n.ID == name }); i >= 0 {
 		listed = &nodes[i]
 	}
 	lockedOut := security.DataNodes[at].LockedOut
 	elsewhere := listed != nil && !peer.SameAddress(listed.URL, s.plan.dataNode.Self)
 	switch {
-	case elsewhere && !lockedOut && listed.State != admin.StateDown:
+	case elsewhere && !lockedOut && listed.State != admin.StateDown: // a running server has the name
 		s.end(fmt.Errorf("the name %s belongs to the server at %s; %s; otherwise, to add this machine, empty %s and its data directories, and join with another --id", name, dfs.HostOf(listed.URL), lastReplicas, s.dir.Path))
 	case s.record.Replaces && !elsewhere:
 		return s.replaceDataNode(ctx, listed, key)
-	case lockedOut && (listed == nil || listed.Service == admin.StateDrained):
+	case lockedOut && (listed == nil || listed.Service == admin.StateDrained): // an operator has removed this server
 		s.end(fmt.Errorf("the server %s was removed from its cluster; %s; otherwise disable it, and empty %s, which holds the secret, and its data directories; after that it can join again", name, lastReplicas, s.dir.Path))
 	}
 	return nil
@@ -145,11 +146,11 @@ func (s *server) replaceNameNode(ctx context.Context, group admin.Group) error {
 			return err
 		}
 	}
-	done := *s.record
-	done.Replaces = false
-	if err := s.dir.Save(&done); err != nil {
+	updated := *s.record
+	updated.Replaces = false
+	if err := s.dir.Save(&updated); err != nil {
 		return err
 	}
-	*s.record = done
+	*s.record = updated
 	return nil
 }

@@ -34,14 +34,14 @@ type serverPlan struct {
 	nameNode   namenode.Config
 	dataNode   datanode.Config
 	gateway    roles.Protocols
-	self       entry.Peer
+	self       entry.Peer // where others reach the port of its NameNode
 	s3URL      string
-	s3Endpoint string // s3URL under a name that the certificate has
-	ports      []entry.Port
+	s3Endpoint string       // s3URL under a name that the certificate has
+	ports      []entry.Port // all that it listens on
 	secretFile string
 	seed       seed                              // for a cluster that this server founds
-	settings   map[settings.Role]*settings.Flags // which were set, and where
-	// local is what they say about the settings of the cluster. SIGHUP replaces it.
+	settings   map[settings.Role]*settings.Flags // which settings each role was given, and where
+	// local has this machine's own values for cluster-wide settings. SIGHUP replaces it.
 	local atomic.Pointer[health.LocalSettings]
 }
 
@@ -81,7 +81,7 @@ func (s *serverSetup) planNameNode(p *serverPlan, from roles.Source) error {
 	if err != nil {
 		return err
 	}
-	s.machine.PlaceNameNode(&n)
+	s.machine.PlaceNameNode(&n) // for tests: a simulated machine
 	p.self = s.planPort(p, "the NameNode", &n.Addr)
 	raft := s.planPort(p, "Raft", &n.RaftAddr)
 	n.Advertise = p.self.URL()
@@ -120,7 +120,7 @@ func (s *serverSetup) planGateway(p *serverPlan, from roles.Source) error {
 	}
 	g.Gateway.Memory = p.nameNode.Memory
 	p.s3URL = s.planPort(p, "S3", &g.S3).URL()
-	p.ports[len(p.ports)-1].Dial = "" // only clients need it
+	p.ports[len(p.ports)-1].Dial = "" // other servers need not reach S3
 	g.WebDAV, g.SFTP, g.Metrics = bound(g.WebDAV, s.record.Bind), bound(g.SFTP, s.record.Bind), bound(g.Metrics, s.record.Bind)
 	for _, port := range []entry.Port{{Name: "WebDAV", Listen: g.WebDAV}, {Name: "SFTP", Listen: g.SFTP}, {Name: "the metrics of the gateway", Listen: g.Metrics}} {
 		if port.Listen != "" {
@@ -162,8 +162,8 @@ func bound(address, ip string) string {
 func roleSource(dir *serverdir.Dir, config string, logger hclog.Logger) (from roles.Source, err error) {
 	from = roles.Source{Host: roles.ServerHost, Logger: logger}
 	name := cmp.Or(config, dir.File("config.yaml"))
-	_, missing := os.Lstat(name)
-	if missing == nil || config != "" {
+	_, statErr := os.Lstat(name)
+	if statErr == nil || config != "" {
 		from.File, err = settings.Read(name)
 	}
 	return from, err
@@ -204,7 +204,8 @@ func (p *serverPlan) dataNodeConfig(r *serverdir.Record, urls []string) datanode
 	return config
 }
 
-// newNameNode returns one that founds the cluster, or else one that waits to be added if it has no state.
+// newNameNode returns the NameNode of this server. While the cluster has no ID, that founds the cluster, alone or
+// with r.Peers. Otherwise, if it has no state, it waits until the NameNodes at urls add it.
 func (p *serverPlan) newNameNode(r *serverdir.Record, urls []string) (_ *namenode.NameNode, err error) {
 	config := p.nameNode
 	config.ID = r.NameNodeID
@@ -227,7 +228,7 @@ func (p *serverPlan) wasRemoved() bool {
 	return err == nil && meta.Removed
 }
 
-// hasNameNode tells whether a server starts with one: it founds the cluster, or has had one before.
+// hasNameNode tells whether a server starts with a NameNode: it founds the cluster, or has had one before.
 func (p *serverPlan) hasNameNode(r *serverdir.Record) bool {
 	meta, err := metadir.ReadIdentity(p.nameNode.MetaDir)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -48,10 +48,10 @@ const rejoinPause = time.Hour
 
 // trouble is why the NameNode does not run although it should.
 type trouble struct {
-	failure  error // nil for none
-	at       time.Time
-	unusable bool // the meta-dir is damaged or outdated, so a restart will hardly help
-	rejoined time.Time
+	failure  error     // nil for none
+	at       time.Time // of the failure
+	unusable bool      // the meta-dir is damaged or outdated, so a restart will hardly help
+	rejoined time.Time // when rejoin last succeeded; zero for never
 }
 
 func (v *voter) recordFailure(failure error, unusable bool) {
@@ -65,6 +65,7 @@ func (v *voter) clearFailure() {
 	v.problem.Store(nil)
 }
 
+// report sets the problem that the status shows for this server's NameNode.
 func (v *voter) report(problem string) {
 	problem = fmt.Sprintf("%.1000s", problem)
 	v.problem.Store(&problem)
@@ -74,38 +75,39 @@ func (v *voter) report(problem string) {
 // a meta-dir aside. Ready says that the meta-dir is not in the way, so that the caller may go on to join.
 func (v *voter) reconcileMetaDir(ctx context.Context, group entry.Group) (ready bool, err error) {
 	dir, listed := v.plan.nameNode.MetaDir, v.isListed(group)
-	if proof, err := cluster.HoldsConflict(filepath.Join(dir, "raft")); err != nil || proof {
+	if proof, err := cluster.HoldsConflict(filepath.Join(dir, "raft")); err != nil || proof { // the state "witness"
 		if proof {
 			v.report("its meta-dir has acknowledged changes that the other NameNodes have lost in a rollback; do not wipe it")
 		}
 		return false, err
 	}
-	meta, unread := metadir.ReadIdentity(dir)
+	meta, readErr := metadir.ReadIdentity(dir)
 	// After a restore or a recovery, an earlier member may have changes that the new group never had.
 	sameHistory := meta.ClusterID == "" || string(meta.ClusterID) == group.ClusterID && meta.Generation == group.Generation
 	mayReturn := sameHistory && group.HasReplaced(v.record.NameNodeID)
 	isFormer := meta.Removed || !sameHistory || v.node != nil && meta.ClusterID != ""
 	v.staysOut.Store(!listed && isFormer && !mayReturn)
-	lost := errors.Is(unread, fs.ErrNotExist) && v.node == nil
+	lost := errors.Is(readErr, fs.ErrNotExist) && v.node == nil
 	switch {
-	case lost && !listed:
+	case lost && !listed: // a spare
 		v.clearFailure()
 		return true, nil
-	case lost && v.record.Welcomed:
+	case lost && v.record.Welcomed: // failed -> spare
 		v.report("its meta-dir is lost")
 		return false, v.rejoin(ctx, listed)
-	case v.staysOut.Load() && group.Readmits(v.record.DataNodeID):
+	case v.staysOut.Load() && group.Readmits(v.record.DataNodeID): // kept out -> spare
 		return false, v.comeBack()
 	case meta.Removed && (v.node != nil || listed):
 		return false, nil // the NameNode is just ending, or group was read before the removal
-	case meta.Removed && mayReturn:
+	case meta.Removed && mayReturn: // removed -> spare
 		v.clearFailure()
 		return false, v.setAside()
-	case meta.Removed:
+	case meta.Removed: // removed -> kept out
 		v.stayOut()
 		return false, nil
-	case v.trouble.failure == nil:
+	case v.trouble.failure == nil: // invited, or a member
 		return true, nil
+	// failed -> spare, at most once in rejoinPause. Any other failure is left to voter.restart.
 	case v.trouble.unusable && sameHistory && (v.trouble.rejoined.IsZero() || time.Since(v.trouble.rejoined) > rejoinPause):
 		return false, v.rejoin(ctx, listed)
 	}

@@ -23,7 +23,7 @@ import (
 
 const maxChainEnd = 16 << 10 // bytes
 
-// portRelay answers on the port of the NameNode while a server has none.
+// portRelay runs package relay on the port of the NameNode while a server has none, and issues its certificate.
 type portRelay struct {
 	dir     *serverdir.Dir
 	plan    *serverPlan
@@ -32,10 +32,10 @@ type portRelay struct {
 	logger  hclog.Logger
 
 	certificate atomic.Pointer[tls.Certificate]
-	running     *relay.Relay // may be nil
+	running     *relay.Relay // nil while it does not run
 }
 
-// start does nothing if it runs, or if the first start has not written a certificate yet.
+// start opens the relay, unless it runs already, or the first start has not written a certificate yet.
 func (p *portRelay) start(ctx context.Context) error {
 	if p.running != nil {
 		return nil
@@ -84,6 +84,7 @@ func (p *portRelay) renew() error {
 	return p.issue()
 }
 
+// issue derives the certificate of the relay from that of the gateway.
 func (p *portRelay) issue() error {
 	secrets, err := credential.ReadSecrets(p.plan.secretFile)
 	if err != nil {
@@ -96,7 +97,7 @@ func (p *portRelay) issue() error {
 	}
 	// After a rotation of the secret, the relay must add the cluster's first CA to its chain. Browsers have that CA
 	// in a file, but access keys contain only its fingerprint.
-	text, _ := owner.ReadFile(p.dir.File(serverdir.ChainEnd), maxChainEnd) // without it, keys of before a rotation ask other servers
+	text, _ := owner.ReadFile(p.dir.File(serverdir.ChainEnd), maxChainEnd) // if missing, older keys use other servers
 	if end, err := base64.StdEncoding.DecodeString(string(text)); err == nil && len(gateway.Certificate) > 1 && isCertificate(end) {
 		gateway.Certificate = append(gateway.Certificate, end)
 	}

@@ -24,14 +24,15 @@ const (
 	overloadMemory = 5 * time.Minute
 )
 
-// reporter keeps what the DataNode's heartbeats say of the other roles. They never wait for it.
+// reporter prepares, in the background, what the DataNode's heartbeats say of the other roles of the server. A
+// heartbeat only reads latest, and so never waits.
 type reporter struct {
 	dir        *serverdir.Dir
 	plan       *serverPlan
 	config     *gatewayConfig
 	voter      *voter
 	nameNodeID string
-	voters     int
+	voters     int // --voters; 0 keeps this server from voting
 
 	overload overload // belongs to whoever reports
 
@@ -46,7 +47,8 @@ type overload struct {
 	grown        time.Time // when it last grew
 }
 
-// recent returns how many of a count belong to the present overload; 0 when there is none.
+// recent records count, the gateway's total, and returns how many of them belong to the present overload; 0 when
+// there is none.
 func (o *overload) recent(count int64) int64 {
 	if count != o.last {
 		o.last = count
@@ -75,7 +77,7 @@ func (r *reporter) run(ctx context.Context) {
 	}
 }
 
-// report describes this server, whose gateway has that problem.
+// report builds and stores a new report. problem is that of the gateway, or "".
 func (r *reporter) report(problem string) {
 	report := &health.Server{Dir: r.dir.Path, Certificates: r.certificates(), Encryption: r.dir.Keyring.Report(r.dir.Path), Settings: r.plan.local.Load()}
 	report.Level = fsm.MaxLevel
@@ -121,7 +123,7 @@ func (r *reporter) urlAt(scheme, listen string) string {
 // certificates describes those that users are shown.
 func (r *reporter) certificates() []health.Certificate {
 	certFile, keyFile := r.plan.gateway.Gateway.CertFile, r.plan.gateway.Gateway.KeyFile
-	managed := certFile == ""
+	managed := certFile == "" // the server issues it, not the operator
 	if managed {
 		certFile, keyFile = r.dir.File(serverdir.Certificate), r.dir.File(serverdir.Certificate)
 	}

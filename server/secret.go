@@ -17,15 +17,16 @@ import (
 	"github.com/dfs-go/dfs-go/server/serverdir"
 )
 
-// secretFollower is this server's part in rotations of the secret.
+// secretFollower is this server's part in rotations of the cluster secret ('dfs admin secret rotate'). In each round
+// it tells the leader which secrets its file holds, and changes the file as the leader replies.
 type secretFollower struct {
 	dir     *serverdir.Dir
-	file    string
+	file    string // the path of the secret file
 	client  *client.Client
 	changed func() // is told when the certificate and the keys must be looked at again
 
 	report entry.SecretReport // for the next round
-	leader entry.SecretReply  // the last one, without a secret
+	leader entry.SecretReply  // the leader's last reply, without the text of a new secret
 	heard  bool               // a leader has responded since the start
 }
 
@@ -92,7 +93,7 @@ func (f *secretFollower) writeCertificates(hosts []string, now time.Time, reload
 	issuer := credential.Issuer{Now: now, ClusterTime: f.leader.Time}
 	for _, secret := range file.All {
 		name := secret.Fingerprint()
-		if slices.Index(f.leader.Active, name) == 0 {
+		if slices.Index(f.leader.Active, name) == 0 { // the secret in use goes first, and signs
 			issuer.Secrets = slices.Insert(issuer.Secrets, 0, secret)
 		} else if !slices.Contains(f.leader.Dropped, name) {
 			issuer.Secrets = append(issuer.Secrets, secret)

@@ -57,7 +57,7 @@ func (s *serverSetup) checkFounding() error {
 }
 
 func (s *serverSetup) refuseSecondCluster() error {
-	marker := arguments.EnvOr(markerVariable, "")
+	marker := arguments.EnvOr(markerVariable, "") // "" does not exist, so nothing is refused
 	_, err := os.Lstat(marker)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -165,7 +165,7 @@ func (s *server) applySeed(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.works(&status); err != nil {
+	if err := s.works(&status); err != nil { // fails until this server is a full part of its cluster
 		return err
 	}
 	if err := s.initCluster(ctx, &status); err != nil {

@@ -53,15 +53,15 @@ type server struct {
 	reporter *reporter                         // set by Open
 	config   *gatewayConfig                    // set by Open
 
-	mu           sync.Mutex // held by Open, by a round and by reload; guards the record and what follows
-	daemon.Group            // the DataNode, then the gateway
-	voter        voter
-	relay        portRelay
-	began        time.Time
-	serving      bool // the gateway is running
-	access       accessFiles
-	secret       secretFollower
-	next         storedFlags
+	mu           sync.Mutex     // held by Open, by a round and by reload; guards the record and what follows
+	daemon.Group                // the DataNode, then the gateway
+	voter        voter          // the NameNode, if any
+	relay        portRelay      // on the port of the NameNode while there is none
+	began        time.Time      // of Open
+	serving      bool           // the gateway is running
+	access       accessFiles    // the gateway's certificate, and the env file
+	secret       secretFollower // rotations of the secret
+	next         storedFlags    // those of 'dfs server next-start'
 
 	stopRounds context.CancelFunc
 	woken      chan struct{}  // ends the pause between two rounds; set by Open
@@ -86,7 +86,7 @@ func (s *server) Open(ctx context.Context) (err error) {
 	roles.WithDashboard(&s.plan.nameNode, s.openReplica, roles.OwnGateway{Endpoint: s.plan.s3Endpoint, OwnCertificate: s.plan.gateway.Gateway.CertFile != ""})
 	s.plan.nameNode.MembersChanged = s.wake // a lone voter knows no other server until a round has saved the members
 	s.shareAddresses()
-	s.restoreNames()
+	s.restoreNames() // the saved addresses of other servers, in case DNS is down
 	s.leader.Store(new(""))
 	s.relay = portRelay{
 		dir: s.dir, plan: s.plan, logger: s.logger.Named("relay"),
@@ -183,6 +183,7 @@ func (s *server) startRole(ctx context.Context, name string, role daemon.Daemon)
 	return nil
 }
 
+// end makes Wait return fault, which is nil after Close. Only the first call counts.
 func (s *server) end(fault error) {
 	s.ending.Do(func() {
 		s.fault = fault
@@ -223,25 +224,25 @@ func (s *server) run(ctx context.Context) {
 	began, ready, logged := time.Now(), false, ""
 	for {
 		wait, err := s.round(ctx)
-		late := time.Since(began) > readyAfter
+		overdue := time.Since(began) > readyAfter
 		loading := s.voter.loading.Load()
 		switch {
 		case err == nil:
 			logged = ""
 		case loading && isUnresponsivePeer(err): // the NameNode logs its progress, and a leader may depend on it
-		case ctx.Err() == nil && (late || !isUnresponsivePeer(err)) && err.Error() != logged:
+		case ctx.Err() == nil && (overdue || !isUnresponsivePeer(err)) && err.Error() != logged:
 			logged = err.Error()
 			s.logRetry(err)
 		}
 		switch {
-		case ready:
+		case ready: // systemd was told already
 		case loading: // whoever restarts one server after another relies on its vote; the NameNode ends a load that stalls
 			s.notify(daemon.NotifyExtend)
-		case wait > startingPause || late:
+		case wait > startingPause || overdue: // round returns a longer pause once the server works
 			ready = true
 			s.notify(daemon.NotifyReady)
 		}
-		if late {
+		if overdue {
 			wait = max(wait, growingPause)
 		}
 		select {
@@ -290,7 +291,7 @@ func isUnresponsivePeer(err error) bool {
 // round makes one pass of the main loop, and returns the pause before the next.
 func (s *server) round(ctx context.Context) (time.Duration, error) {
 	s.mu.Lock()
-	s.voter.reapLoad() // before the wait for a leader
+	s.voter.reapLoad() // takes over a NameNode that has loaded, before the wait for a leader
 	s.mu.Unlock()
 	group, err := entry.AskLeader(ctx, s.client, *s.leader.Load())
 	s.leader.Store(new(group.LeaderURL()))
@@ -331,8 +332,8 @@ func (s *server) follow(ctx context.Context, group entry.Group) error {
 	s.members.Store(&urls)
 	configErr := s.config.follow(ctx, s.client, group.ConfigVersion()) // before a port is opened
 	s.shareAddresses()
-	placed, err := s.checkAccepted(entry.ByItself(ctx), group.Group)
-	if placed {
+	accepted, err := s.checkAccepted(entry.ByItself(ctx), group.Group)
+	if accepted {
 		err = s.voter.follow(ctx, group)
 	}
 	// Each step is made whatever the others do: a full disk must not keep the gateway from serving.
@@ -343,16 +344,18 @@ func (s *server) follow(ctx context.Context, group entry.Group) error {
 		configErr,
 		s.access.renew(ctx, r.Settings, &s.secret, s.reporter.gateway.Load()),
 		s.startGateway(ctx, true))
-	if placed || r.Welcomed {
+	if accepted || r.Welcomed {
 		err = errors.Join(err, s.publish(entry.ByItself(ctx)))
 	}
 	knownHere := !s.voter.hasNameNode() || slices.ContainsFunc(group.Members, func(m admin.Member) bool { return m.URL == s.plan.self.URL() })
-	if placed && r.Welcomed && s.serving && knownHere {
+	if accepted && r.Welcomed && s.serving && knownHere { // the stored flags have worked, and can go
 		err = errors.Join(err, s.next.finish(r))
 	}
 	return err
 }
 
+// startGateway starts the gateway unless it runs. If it cannot be opened, and not for lack of a response, the
+// server ends.
 func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 	if s.serving {
 		return nil
@@ -419,6 +422,7 @@ func (s *server) keepAlive(ctx context.Context, within time.Duration) {
 	if host == "" || net.ParseIP(host).IsUnspecified() {
 		host = "127.0.0.1"
 	}
+	// A check and a pause each take at most a sixth of the watchdog's time, so one failed check does no harm.
 	for ok := true; ok; ok = dfs.Sleep(ctx, within/6) == nil {
 		asking, cancel := context.WithTimeout(ctx, within/6)
 		if entry.Responds(asking, "http://"+net.JoinHostPort(host, port)) {

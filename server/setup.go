@@ -42,7 +42,7 @@ type serverSetup struct {
 	flags   *Config
 	dir     *serverdir.Dir
 	logger  hclog.Logger
-	machine *machine.Machine // nil outside tests
+	machine *machine.Machine // a simulated machine; nil outside tests
 
 	record *serverdir.Record
 	plan   *serverPlan
@@ -66,7 +66,7 @@ func (s *serverSetup) prepare(ctx context.Context) (err error) {
 		return err
 	case s.record != nil:
 		return s.resume(ctx)
-	case !s.flags.enters():
+	case !s.flags.enters(): // none of --init, --join, --join-file and --peers
 		return s.flags.notAServer()
 	}
 	s.record = &serverdir.Record{Settings: s.flags.Settings, Backups: true}
@@ -177,11 +177,11 @@ func (s *serverSetup) adoptDirectories() error {
 // obtainSecrets reads, makes or fetches the secret. It writes nothing.
 func (s *serverSetup) obtainSecrets(ctx context.Context) (credential.Secrets, error) {
 	f := s.flags
-	_, missing := os.Lstat(s.secretFile())
-	if f.init && missing == nil && f.SecretFile == "" && len(members.Read(s.dir.File(serverdir.Members))) > 0 {
+	_, statErr := os.Lstat(s.secretFile()) // nil: the file exists
+	if f.init && statErr == nil && f.SecretFile == "" && len(members.Read(s.dir.File(serverdir.Members))) > 0 {
 		return credential.Secrets{}, fmt.Errorf("%s has the secret of another cluster, from a --join that was interrupted; repeat that, or choose another --dir", s.dir.Path)
 	}
-	if f.SecretFile != "" || missing == nil && f.token == nil && f.joinFile == "" { // as a killed --init leaves it
+	if f.SecretFile != "" || statErr == nil && f.token == nil && f.joinFile == "" { // as a killed --init leaves it
 		secrets, err := credential.ReadSecrets(s.secretFile())
 		if err == nil && len(secrets.All) == 0 {
 			err = arguments.Errorf("%s has a DataNode token; a server needs the secret itself", s.secretFile())
@@ -200,7 +200,7 @@ func (s *serverSetup) obtainSecrets(ctx context.Context) (credential.Secrets, er
 	if known := s.record.ClusterID; known != "" && known != f.token.Cluster {
 		return credential.Secrets{}, s.otherCluster(f.token.Cluster)
 	}
-	if there, err := credential.ReadSecrets(s.secretFile()); missing == nil && (err != nil || !slices.Contains(there.Fingerprints(), f.token.CA)) {
+	if there, err := credential.ReadSecrets(s.secretFile()); statErr == nil && (err != nil || !slices.Contains(there.Fingerprints(), f.token.CA)) {
 		return credential.Secrets{}, fmt.Errorf("%s is not the secret of the token's cluster; nothing was changed; remove it, or choose another --dir", s.secretFile())
 	}
 	secret, err := entry.Redeem(ctx, *f.token)
@@ -259,9 +259,9 @@ func (s *serverSetup) findCluster(ctx context.Context, secrets credential.Secret
 			return nil, s.otherCluster(dfs.ClusterID(found.ClusterID))
 		case found.Leader != nil:
 			return found, nil
-		case f.token == nil && known != "" && s.record.NameNodeID != "":
+		case f.token == nil && known != "" && s.record.NameNodeID != "": // it has adopted a meta-dir
 			return found, nil
-		case f.token == nil && known == "" && found.ClusterID == "" && s.isPeer():
+		case f.token == nil && known == "" && found.ClusterID == "" && s.isPeer(): // it may found the cluster
 			return found, nil
 		case f.token != nil && time.Since(began) > leaderWait:
 			return nil, errors.New("this machine cannot join: the cluster has no leader; see 'dfs status'")
@@ -291,6 +291,7 @@ func (s *serverSetup) settle(ctx context.Context, secrets credential.Secrets, fo
 	if err := cmp.Or(s.checkAdopted(found), found.CheckLoopback(r.Host)); err != nil {
 		return err
 	}
+	// The other working members test whether they reach this machine's ports.
 	witnesses := slices.DeleteFunc(slices.Clone(found.Members), func(m admin.Member) bool {
 		return m.ID == string(r.NameNodeID) || m.URL == s.plan.self.URL() || m.Problem != ""
 	})
@@ -325,12 +326,13 @@ func (s *serverSetup) settle(ctx context.Context, secrets credential.Secrets, fo
 	return s.dir.Save(r)
 }
 
+// chooseHost sets the host under which others reach this server, and refuses a shared address.
 func (s *serverSetup) chooseHost(found *entry.Cluster) (err error) {
 	r := s.record
 	node := slices.IndexFunc(found.DataNodes, func(n admin.Node) bool { return n.ID == string(r.DataNodeID) })
 	switch {
-	case r.Host != "":
-	case node >= 0:
+	case r.Host != "": // by --advertise or --bind
+	case node >= 0: // an adopted DataNode keeps its host
 		r.Host = dfs.HostOf(found.DataNodes[node].URL)
 	case found.Leader != nil:
 		r.Host, err = entry.HostTowards(found.Leader.URL)
@@ -348,7 +350,7 @@ func (s *serverSetup) checkAdopted(found *entry.Cluster) error {
 	planned, advice := &s.plan.dataNode, "in the section datanode of "+cmp.Or(s.record.Config, s.dir.File("config.yaml"))
 	for _, n := range found.DataNodes {
 		switch {
-		case n.ID != string(s.record.DataNodeID):
+		case n.ID != string(s.record.DataNodeID): // another DataNode
 		case !found.Encrypted && strings.HasPrefix(n.URL, "https:") && !strings.HasPrefix(planned.Self, "https:"):
 			return arguments.Errorf("DataNode %s encrypts its chunk traffic; to keep that, set 'self: %s' %s", n.ID, n.URL, advice)
 		case n.Rack != "" && planned.Rack == "":

@@ -38,8 +38,8 @@ type voter struct {
 	logger   hclog.Logger
 	client   *client.Client
 	members  func() []string // base URLs
-	freePort func() error    // of the NameNode
-	end      func(error)     // the whole server
+	freePort func() error    // stops the relay, which has the port of the NameNode
+	end      func(error)     // ends the whole server
 	wake     func()          // has the next round begin at once
 
 	load     *pendingLoad       // nil unless a NameNode is being opened; node is nil then
@@ -48,9 +48,9 @@ type voter struct {
 	ended    chan error         // gets why node has ended, once it is closed
 	watching sync.WaitGroup
 
-	trouble      trouble
-	toldStaysOut bool // the log says that it stays out
-	retired      bool // its backups were moved aside since it last had a NameNode
+	trouble      trouble // why the NameNode does not run
+	toldStaysOut bool    // the log says that it stays out
+	retired      bool    // its backups were moved aside since it last had a NameNode
 
 	running  atomic.Pointer[namenode.NameNode] // node, for those without the lock
 	loading  atomic.Bool                       // there is a load
@@ -71,7 +71,7 @@ func (v *voter) open(ctx context.Context) error {
 	}
 	err := v.start(ctx)
 	if v.load != nil {
-		v.load.first = true
+		v.load.first = true // reapLoad then passes its failure to evaluateStart
 	}
 	return v.evaluateStart(err)
 }
@@ -153,7 +153,7 @@ func (v *voter) adopt(ctx context.Context, node *namenode.NameNode) {
 		// A NameNode that hangs on its disk keeps its ports and its lock, so the whole process has to end.
 		hanging := time.AfterFunc(2*daemon.StopTimeout, func() { v.end(fmt.Errorf("the NameNode: %w", failure)) })
 		defer hanging.Stop()
-		_ = closeNode() // stop returns the same
+		_ = closeNode() // stop gets the same error, and returns it
 		ended <- failure
 		v.wake() // nobody answers on its port until a round has started the relay
 	})
@@ -208,7 +208,7 @@ func (v *voter) reap() error {
 	case failure := <-v.ended:
 		err := v.stop()
 		switch code := dfs.CodeOf(failure); {
-		case v.plan.wasRemoved():
+		case v.plan.wasRemoved(): // no failure: it was removed from the group
 		case v.record.Peers != "" && code == dfs.Conflict: // an older cluster has refused it: see learnCluster
 			v.recordFailure(failure, false)
 		case v.indispensable():

@@ -27,7 +27,7 @@ const (
 // publish keeps the env file up to date. At the first start it fails until the server works. Then it initializes a
 // new cluster, prints the welcome message, and sets Record.Welcomed.
 func (s *server) publish(ctx context.Context) error {
-	if !s.serving || !s.access.known {
+	if !s.serving || !s.access.known { // the gateway or the key is not there yet
 		return nil
 	}
 	if s.record.Welcomed {

@@ -19,7 +19,7 @@ import (
 // passes the errors of single items to failed, and goes on. It replaces nothing. It restores nothing into the
 // cluster that the point was taken from, because an item that is missing there was removed on purpose.
 func (d *Destination) restoreAccess(ctx context.Context, point *archive.Point, failed func(error)) error {
-	why := d.limited
+	why := d.limited // why nothing is restored; "" to go on
 	switch {
 	case d.Path != "/":
 		why = "they come only with a restore to dfs:/"
@@ -44,8 +44,8 @@ func (d *Destination) restoreAccess(ctx context.Context, point *archive.Point, f
 	// The keys of an archive from before private files need the grant AllUsers to keep their access. A cluster
 	// below Level012 adds that grant itself when its upgrade is finalized.
 	upgrades := !point.Access.Private && level.Level >= dfs.Level012
-	makersFirst := func(a, b dfs.ArchivedKey) int { return cmp.Compare(a.Maker, b.Maker) }
-	missingUser := make(map[string]dfs.KeyID) // by provider
+	makersFirst := func(a, b dfs.ArchivedKey) int { return cmp.Compare(a.Maker, b.Maker) } // an empty Maker sorts first
+	missingUser := make(map[string]dfs.KeyID)                                              // by provider
 	for _, key := range slices.SortedStableFunc(slices.Values(point.Access.Keys), makersFirst) {
 		if upgrades && key.User == nil && dfs.NeedsAllUsers(key.ID, key.Grants) {
 			key.Grants = append(slices.Clip(key.Grants), dfs.AllUsers.String())
@@ -90,9 +90,9 @@ func (d *Destination) restoreAccess(ctx context.Context, point *archive.Point, f
 type accessRestore struct {
 	*Destination
 	admin       *admin.Client
-	restored    map[dfs.KeyID]bool
-	credentials map[string]string // the key ID of each S3 credential in the cluster; nil until first needed
-	keys        []admin.Key       // the keys in the cluster; nil until first needed
+	restored    map[dfs.KeyID]bool // the archived keys that the cluster now has
+	credentials map[string]string  // the key ID of each S3 credential in the cluster; nil until first needed
+	keys        []admin.Key        // the keys in the cluster; nil until first needed
 }
 
 // key restores one key. The key that has created it, its Maker, must have been restored before.
@@ -100,7 +100,7 @@ func (r *accessRestore) key(ctx context.Context, key dfs.ArchivedKey) error {
 	switch {
 	case key.ID == dfs.Anonymous && len(key.Grants) == 0:
 		return nil
-	case key.ID == dfs.Anonymous:
+	case key.ID == dfs.Anonymous: // it is not created, only given its grants
 		_, err := r.admin.Grant(ctx, admin.Anonymous, key.Grants...)
 		return err
 	case key.Maker != "" && !r.restored[key.Maker]:
@@ -108,9 +108,9 @@ func (r *accessRestore) key(ctx context.Context, key dfs.ArchivedKey) error {
 	}
 	err := call(ctx, r.Client, protocol.RestoreKey, leader.Request{Body: key})
 	switch {
-	case dfs.CodeOf(err) != dfs.Exists:
+	case dfs.CodeOf(err) != dfs.Exists: // restored, or failed; the rest deals with a name that is taken
 		return err
-	case key.User != nil:
+	case key.User != nil: // of a user of an identity provider
 		return r.sameUser(ctx, key, err)
 	case key.ID == dfs.SFTPHostKey && len(key.Grants) == 0 && key.Maker == "":
 		return r.keepHostKey(ctx, key)
@@ -226,6 +226,7 @@ func (r *accessRestore) resolveNameClash(ctx context.Context, key dfs.ArchivedKe
 	return r.credential(ctx, dfs.ArchivedCredential{ID: id, Key: key.ID, Secret: key.Texts[0]})
 }
 
+// credential restores one S3 credential, unless its key has it already.
 func (r *accessRestore) credential(ctx context.Context, pair dfs.ArchivedCredential) error {
 	if !r.restored[pair.Key] {
 		return dfs.Errorf(dfs.NotFound, "its key %.80q is not restored", pair.Key)
@@ -244,7 +245,7 @@ func (r *accessRestore) credential(ctx context.Context, pair dfs.ArchivedCredent
 		return nil
 	}
 	added := admin.SecretCredential{ID: pair.ID, Secret: pair.Secret, SessionPolicy: pair.Session}
-	if pair.Expires != 0 {
+	if pair.Expires != 0 { // 0 is never
 		added.Expires = time.UnixMilli(pair.Expires)
 	}
 	_, err := r.admin.ImportKey(ctx, admin.KeyImport{ID: string(pair.Key), Buckets: pair.Buckets, Credentials: []admin.SecretCredential{added}})

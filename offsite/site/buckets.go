@@ -32,7 +32,7 @@ type directory struct {
 	bucket       string            // its path
 	stagedPolicy dfs.StoragePolicy // what directories below the bucket have set
 	stage        string            // where files are written before they become versions
-	keepsUploads bool              // in the stage, for dedup
+	keepsUploads bool              // uploads stay in the stage, so that dedup finds them; see Destination.stage
 }
 
 // stagePrefix begins the name of each stage. Stages are in a bucket's dfs.MultipartDir, where files have no
@@ -79,12 +79,12 @@ func (d *Destination) prepare(ctx context.Context, name string, e *archive.Entry
 	versioned, err := d.restoreBucket(ctx, name, e)
 	switch {
 	case err != nil:
-	case versioned:
+	case versioned: // a bucket that takes versions
 		dir.bucket = name
 		err = d.makeStage(ctx, &dir)
-	case e.Bucket != nil && e.Bucket.Config.Versioning != "":
+	case e.Bucket != nil && e.Bucket.Config.Versioning != "": // it had versions, and comes without them
 		d.unversioned.Store(e.Path, true)
-	case dir.bucket != "" && len(own) > 0:
+	case dir.bucket != "" && len(own) > 0: // in such a bucket, another policy needs another stage
 		dir.stagedPolicy = own.Over(dir.stagedPolicy)
 		err = d.makeStage(ctx, &dir)
 	}
@@ -94,10 +94,11 @@ func (d *Destination) prepare(ctx context.Context, name string, e *archive.Entry
 	return err
 }
 
-// Foresee is part of offsite.Cluster. It notes only what Find and a rehearsal need to know.
+// Foresee is part of offsite.Cluster. It replaces prepare in a dry run: it creates nothing, and records only what
+// Find and a rehearsal (freespace.go) need to know of the directory.
 func (d *Destination) Foresee(e *archive.Entry) {
 	dir, name := d.parentDirOf(e), path.Join(d.Path, e.Path)
-	own, _ := e.Attributes.StoragePolicy() // what is no policy has no effect
+	own, _ := e.Attributes.StoragePolicy() // an invalid policy counts as none
 	dir.policy = own.Over(dir.policy)
 	if isCreatedBeforeEntries(e) {
 		dir.anchor = name

@@ -30,20 +30,20 @@ import (
 // entries. doc.go defines entry, alias, floor, stage and donor.
 type Destination struct {
 	Client      *client.Client
-	Path        string
-	Replication *int // of all files; nil for their own
-	FilesOnly   bool // no keys, bucket settings, versions, locks or schedules
-	Force       bool // replace settings
-	DryRun      bool // Start and Begin change nothing
-	AllowWeaker bool // lower the redundancy that is set at Path
-	Unencrypted bool // take the copy of a cluster that required encryption, although this one does not
+	Path        string // in the cluster
+	Replication *int   // of all files; nil for their own
+	FilesOnly   bool   // no keys, bucket settings, versions, locks or schedules
+	Force       bool   // replace settings
+	DryRun      bool   // Start and Begin change nothing
+	AllowWeaker bool   // lower the redundancy that is set at Path
+	Unencrypted bool   // take the copy of a cluster that required encryption, although this one does not
 	Warn        func(message string)
 
-	point       *archive.Point
+	point       *archive.Point    // set by Start
 	top         string            // Path, or the directory above a single file
-	floor       dfs.StoragePolicy // for a single file
-	pacer       pacer
-	unversioned sync.Map // the Entry.Path of each bucket that comes without its versions
+	floor       dfs.StoragePolicy // the floor, if a single file is restored
+	pacer       pacer             // slows writes down to the speed of erasure coding
+	unversioned sync.Map          // the Entry.Path of each bucket that comes without its versions
 
 	empty   bool     // Begin has found the directory at Path empty
 	limited string   // why only files are restored; "" if all is
@@ -52,7 +52,7 @@ type Destination struct {
 	refused sync.Map // the replication factors for which the cluster has too few DataNodes
 	lost    sync.Map // each *lostVersion by its bucket and key
 
-	undated sync.Once
+	undated sync.Once           // warns once that times cannot be set; see date
 	writers *semaphore.Weighted // a write takes 1; a write that must run alone takes allWriters
 }
 
@@ -78,7 +78,7 @@ func (d *Destination) Start(ctx context.Context, point *archive.Point, whole boo
 	if err := d.refuseUnencrypted(ctx, point); err != nil {
 		return err
 	}
-	if err := d.findLimits(ctx); err != nil || !whole || d.DryRun {
+	if err := d.findLimits(ctx); err != nil || !whole || d.DryRun { // the rest needs a real restore of the whole point
 		return err
 	}
 	if d.Path == "/" && d.limited == "" && d.Client.ClusterID() != point.Cluster {
@@ -89,7 +89,7 @@ func (d *Destination) Start(ctx context.Context, point *archive.Point, whole boo
 			return err
 		}
 	}
-	if point.Access == nil {
+	if point.Access == nil { // the point has no keys
 		return nil
 	}
 	return d.restoreAccess(ctx, point, failed)
@@ -112,7 +112,7 @@ func (d *Destination) at(ctx context.Context, e *archive.Entry) (context.Context
 
 // Begin is part of offsite.Destination.
 func (d *Destination) Begin(ctx context.Context, top *archive.Entry, parents offsite.Parents) (empty bool, err error) {
-	if top.Type != archive.Directory {
+	if top.Type != archive.Directory { // a single file is restored
 		if d.top, err = d.Client.RealPath(ctx, path.Dir(d.Path)); err != nil {
 			return false, err
 		}
@@ -135,6 +135,7 @@ func (d *Destination) Begin(ctx context.Context, top *archive.Entry, parents off
 	} else if err := d.prepare(ctx, d.Path, &explicit); err != nil {
 		return false, err
 	}
+	// Any entry shows that Path is not empty. In a dry run, a missing directory counts as empty.
 	for _, err := range d.Client.List(ctx, d.Path) {
 		if !d.DryRun || dfs.CodeOf(err) != dfs.NotFound {
 			return false, err
@@ -151,7 +152,7 @@ func (d *Destination) Mkdir(ctx context.Context, dir *archive.Entry, replace boo
 		switch there, err := d.Find(ctx, dir); {
 		case err != nil:
 			return err
-		case there == nil || there.Type == archive.Directory:
+		case there == nil || there.Type == archive.Directory: // nothing is in the way
 		case !replace:
 			return dfs.Errorf(dfs.Exists, "a file or a link is in its place; give --force to replace that")
 		default:
@@ -166,9 +167,10 @@ func (d *Destination) Mkdir(ctx context.Context, dir *archive.Entry, replace boo
 // mkdir creates a directory with its permissions and its storage policy. The policy cannot wait for Finish, because
 // it determines how the files are written.
 func (d *Destination) mkdir(ctx context.Context, name string, dir *archive.Entry, policy, floor dfs.StoragePolicy) (err error) {
+	// Anchor says how many levels up a directory must exist already: only those below d.Path may be created.
 	options := client.MkdirOptions{Parents: true, Anchor: uint8(min(strings.Count(dir.Path, "/"), math.MaxUint8))}
 	policy = maps.Clone(policy)
-	if policy.EncodeAfter() > 0 { // restoreEncodeAfter brings it
+	if policy.EncodeAfter() > 0 { // restoreEncodeAfter sets it once the files are written
 		delete(policy, dfs.SettingEncodeAfter)
 	}
 	first := maps.Collect(dir.Attributes.Permissions().All())
@@ -233,6 +235,7 @@ func existing(e client.Entry, open func() (*client.File, error)) *offsite.Existi
 // S3. Their archived values are therefore stored as attributes, if these fit.
 func (d *Destination) attributesOf(e *archive.Entry) map[string]string {
 	all, size := maps.Collect(e.Attributes.All()), len(e.Attributes)
+	// A packed attribute takes its name, its value, and a NUL after each.
 	keep := func(name, value string) {
 		if all[name] == "" && len(all) < dfs.MaxAttributes && size+len(name+value)+2 <= dfs.MaxAttributeBytes {
 			all[name] = value
@@ -351,7 +354,7 @@ func (d *Destination) uploadWith(ctx context.Context, name string, e *archive.En
 	if !e.HasHoles() {
 		shared := d.compose(ctx, e, source)
 		switch {
-		case shared.parts == nil:
+		case shared.parts == nil: // nothing to share: streamed below
 		case byKey:
 			err = d.putAlias(ctx, e, options, func(b client.Bucket, key string, options client.PutObjectOptions) (client.UploadResult, error) {
 				return b.Compose(ctx, key, shared.parts, options)
@@ -386,8 +389,8 @@ func (d *Destination) uploadWith(ctx context.Context, name string, e *archive.En
 	} else {
 		_, err = d.Client.Upload(ctx, name, r, options)
 	}
-	_ = r.Close() // never fails
-	if filler.Wait(); unreadable == io.ErrClosedPipe {
+	_ = r.Close()                                      // never fails
+	if filler.Wait(); unreadable == io.ErrClosedPipe { // the upload stopped reading first
 		return err
 	}
 	return cmp.Or(unreadable, err)
@@ -397,7 +400,7 @@ func (d *Destination) uploadWith(ctx context.Context, name string, e *archive.En
 // anchor, the nearest directory that is known to exist. The root cannot be used, since it is no bucket.
 func (d *Destination) aliasBucket(e *archive.Entry) string {
 	parent, anchor := path.Join(d.Path, e.Parent()), d.parentDirOf(e).anchor
-	if strings.HasPrefix(*e.Key+"/", dfs.MultipartDir+"/") { // only at the top of a bucket is that no name
+	if strings.HasPrefix(*e.Key+"/", dfs.MultipartDir+"/") { // that name is reserved at a bucket's top
 		return parent
 	}
 	if *e.Key == "" && anchor == parent {
@@ -466,8 +469,8 @@ func (zeros) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Finish is part of offsite.Destination. Without replace, it changes no attribute but the time,
-// and no quota that is set.
+// Finish is part of offsite.Destination. It restores a directory's attributes, settings and quota once its entries
+// are written. Without replace, it changes no attribute but the time, and no quota that is set.
 func (d *Destination) Finish(ctx context.Context, dir *archive.Entry, replace bool) error {
 	ctx, name := d.at(ctx, dir)
 	if d.isVersionedBucket(name, dir) {
@@ -476,7 +479,7 @@ func (d *Destination) Finish(ctx context.Context, dir *archive.Entry, replace bo
 		}
 	}
 	there, err := d.Client.Lstat(ctx, name)
-	if client.CodeOf(err) == client.ErrNotFound && dir.Implicit { // and empty
+	if client.CodeOf(err) == client.ErrNotFound && dir.Implicit { // it is empty, so no entry has created it
 		err = d.Client.MkdirAll(ctx, name)
 	}
 	if err != nil {
@@ -508,7 +511,7 @@ func (d *Destination) Finish(ctx context.Context, dir *archive.Entry, replace bo
 // in the cluster now.
 func (d *Destination) describe(ctx context.Context, there client.Entry, dir *archive.Entry, replace bool) error {
 	all := d.attributesOf(dir)
-	delete(all, dfs.AttrStorage) // mkdir has brought it
+	delete(all, dfs.AttrStorage) // mkdir has set it
 	if err := d.restoreEncodeAfter(ctx, there, dir, replace); err != nil {
 		return err
 	}

@@ -10,4 +10,8 @@
 //   - The floor is the redundancy that is already set at the destination, which a restore does not lower.
 //   - A stage is a directory in a versioned bucket, where a file is written before it becomes a version.
 //   - A donor is a file that is already restored, and whose chunks another file shares.
+//   - A restore is limited if it brings only files, without keys, bucket settings and versions. Destination.limited
+//     then says why.
+//   - offsite.Keep, ForGood and ToTrash say what a write does with a file in its place: fail, replace it, or move it
+//     to the trash.
 package site

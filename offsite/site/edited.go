@@ -25,9 +25,10 @@ var errDense = errors.New("holes cannot be kept")
 // openFile is an offsite.OpenFile.
 type openFile struct {
 	*client.File
-	data func() []client.Range
+	data func() []client.Range // the ranges that are no holes, in order
 }
 
+// SkipHole returns the first offset at or after offset that has data, or math.MaxInt64 if only a hole follows.
 func (f openFile) SkipHole(offset int64) int64 {
 	data := f.data()
 	i := sort.Search(len(data), func(i int) bool { return data[i].Offset+data[i].Length > offset })
@@ -42,7 +43,7 @@ func (f openFile) SkipHole(offset int64) int64 {
 func (d *Destination) place(ctx context.Context, name string, create, move func(partial string) error) error {
 	partial := offsite.Partial(name)
 	if !d.empty {
-		_ = d.Client.Remove(ctx, partial) // mostly there is none, and else create fails
+		_ = d.Client.Remove(ctx, partial) // left by an interrupted restore; if it stays, create fails
 	}
 	err := create(partial)
 	if err == nil {
@@ -51,7 +52,7 @@ func (d *Destination) place(ctx context.Context, name string, create, move func(
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTime)
 		defer cancel()
-		_ = d.Client.Remove(ctx, partial) // or the next restore does
+		_ = d.Client.Remove(ctx, partial) // if this fails, the next restore removes it
 	}
 	return err
 }
@@ -90,7 +91,7 @@ func (d *Destination) writeSparse(ctx context.Context, name string, e *archive.E
 		if err != nil {
 			return err
 		}
-		draft, err := d.Client.EditShared(ctx, entry, nil, client.NewScratch("", 0, 1)) // it is written in order
+		draft, err := d.Client.EditShared(ctx, entry, nil, client.NewScratch("", 0, 1)) // sequential: needs no disk
 		if err != nil {
 			return err
 		}
@@ -118,18 +119,19 @@ func unsupported(err error) bool {
 	return code == client.ErrConflict || code == client.ErrForbidden || code == client.ErrCrossDevice
 }
 
-// Link is part of offsite.Destination.
+// Link is part of offsite.Destination. It makes e a hard link to the restored file to. Where no hard link is
+// allowed, it makes a copy, and returns an error that says so.
 func (d *Destination) Link(ctx context.Context, e *archive.Entry, to string, how offsite.Replacing) error {
 	ctx, _ = d.at(ctx, e)
 	to = path.Join(d.Path, to)
-	var lacks error
+	var onlyCopied error
 	link := func(name string) error {
 		err := d.Client.Link(ctx, to, name, client.LinkOptions{})
-		if client.CodeOf(err) == client.ErrNotFound { // an implicit directory
+		if client.CodeOf(err) == client.ErrNotFound { // its implicit directory does not exist yet
 			err = cmp.Or(d.Client.MkdirAll(ctx, path.Dir(name)), d.Client.Link(ctx, to, name, client.LinkOptions{}))
 		}
 		if unsupported(err) {
-			lacks = posix.NotKept("as a copy of %.300q, and no hard link: %v", to, err)
+			onlyCopied = posix.NotKept("as a copy of %.300q, and no hard link: %v", to, err)
 			return d.Client.Copy(ctx, to, name, client.Placing{})
 		}
 		return err
@@ -143,5 +145,5 @@ func (d *Destination) Link(ctx context.Context, e *archive.Entry, to string, how
 	if err == nil {
 		err = d.date(ctx, e, !how.Replace)
 	}
-	return cmp.Or(err, lacks)
+	return cmp.Or(err, onlyCopied)
 }

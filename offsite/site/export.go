@@ -26,6 +26,7 @@ func (s *snapshot) export(ctx context.Context, query url.Values, visit func(*pro
 		switch last := query.Get(protocol.QueryCursor); {
 		case page.Cursor == "":
 			return nil
+		// The position is a name, and within it a version. One of them must advance, or the loop would not end.
 		case page.Cursor < last, page.Cursor == last && page.Version.String() == query.Get(protocol.QueryVersion):
 			return dfs.Errorf(dfs.Internal, "the export of %s does not advance past %.80q", s.path, last)
 		}
@@ -37,7 +38,8 @@ func (s *snapshot) export(ctx context.Context, query url.Values, visit func(*pro
 	}
 }
 
-// listAll fills the listing with files, settings and versions.
+// listAll fills the listing of the snapshot with files, settings and versions. What the NameNode withholds or cannot
+// list becomes an omission of the restore point.
 func (s *snapshot) listAll(ctx context.Context) error {
 	return s.export(ctx, url.Values{}, func(x *protocol.Exported) error {
 		e := entryOf(x)
@@ -60,6 +62,7 @@ func (s *snapshot) listAll(ctx context.Context) error {
 	})
 }
 
+// listVersions adds the noncurrent versions of a bucket, which it reads at the bucket's present path.
 func (s *snapshot) listVersions(ctx context.Context, bucket string) error {
 	err := s.export(ctx, url.Values{protocol.QueryVersionsOf: {s.buckets[bucket]}}, func(x *protocol.Exported) error {
 		if x.Object == nil {

@@ -22,28 +22,28 @@ import (
 // offsite.Rehearsal. It first adds up all writes as if there were no trash. The remaining free space then goes to
 // the replaced files, the smallest first, so that as many as possible are kept.
 //
-// If the writes do not fit even without the trash, the restore cannot finish, and giving up a file would gain
+// If the writes do not fit even without the trash, the restore cannot finish, and losing an old file would gain
 // nothing. Then no file skips the trash for lack of space.
 type rehearsal struct {
 	*Destination
-	warn      func(message string)
-	preflight *client.Preflight
-	versions  sync.Map // keepsVersions, by directory
+	warn      func(message string) // the real Warn; that of the embedded Destination is silent
+	preflight *client.Preflight    // checks rights without a change
+	versions  sync.Map             // keepsVersions, by directory
 
-	mu        sync.Mutex      // guards what follows
-	dirs      map[string]bool // that get a file, and those above them
-	stored    int64           // the growth on the disks, without replicas
-	largest   int64           // of the files that replace another: both are on the disks for a while
-	replaced  []replaced
-	skipped   []offsite.SkippedTrash
-	leftovers []string
+	mu        sync.Mutex             // guards what follows
+	dirs      map[string]bool        // that get a file, and those above them
+	stored    int64                  // the growth on the disks, without replicas
+	largest   int64                  // of the files that replace another: both are on the disks for a while
+	replaced  []replaced             // the candidates for the trash
+	skipped   []offsite.SkippedTrash // replaced files that will not go to the trash
+	leftovers []string               // temporary files of an interrupted restore
 }
 
 // replaced is a file that should go to the trash.
 type replaced struct {
-	name, entryPath string
+	name, entryPath string // in the cluster, and in the point
 	size            int64
-	stored          int64
+	stored          int64 // estimated bytes on the disks, without replicas
 }
 
 // Rehearse is part of offsite.Cluster.
@@ -61,9 +61,9 @@ func (r *rehearsal) Start(ctx context.Context, point *archive.Point, whole bool,
 	return r.Destination.Start(ctx, point, whole, failed)
 }
 
-// Count is part of offsite.Rehearsal.
+// Count is part of offsite.Rehearsal. It adds one planned write to the totals.
 func (r *rehearsal) Count(ctx context.Context, w offsite.Write) error {
-	if r.empty {
+	if r.empty { // nothing can be replaced
 		return nil
 	}
 	e, policy := w.Entry, r.parentDirOf(w.Entry).policy
@@ -157,7 +157,8 @@ func (r *rehearsal) countLeftover(ctx context.Context, e *archive.Entry, stored 
 	return nil
 }
 
-// MakeRoom is part of offsite.Rehearsal.
+// MakeRoom is part of offsite.Rehearsal. Unlike the other methods, it changes the cluster: it raises quotas to the
+// archived ones, and deletes the leftovers.
 func (r *rehearsal) MakeRoom(ctx context.Context) error {
 	for _, dir := range slices.Sorted(maps.Keys(r.dirs)) {
 		if err := r.raiseQuota(ctx, dir); err != nil {
@@ -196,13 +197,15 @@ func (r *rehearsal) fillTrash(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// FreeBytes counts garbage as free, but is also bounded by the quotas.
+	// FreeBytes counts garbage as free, but is also bounded by the quotas. The cap keeps the sums from overflowing.
 	free := min(max(freeSpace.ClusterBytes, freeSpace.FreeBytes), math.MaxInt64/2) - r.stored
 	if free < 0 {
 		r.warn(fmt.Sprintf("the cluster lacks about %s for this restore, even without the trash; so it gives up no replaced file, and may not end", health.Size(-free)))
 		return nil
 	}
-	if freeSpace.FreeBytes < freeSpace.QuotaBytes || freeSpace.ClusterBytes >= freeSpace.FreeBytes { // else the disks have more, and nobody says how much
+	// Keep space for the largest replacement and one chunk, if free is the figure of the disks. Otherwise it is that
+	// of a quota, and the disks have an unknown amount more.
+	if freeSpace.FreeBytes < freeSpace.QuotaBytes || freeSpace.ClusterBytes >= freeSpace.FreeBytes {
 		free -= r.largest + dfs.DefaultChunkSize
 	}
 	slices.SortFunc(r.replaced, func(a, b replaced) int {
@@ -220,7 +223,7 @@ func (r *rehearsal) fillTrash(ctx context.Context) error {
 
 // raises tells whether a new quota differs from the old one, and allows all that the old one does.
 func raises(from, to client.Quota) bool {
-	allows := func(from, to int64) bool { return to == 0 || from != 0 && to >= from }
+	allows := func(from, to int64) bool { return to == 0 || from != 0 && to >= from } // 0 is no limit
 	return from != to && allows(from.Bytes, to.Bytes) && allows(from.Raw, to.Raw) && allows(from.Files, to.Files)
 }
 

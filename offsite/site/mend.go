@@ -13,6 +13,9 @@ import (
 	"github.com/dfs-go/dfs-go/offsite"
 )
 
+// This file is the cluster's side of repairing lost chunks from an archive: it lists the losses, stores a chunk
+// again under its old ID, or rewrites the damaged ranges of a file.
+
 // rangesPerCommit is below the number of changes at which a client.Draft commits by itself, without a condition.
 const rangesPerCommit = 2048
 
@@ -59,7 +62,7 @@ func (d *Destination) MendChunk(ctx context.Context, id dfs.ChunkID, stored []by
 	return clientcore.Of(d.Client).MendChunk(ctx, chunk, stored)
 }
 
-// Rewrite is part of offsite.Cluster.
+// Rewrite is part of offsite.Cluster. It writes content over ranges of the file name, which must still have version.
 func (d *Destination) Rewrite(ctx context.Context, name string, version uint64, content offsite.Content) error {
 	ctx = client.WithoutLinks(ctx)
 	changed := dfs.Errorf(dfs.Conflict, "%s was written to meanwhile", name)
@@ -74,7 +77,7 @@ func (d *Destination) Rewrite(ctx context.Context, name string, version uint64, 
 	if err != nil {
 		return err
 	}
-	draft, err := d.Client.EditShared(ctx, entry, nil, client.NewScratch("", 0, 1)) // it is written in order
+	draft, err := d.Client.EditShared(ctx, entry, nil, client.NewScratch("", 0, 1)) // sequential: needs no disk
 	if err != nil {
 		return err
 	}
@@ -93,7 +96,7 @@ func (d *Destination) Rewrite(ctx context.Context, name string, version uint64, 
 		if err := draft.Commit(attributes); err != nil {
 			return err
 		}
-		if draft.Foreign() {
+		if draft.Foreign() { // another writer has committed meanwhile
 			return changed
 		}
 	}

@@ -28,11 +28,11 @@ const (
 type pacer struct {
 	mu       iolock.Mutex // guards what follows; held while a write waits
 	coded    bool         // a file under a code was written
-	measured bool
-	budget   int64 // bytes that may be written before the next measurement, at the default replication
-	told     bool
+	measured bool         // the free space was measured before
+	budget   int64        // bytes that may be written before the next measurement, at the default replication
+	told     bool         // the user was warned of the wait
 
-	writing sync.WaitGroup
+	writing sync.WaitGroup // the admitted writes that are under way
 }
 
 // admit waits until a file may be written. Unless it fails, the caller calls writing.Done after that.
@@ -40,7 +40,7 @@ func (d *Destination) admit(ctx context.Context, size int64, policy dfs.StorageP
 	p, redundancy := &d.pacer, policy.Redundancy()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	cost := size / dfs.DefaultReplication * int64(redundancy.Replication())
+	cost := size / dfs.DefaultReplication * int64(redundancy.Replication()) // in the unit of budget
 	p.coded = p.coded || redundancy.Coded()
 	if p.coded && cost > p.budget {
 		p.writing.Wait()
@@ -60,9 +60,9 @@ func (d *Destination) admit(ctx context.Context, size int64, policy dfs.StorageP
 	return nil
 }
 
-// awaitCoding returns when no coding is under way that would free space.
+// awaitCoding returns when no coding is under way that would free space, or when it has freed none for codingStall.
 func (d *Destination) awaitCoding(ctx context.Context) error {
-	least, progressed := int64(0), time.Now()
+	least, progressed := int64(0), time.Now() // the lowest stored size seen (0 at first), and when
 	for pause := reportDelay; time.Since(progressed) < codingStall; {
 		select {
 		case <-ctx.Done():
@@ -71,7 +71,7 @@ func (d *Destination) awaitCoding(ctx context.Context) error {
 		}
 		requestedAt := time.Now()
 		policy, err := d.Client.Policy(ctx, d.top)
-		if dfs.Hidden(err) { // the key may only add
+		if dfs.Hidden(err) { // the key may not read the policy
 			return nil
 		}
 		if err != nil || !policy.Has(client.PolicyConverting) {

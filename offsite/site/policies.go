@@ -21,8 +21,8 @@ func (d *Destination) floorAt(ctx context.Context, name string, e *archive.Entry
 	if d.AllowWeaker || d.empty {
 		return inherited, nil
 	}
-	var set string
-	if e.Path == "" {
+	var set string    // the redundancy that is set on this very directory; "" for none
+	if e.Path == "" { // the top of the restore, which may also inherit one
 		setting, err := client.RedundancyAt(ctx, d.Client, name)
 		if err != nil || setting.Default {
 			return nil, err
@@ -44,12 +44,13 @@ func (d *Destination) floorAt(ctx context.Context, name string, e *archive.Entry
 	return dfs.StoragePolicy{dfs.SettingRedundancy: set}, nil
 }
 
+// ownPolicy returns the storage policy that is set on a directory itself. An invalid one counts as none.
 func ownPolicy(dir client.Entry) dfs.StoragePolicy {
 	policy, _ := packed(dir.Attributes).StoragePolicy() // what is no policy has no effect
 	return policy
 }
 
-// policyFor returns the policy that a directory gets.
+// policyFor returns the archived policy of a directory, without its redundancy if that is weaker than floor.
 func (d *Destination) policyFor(name string, e *archive.Entry, floor dfs.StoragePolicy) dfs.StoragePolicy {
 	own, _ := e.Attributes.StoragePolicy() // what is no policy has no effect
 	if !own.Weakens(floor) {
@@ -64,10 +65,12 @@ func (d *Destination) policyFor(name string, e *archive.Entry, floor dfs.Storage
 func (d *Destination) restoreEncodeAfter(ctx context.Context, there client.Entry, dir *archive.Entry, replace bool) error {
 	archived, _ := dir.Attributes.StoragePolicy() // what is no policy has no effect
 	own := ownPolicy(there)
+	// Nothing is to do if the archive has no such setting, or the directory has it already.
 	if archived.EncodesEarly() || own[dfs.SettingEncodeAfter] == archived[dfs.SettingEncodeAfter] {
 		return nil
 	}
 	policy := dfs.StoragePolicy{dfs.SettingEncodeAfter: archived[dfs.SettingEncodeAfter]}.Over(own)
+	// restored means that the directory's policy is the archived one, as mkdir has set it without encode-after.
 	restored := own.EncodesEarly() && maps.Equal(policy.WithRedundancyOf(nil), archived.WithRedundancyOf(nil))
 	if !restored && !replace { // the directory had a policy of its own, which stays
 		return nil
@@ -81,7 +84,7 @@ func (d *Destination) restoreEncodeAfter(ctx context.Context, there client.Entry
 
 // whyNoLifecycle returns why the archived lifecycle rules of a directory are left out, or "" to restore them.
 func (d *Destination) whyNoLifecycle(there client.Entry, dir *archive.Entry) (why string) {
-	if d.point.InBucket && !d.Force {
+	if d.point.InBucket && !d.Force { // the point is of a directory within a bucket
 		return "without versions and locks they would delete for good; --force brings them"
 	}
 	d.unversioned.Range(func(key, _ any) bool {

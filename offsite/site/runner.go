@@ -33,11 +33,11 @@ const (
 // Runner keeps one off-site copy of a directory.
 type Runner struct {
 	Client   *client.Client
-	Dir      string // without symbolic links
-	Target   string // names the copy in the status
-	Every    time.Duration
-	Exclude  []string // patterns of transfer.Filter
-	WithKeys bool
+	Dir      string        // without symbolic links
+	Target   string        // names the copy in the status
+	Every    time.Duration // between two runs, for the status
+	Exclude  []string      // patterns of transfer.Filter
+	WithKeys bool          // also copy keys, identity providers, S3 credentials and webhooks
 	// Unencrypted lets a cluster that requires encryption be copied to an archive without a key.
 	Unencrypted bool
 	// Prepare checks the target. It creates it only if isNew: the cluster knows of no point there.
@@ -67,6 +67,7 @@ func (r *Runner) Run(ctx context.Context, a archive.Archive) (point *archive.Poi
 	return point, err
 }
 
+// lock takes the lock that allows one run to a target at a time. It waits up to lockWait for another run's.
 func (r *Runner) lock(ctx context.Context) (client.Lease, error) {
 	host, _ := os.Hostname() // it is only shown
 	options := client.LockOptions{Owner: "dfs offsite run on " + host, TTL: lockTTL}
@@ -93,7 +94,7 @@ func (r *Runner) lock(ctx context.Context) (client.Lease, error) {
 // run makes a restore point under the lock: it takes a snapshot, copies it to the archive, reports the point, and
 // deletes the snapshot. The cluster "watches" a copy, and shows it in 'dfs status', from the first call of report.
 func (r *Runner) run(ctx context.Context, a archive.Archive, lease client.Lease) (*archive.Point, error) {
-	r.reportOutcome(ctx, protocol.OutcomeRequest{Lease: lease.Token})
+	r.reportOutcome(ctx, protocol.OutcomeRequest{Lease: lease.Token}) // a run is under way
 	options, err := r.plan(ctx, a.Key != nil)
 	if err != nil {
 		return nil, err
@@ -177,7 +178,7 @@ func (r *Runner) plan(ctx context.Context, encrypted bool) (options offsite.RunO
 	if scope.Config, err = exportConfig(ctx, r.Client); err != nil {
 		return options, err
 	}
-	var around protocol.Bucket
+	var around protocol.Bucket // the bucket that Dir lies in, if any
 	query := url.Values{protocol.QueryPath: {r.Dir}}
 	if err := call(ctx, r.Client, protocol.GetBucket, leader.Request{Query: query, Out: &around}); err != nil && !refused(err) {
 		return options, err

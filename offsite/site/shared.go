@@ -23,7 +23,7 @@ type composition struct {
 // has to begin a chunk. The caller must call close.
 func (d *Destination) compose(ctx context.Context, e *archive.Entry, source offsite.Source) *composition {
 	c := &composition{donors: make(map[*archive.Entry]*client.File)}
-	needed := false
+	needed := false // Compose does something that a plain upload would not
 	for i, origin := range source.Origins {
 		donor, known := c.donors[origin.Donor]
 		if !known && origin.Donor != nil {
@@ -62,6 +62,7 @@ func (d *Destination) openDonor(ctx context.Context, e *archive.Entry, version u
 	return file
 }
 
+// addShared adds a range of a donor, and extends the last part if the range continues it.
 func (c *composition) addShared(donor *client.File, offset, size int64) {
 	if n := len(c.parts); n > 0 && c.parts[n-1].File == donor && c.parts[n-1].Offset+c.parts[n-1].Length == offset {
 		c.parts[n-1].Length += size
@@ -70,6 +71,7 @@ func (c *composition) addShared(donor *client.File, offset, size int64) {
 	c.parts = append(c.parts, client.Part{File: donor, Offset: offset, Length: size})
 }
 
+// addRange adds a range that comes from the archive. Consecutive ones share a reader, unless newChunk is set.
 func (c *composition) addRange(part archive.Range, source offsite.Source, newChunk bool) {
 	if n := len(c.parts); n == 0 || newChunk || c.parts[n-1].File != nil {
 		r := &rangeReader{read: source.Read}
@@ -104,7 +106,7 @@ type rangeReader struct {
 
 	next func() (offsite.Range, error, bool)
 	stop func()
-	rest []byte
+	rest []byte // of the current range, not yet read
 	err  error
 }
 

@@ -22,18 +22,18 @@ import (
 type snapshot struct {
 	*listing
 	client   *client.Client
-	path     string
-	live     client.Entry // the directory
-	quotas   map[uint64]client.Quota
+	path     string                  // of the snapshot in the cluster
+	live     client.Entry            // the directory itself, not its snapshot
+	quotas   map[uint64]client.Quota // by inode
 	excludes func(path string, isDir bool) bool
 	progress *offsite.Progress
 
-	buckets   map[string]string // their present paths; "" unless versioned
-	unlisted  map[string]bool
-	omissions []archive.Omission
-	skipped   string // the last directory that is left out on purpose
+	buckets   map[string]string  // the present path of each bucket; "" unless it is versioned
+	unlisted  map[string]bool    // directories that could not be listed
+	omissions []archive.Omission // what is left out because it could not be read
+	skipped   string             // the last directory that is left out on purpose
 
-	s3Root string
+	s3Root string            // the directory of the buckets
 	whole  map[string]uint64 // inodes of the top directories and buckets from which nothing is left out
 }
 
@@ -68,10 +68,10 @@ func (s *snapshot) add(e *archive.Entry) (added bool, _ error) {
 		name = e.Parent() + *e.Key
 	}
 	switch {
-	case e.Path == "":
+	case e.Path == "": // the top directory
 		e.Inode = s.live.Inode
 		e.MTime = s.live.MTime.UTC() // a snapshot shows when it was taken
-	case s.skipped != "" && strings.HasPrefix(e.Path, s.skipped):
+	case s.skipped != "" && strings.HasPrefix(e.Path, s.skipped): // below a directory that is left out
 		return false, nil
 	case isDir && s.isUpload(e):
 		s.skipped = e.Path
@@ -142,6 +142,7 @@ func (s *snapshot) omit(name, what, why string) {
 	s.omissions = append(s.omissions, archive.Omission{Path: name, Reason: fmt.Sprintf("%s: %.500s", what, why)})
 }
 
+// Open opens the file of an entry, and refuses one that is no longer the version that was listed.
 func (s *snapshot) Open(ctx context.Context, e *archive.Entry) (offsite.File, error) {
 	f, err := s.open(client.WithoutLinks(ctx), e)
 	if err != nil {
@@ -154,7 +155,7 @@ func (s *snapshot) Open(ctx context.Context, e *archive.Entry) (offsite.File, er
 		return &file{File: f, client: s.client, blame: func(err error) error { return s.unreadable(ctx, err) }}, nil
 	}
 	_ = f.Close()       // only read from
-	if e.Noncurrent() { // a null version
+	if e.Noncurrent() { // a write has replaced the version "null"
 		return nil, offsite.ErrDestroyed
 	}
 	return nil, s.unreadable(ctx, dfs.Errorf(dfs.Conflict, "it has changed since the snapshot"))
@@ -185,10 +186,11 @@ func (s *snapshot) unreadable(ctx context.Context, failure error) error {
 	return offsite.Unreadable{Err: failure}
 }
 
+// file is an offsite.File: an open file of the snapshot.
 type file struct {
 	*client.File
 	client  *client.Client
-	blame   func(error) error
+	blame   func(error) error     // snapshot.unreadable
 	partial map[archive.Chunk]int // an extent of each chunk that is used in part; Extents sets it
 }
 
@@ -222,7 +224,7 @@ func (f *file) Extents() (extents []offsite.Extent, _ error) {
 		}
 		source := archive.Chunk{ID: id, Size: int32(chunk.Size), CRC32C: sum}
 		e := chunk.Extent
-		if !layout.Mapped {
+		if !layout.Mapped { // the chunks are whole, and follow each other
 			e = client.Extent{Offset: data, Length: chunk.Size}
 		}
 		if e.Length < chunk.Size {

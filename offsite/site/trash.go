@@ -58,6 +58,7 @@ func (d *Destination) put(ctx context.Context, e *archive.Entry, how offsite.Rep
 			d.writers.Release(allWriters)
 		}
 	}
+	// Wait if space is about to be freed, or may be: with --force, this restore may have replaced files.
 	if isBeingFreed(err) || dfs.CodeOf(err) == dfs.NoSpace && d.Force && !d.empty {
 		return d.awaitSpace(ctx, name, e.DataSize(), try)
 	}
@@ -113,8 +114,8 @@ func (d *Destination) putOverTrash(ctx context.Context, e *archive.Entry, name s
 	case err != nil:
 		return err
 	case versioned:
-		return write(name, offsite.ForGood)
-	case e.Key == nil:
+		return write(name, offsite.ForGood) // the old file stays as a version
+	case e.Key == nil: // no alias: write it under a temporary name, and swap
 		return d.place(ctx, name, func(partial string) error { return write(partial, offsite.Keep) }, func(partial string) error {
 			return d.Client.RenameWithTrash(ctx, partial, name, client.Placing{ReplaceAll: true})
 		})

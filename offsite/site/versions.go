@@ -50,6 +50,7 @@ func (d *Destination) keyIn(dir string, e *archive.Entry) string {
 func (d *Destination) writeVersion(ctx context.Context, e *archive.Entry, source offsite.Source, replace bool) error {
 	request := protocol.RestoreVersionRequest{ACL: d.aclOf(e)}
 	request.Path, request.Key, request.Version = d.versionOf(e)
+	// Of the noncurrent versions, only a delete marker may replace anything.
 	request.Replace = replace && (!e.Noncurrent() || request.Version.Marker)
 	if !request.Version.Marker {
 		request.Staged = fmt.Sprintf("%s/%.16x", d.parentDirOf(e).stage, sha256.Sum256([]byte(e.Path)))
@@ -84,7 +85,7 @@ func (d *Destination) stage(ctx context.Context, name string, e *archive.Entry, 
 // lostVersion is the current version of a key that could not be written.
 type lostVersion struct {
 	bucket, key string
-	serial      uint64
+	serial      uint64 // of the version that is missing; later versions have higher ones
 
 	mu      sync.Mutex
 	standIn *dfs.ArchivedVersion // the older one that this restore has made current, or nil
@@ -152,7 +153,7 @@ func (d *Destination) stat(ctx context.Context, e *archive.Entry) (client.Bucket
 	dir, key, version := d.versionOf(e)
 	bucket := d.Client.Bucket(dir)
 	there, err := bucket.Stat(ctx, key, version.ID().String())
-	if !e.Noncurrent() && !there.Latest {
+	if !e.Noncurrent() && !there.Latest { // the archived version is missing or not current: take the current one
 		there, err = bucket.Stat(ctx, key, "")
 		if id, _ := dfs.ParseVersionID(there.VersionID); id < version.ID() {
 			there.Type = "" // whatever its content, it is an earlier version
@@ -182,7 +183,7 @@ func (d *Destination) findObject(ctx context.Context, e *archive.Entry) (*offsit
 	}), err
 }
 
-// Complete is part of offsite.Cluster.
+// Complete is part of offsite.Cluster. It gives a file that is in place its archived lock, or the ACL that it lacks.
 func (d *Destination) Complete(ctx context.Context, e *archive.Entry) error {
 	ctx, _ = d.at(ctx, e)
 	if d.Versioned(e) {
@@ -212,20 +213,20 @@ func (d *Destination) current(ctx context.Context, e *archive.Entry) (client.Ent
 // from, that is the present time, because caches may know a later object that has been deleted since. In another
 // cluster it is the archived time, which has to be set again only if the file was moved or linked to its name.
 func (d *Destination) date(ctx context.Context, e *archive.Entry, moved bool) error {
-	own := d.point.Cluster == d.Client.ClusterID()
-	if !own && (!moved || d.limited != "") || e.Noncurrent() || d.attributesOf(e)[dfs.AttrETag] == "" {
+	sameCluster := d.point.Cluster == d.Client.ClusterID()
+	if !sameCluster && (!moved || d.limited != "") || e.Noncurrent() || d.attributesOf(e)[dfs.AttrETag] == "" {
 		return nil
 	}
 	there, err := d.current(ctx, e)
 	mtime, has := there.Attributes.Get(dfs.AttrMTime)
 	switch {
-	case err != nil || !has:
-	case own:
+	case err != nil || !has: // an error is handled below
+	case sameCluster: // setting mtime again, unchanged, makes Last-Modified the present
 		change := client.AttributeChange{If: client.Condition{Version: there.Version}}
 		if change.Set, err = client.NewAttributes(map[string]string{dfs.AttrMTime: mtime}); err == nil {
 			err = d.Client.SetAttributes(ctx, there.Path, change)
 		}
-	default:
+	default: // for a file, any Modified but 0 makes it show its archived time
 		err = d.restoreSettings(ctx, protocol.RestoreSettingsRequest{Path: there.Path, Modified: 1})
 	}
 	switch dfs.CodeOf(err) {

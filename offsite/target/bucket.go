@@ -35,10 +35,10 @@ var coldClasses = []string{"GLACIER", "DEEP_ARCHIVE"}
 // each object and ignores delete markers, so an attacker who can only add versions cannot hide an object.
 type Bucket struct {
 	client       *s3.Client
-	name, prefix string
+	name, prefix string // of the bucket, and of the archive's keys in it
 	warn         func(message string)
 
-	noVersions, noConditions atomic.Bool // the store has refused them
+	noVersions, noConditions atomic.Bool // the store has refused to list versions; to take If-None-Match
 }
 
 // NewBucket returns the store, and sends no request yet. The prefix is empty or ends with a slash.
@@ -69,7 +69,7 @@ func version(o archive.Object) *string {
 	return &o.Versions[0]
 }
 
-// List is part of archive.Store.
+// List is part of archive.Store. If the store refuses to list versions, it lists current objects from then on.
 func (b *Bucket) List(ctx context.Context, dir string) ([]archive.Object, error) {
 	if !b.noVersions.Load() {
 		all, err := b.listVersions(ctx, dir)
@@ -87,6 +87,7 @@ func (b *Bucket) List(ctx context.Context, dir string) ([]archive.Object, error)
 	return all, b.failed("listed", dir, err)
 }
 
+// add appends the object of v to all, unless it lies in a subdirectory of dir.
 func (b *Bucket) add(all []archive.Object, dir string, v s3client.Version, versions []string) ([]archive.Object, error) {
 	if len(all) == maxObjects {
 		return all, fmt.Errorf("it has more than %d objects", maxObjects)
@@ -113,6 +114,7 @@ func (b *Bucket) listCurrent(ctx context.Context, dir string) (all []archive.Obj
 	return all, nil
 }
 
+// listVersions returns each key's first version that is no delete marker. Object.Versions begins with its ID.
 func (b *Bucket) listVersions(ctx context.Context, dir string) (all []archive.Object, _ error) {
 	for versions, err := range s3client.Versions(ctx, b.client, b.name, b.prefix+dir+"/") {
 		if first := slices.IndexFunc(versions, func(v s3client.Version) bool { return !v.DeleteMarker }); first >= 0 {
@@ -170,7 +172,7 @@ func (b *Bucket) Put(ctx context.Context, o archive.Object, data []byte, lockUnt
 	switch code := s3client.Code(err); {
 	case code == "PreconditionFailed":
 		return dfs.Errorf(dfs.Exists, "%s exists", o.Path())
-	case code == "NotImplemented" && request.IfNoneMatch != nil: // a name is new anyway, by its salt
+	case code == "NotImplemented" && request.IfNoneMatch != nil: // safe without it: names are salted, so new
 		b.noConditions.Store(true)
 		return b.Put(ctx, o, data, lockUntil)
 	}
@@ -179,7 +181,7 @@ func (b *Bucket) Put(ctx context.Context, o archive.Object, data []byte, lockUnt
 
 // Delete is part of archive.Store. The first version goes last, or the second would take its place.
 func (b *Bucket) Delete(ctx context.Context, o archive.Object) error {
-	ids := []*string{nil}
+	ids := []*string{nil} // without versions, one request that names none
 	if len(o.Versions) > 0 && o.Versions[0] != "" {
 		ids = aws.StringSlice(o.Versions)
 	}
@@ -189,6 +191,7 @@ func (b *Bucket) Delete(ctx context.Context, o archive.Object) error {
 			continue
 		}
 		// Amazon gives the same error for a locked version as for a missing permission, so look at the lock.
+		// One that has ended within the last 15 minutes by this machine's clock still counts.
 		head, unknown := b.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.name, Key: b.key(o), VersionId: id})
 		if unknown == nil && (aws.ToTime(head.ObjectLockRetainUntilDate).After(time.Now().Add(-15*time.Minute)) || head.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn) {
 			return dfs.Errorf(dfs.Locked, "%s is locked", o.Path())

@@ -64,6 +64,7 @@ func (c Cluster) inside(ctx context.Context, name string) (context.Context, stri
 func (c Cluster) List(ctx context.Context, dir string) (all []archive.Object, _ error) {
 	for e, err := range c.Client.List(c.inside(ctx, dir)) {
 		if err != nil {
+			// A missing directory is empty. One that vanishes during the listing is an error.
 			if absent, err := c.absent(ctx, err); !absent || len(all) == 0 {
 				return nil, err
 			}
@@ -71,7 +72,7 @@ func (c Cluster) List(ctx context.Context, dir string) (all []archive.Object, _ 
 		}
 		o := archive.Object{Dir: dir, Name: e.Name, Size: e.Size, Stored: e.MTime}
 		if _, backdated := e.Attributes.Get(dfs.AttrMTime); backdated {
-			o.Stored = time.Time{}
+			o.Stored = time.Time{} // the uploader has chosen the time, so it proves nothing
 		}
 		if e.Type == client.TypeFile {
 			all = append(all, o)

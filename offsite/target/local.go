@@ -103,7 +103,8 @@ func (l Local) Put(ctx context.Context, o archive.Object, data []byte, _ time.Ti
 	if err := l.write(ctx, partial, data); err != nil {
 		return l.failed(err)
 	}
-	// Not all file systems have hard links, and nobody else knows the name before it is there.
+	// Check, then rename. A hard link would do both atomically, but not all file systems have those. There is no
+	// race, because nobody else knows the name before the file is there.
 	if _, err := os.Lstat(name); err == nil {
 		return dfs.Errorf(dfs.Exists, "%s exists", name)
 	}
@@ -121,6 +122,7 @@ func (l Local) handOver(name string) {
 	}
 }
 
+// write creates a file and syncs it. It writes 1 MiB at a time, so that Throttle and the end of ctx take effect.
 func (l Local) write(ctx context.Context, name string, data []byte) error {
 	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {

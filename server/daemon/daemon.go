@@ -117,6 +117,6 @@ func abandon(d Daemon, timeout time.Duration) {
 	}()
 	select {
 	case <-closed:
-	case <-time.After(2 * timeout): // it does not keep to its time
+	case <-time.After(2 * timeout): // Close has ignored the end of ctx
 	}
 }

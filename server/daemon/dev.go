@@ -21,12 +21,12 @@ const devStart = time.Minute
 
 // DevConfig is the command line of 'dfs dev'.
 type DevConfig struct {
-	Dir, LogFormat               string
-	HTTPPort, RaftPort, DataPort int
-	NameNodes, DataNodes         int
+	Dir, LogFormat               string // an empty Dir means a temporary one
+	HTTPPort, RaftPort, DataPort int    // of the first node; the others count up from it
+	NameNodes, DataNodes         int    // how many
 }
 
-// check finds a mistyped directory, and ports that there are not.
+// check validates the flags. The ports of all nodes must be below 65536.
 func (f DevConfig) check() error {
 	if f.NameNodes < 1 || f.NameNodes > 9 || f.DataNodes < 1 || f.DataNodes > 99 {
 		return arguments.Errorf("--name-nodes must be 1 to 9 and --data-nodes 1 to 99")

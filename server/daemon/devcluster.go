@@ -49,7 +49,7 @@ func (d *devCluster) open(ctx context.Context) error {
 	return d.Start(ctx, "the gateway", d.gateway)
 }
 
-// source gives a node the defaults of a separate daemon, and its variables.
+// source gives a node the defaults of a separate daemon, and its variables, except for the addresses (Owned).
 func (d *devCluster) source(id string) roles.Source {
 	return roles.Source{Host: "dfs dev", Logger: d.logger.Named(id), Owned: []string{"addr", "raft-addr", "self"}}
 }

@@ -22,7 +22,7 @@ type crashOutput struct {
 	nowhere bool // descriptor 2 points to /dev/null
 }
 
-// newCrashOutput returns nil when out is not standard error.
+// newCrashOutput returns nil when out is not standard error. own is the log's duplicate of out's descriptor.
 func newCrashOutput(out any, own any) *crashOutput {
 	duplicate, ok := own.(*os.File)
 	if !ok || out != any(os.Stderr) {

@@ -34,9 +34,9 @@ const (
 // concurrently.
 type LogSink struct {
 	out   io.Writer
-	own   io.Closer // of out, if that is the sink's own descriptor
-	crash *crashOutput
-	limit int // bytes in lines
+	own   io.Closer    // of out, if that is the sink's own descriptor
+	crash *crashOutput // keeps a crash from hanging on a stalled out; may be nil
+	limit int          // the most bytes that may wait in lines
 
 	wake    chan struct{} // a token when there is something to do
 	closing chan struct{} // closed by Close
@@ -50,8 +50,8 @@ type LogSink struct {
 	missing uint64   // lines dropped and not said yet: they came before those in lines
 	dropped uint64   // lines dropped in all
 	closed  bool
-	json    bool
-	recent  recentLog
+	json    bool      // see UseJSON
+	recent  recentLog // the latest lines, for a debug bundle
 }
 
 // NewLogSink returns a LogSink in front of out, which may block and fail as it likes and

@@ -15,8 +15,8 @@ import (
 	"github.com/dfs-go/dfs-go/server/machine"
 )
 
-// Signals, the umask and the memory limit belong to the process. A daemon on a simulated machine
-// shares the process with others, and leaves them alone.
+// ownsProcess tells whether a daemon may change what belongs to the process: signals, the umask and the memory
+// limit. In tests, a daemon on a simulated machine shares the process with others, and may not.
 func ownsProcess(ctx context.Context) bool { return machine.FromContext(ctx) == nil }
 
 // LimitMemory tells the garbage collector how much memory the process may take.
@@ -51,7 +51,7 @@ func HeedSignals(ctx context.Context, logger hclog.Logger, reload func() error, 
 				if s == syscall.SIGHUP && hasMasterKey {
 					reloadMasterKey(logger, keyring)
 				}
-				if s == syscall.SIGHUP && (reload != nil || !hasMasterKey) {
+				if s == syscall.SIGHUP && (reload != nil || !hasMasterKey) { // without anything to reload, hangUp says so
 					hangUp(logger, reload)
 				}
 			case <-ctx.Done():

@@ -56,7 +56,7 @@ committed. The old log is kept beside the new one. If recovery is interrupted, r
 it again.`
 
 // parseRenewal reads the flags of restore or recover, and returns its
-// arguments, which may stand before, between or behind them.
+// arguments, which may stand before, between or behind them. There must be exactly positional of those.
 func (c *Console) parseRenewal(f *flag.FlagSet, synopsis string, args []string, positional int) (rest []string, err error) {
 	f.SetOutput(io.Discard) // what is wrong is told below
 	for err = f.Parse(args); err == nil && f.NArg() > 0; err = f.Parse(f.Args()[1:]) {
@@ -128,6 +128,7 @@ func (c *Console) restoreNameNode(ctx context.Context, args []string) error {
 }
 
 // chooseBackup finds the backup that is meant, if config.File is a bucket or a directory of backups.
+// A shelf is a place that holds backups: a directory or a bucket. backup.WithKey makes one decrypt them.
 func (c *Console) chooseBackup(ctx context.Context, config *renewal.RestoreConfig, reach bucket.Options) error {
 	if bucket.IsURL(config.File) {
 		shelf, name, err := c.findInBucket(ctx, reach, config.File)
@@ -156,7 +157,7 @@ func (c *Console) chooseBackup(ctx context.Context, config *renewal.RestoreConfi
 	return nil
 }
 
-// findInBucket takes the URL of a backup, or of a prefix.
+// findInBucket returns the bucket and the name of the backup at url, or of the newest good one if url is a prefix.
 func (c *Console) findInBucket(ctx context.Context, reach bucket.Options, url string) (*bucket.Bucket, string, error) {
 	if backup.IsName(path.Base(url)) {
 		return reach.Find(ctx, url)
@@ -178,7 +179,7 @@ func (c *Console) latestBackup(ctx context.Context, shelf backup.Shelf) (string,
 	return latest, err
 }
 
-// isPlainBackup looks into a file, since 'dfs admin backup' writes a plain one under any name.
+// isPlainBackup tells by its content whether a backup is unencrypted: 'dfs admin backup' writes one under any name.
 func isPlainBackup(path string) bool {
 	file, err := os.Open(path)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/server/serverdir"
 )
 
-// renewalTarget is the NameNode that restore or recover works on.
+// renewalTarget is the NameNode that 'dfs namenode restore' or 'dfs namenode recover' works on.
 type renewalTarget struct {
 	id, metaDir, dir, masterKey string // the flags
 
@@ -54,7 +54,7 @@ func (t *renewalTarget) open() error {
 	switch {
 	case t.record == nil && t.id == "":
 		return arguments.Errorf("%s is not the directory of a server; if that is lost, give the server's name with -id", server.Path)
-	case t.record == nil:
+	case t.record == nil: // a lost directory, and -id names the server
 	case t.id == "":
 		t.id = string(t.record.NameNodeID)
 	case t.id != string(t.record.NameNodeID):
@@ -63,7 +63,7 @@ func (t *renewalTarget) open() error {
 	return nil
 }
 
-// unlock comes before anything else looks at the directory.
+// unlock unlocks an encrypted directory with the master key. It must run before anything else looks at it.
 func (t *renewalTarget) unlock() (err error) {
 	if t.masterKey == "" {
 		if t.masterKey, err = arguments.MasterKeyFile(); err != nil {
@@ -98,7 +98,7 @@ func (t *renewalTarget) prepare(requiresEncryption bool) error {
 	if err := t.keyring.Unlock(t.metaDir); err != nil {
 		return err
 	}
-	return t.keyring.CheckRequired(t.metaDir)
+	return t.keyring.CheckRequired(t.metaDir) // a server that still has its directory
 }
 
 func (t *renewalTarget) close() {

@@ -16,7 +16,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/network"
 )
 
-// addresses asks S3 and the dashboard under each name that the servers share, as a user would.
+// addresses checks that S3 and the dashboard are ready under each shared address, as a user would reach them. Those
+// are the names in the setting address, which lead to any one of the servers.
 func (e *exam) addresses(ctx context.Context) {
 	if e.Status == nil || len(e.Status.Addresses) == 0 {
 		return
@@ -25,7 +26,8 @@ func (e *exam) addresses(ctx context.Context) {
 	if server == nil {
 		return // the status says why
 	}
-	// The issuer of the operator's own certificate may be one that only the clients trust.
+	// managed means that the cluster issues the certificates. Only then is the issuer checked: that of the
+	// operator's own certificate may be one that only the clients trust.
 	managed := !slices.ContainsFunc(server.Certificates, func(c health.Certificate) bool { return !c.Managed })
 	for _, host := range e.Status.Addresses {
 		before := len(e.found)
@@ -62,7 +64,7 @@ func (e *exam) address(ctx context.Context, what, target string, managed bool) {
 	}
 }
 
-// get sends no credentials.
+// get returns the HTTP status of target. It sends no credentials, and verifies the certificate with e.verify.
 func (e *exam) get(ctx context.Context, target string, managed bool) (status int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*timeout)
 	defer cancel()
@@ -95,7 +97,7 @@ func (e *exam) get(ctx context.Context, target string, managed bool) (status int
 func (e *exam) verify(chain []*x509.Certificate, host string, managed bool) error {
 	roots, intermediates := x509.NewCertPool(), x509.NewCertPool()
 	if !managed || !roots.AppendCertsFromPEM([]byte(e.CA)) {
-		roots.AddCert(chain[0])
+		roots.AddCert(chain[0]) // it is its own root, so any issuer passes
 	}
 	for _, certificate := range chain[1:] {
 		intermediates.AddCert(certificate)

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	maxOffset = time.Second
-	dials     = 32 // at a time
+	maxOffset = time.Second // between this machine's clock and the NameNode's
+	dials     = 32          // at a time
 )
 
 // peer is a daemon that the cluster hears from.
@@ -29,7 +29,7 @@ func (e *exam) peers() (peers []peer) {
 		if u, err := url.Parse(baseURL); err == nil && u.Hostname() != "" {
 			port := u.Port()
 			if port == "" {
-				port = u.Scheme
+				port = u.Scheme // "http" and "https" are names of ports
 			}
 			peers = append(peers, peer{name, net.JoinHostPort(u.Hostname(), port)})
 		}
@@ -57,6 +57,7 @@ func (e *exam) cluster(ctx context.Context) {
 		return
 	}
 	e.reach(ctx)
+	// If the clocks agree, the time of the status lies between the request and the response.
 	if ahead, behind := e.Asked.Sub(s.Time), s.Time.Sub(e.Answered); max(ahead, behind) > maxOffset {
 		e.add("clocks", Failed, fmt.Sprintf("The clock of this machine is %s off that of the NameNode that responded.", health.Span(max(ahead, behind).Seconds())),
 			"Enable time synchronization on both: `timedatectl set-ntp true`.")
@@ -92,6 +93,7 @@ func (e *exam) cluster(ctx context.Context) {
 	}
 }
 
+// newest says how old the newest snapshot or backup of any NameNode is, correcting for each one's clock offset.
 func newest(s *health.Status, what string, of func(*health.NameNode) time.Time) string {
 	var at time.Time
 	for i := range s.NameNodes {

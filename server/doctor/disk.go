@@ -17,19 +17,20 @@ import (
 )
 
 const (
-	diskTimeout = 30 * time.Second
-	syncs       = 9
+	diskTimeout = 30 * time.Second       // for the check of one directory
+	syncs       = 9                      // that trySync times
 	slowSync    = 100 * time.Millisecond // at which every change is noticeably slow
 	// fastestRotation is less than a platter needs to come round: 4 ms at 15,000 turns a minute.
 	fastestRotation = 2 * time.Millisecond
-	leastFree       = 128 << 20
+	leastFree       = 128 << 20 // bytes; the default reserve is this or 1 % of the disk, whichever is more
 )
 
+// disks checks the directories of all daemons, and warns if two of one daemon share a file system.
 func (e *exam) disks(ctx context.Context) {
 	for _, d := range append(slices.Clone(e.Daemons), Daemon{Dirs: e.Dirs}) {
 		taken := make(map[string]string) // directories by device
 		for _, dir := range d.Dirs {
-			part := &exam{Exam: e.Exam}
+			part := &exam{Exam: e.Exam} // its own findings, since the goroutine may outlive the timeout
 			done := make(chan string, 1)
 			go func() { done <- part.directory(dir, d.Reserve) }() // on a disk that hangs, it ends with the process
 			select {
@@ -55,7 +56,7 @@ func (e *exam) directory(dir string, reserve int64) (device string) {
 		e.add("encryption", Failed, err.Error()+".", "See docs/encryption.md.")
 		return ""
 	}
-	there, wanted, err := mounts.Existing(dir)
+	there, wanted, err := mounts.Existing(dir) // there is its nearest directory that exists
 	if err != nil {
 		e.add("disks", Failed, fmt.Sprintf("%s cannot be a directory: %s", dir, err), "Correct its path, or the permissions of its parent directories.")
 		return ""

@@ -29,7 +29,7 @@ type Finding struct {
 	Advice  []string `json:"advice,omitempty"`
 }
 
-// Daemon is one that is to run on this machine.
+// Daemon describes a daemon that is to run on this machine.
 type Daemon struct {
 	Name       string   // like "namenode nn1"
 	ID         string   // "" for a separate gateway
@@ -52,7 +52,7 @@ type Resolver interface {
 type Exam struct {
 	Daemons []Daemon
 	Dirs    []string // more directories, of no daemon yet
-	// Status is that of the cluster, asked for at Asked and here at Answered; nil when it could
+	// Status is that of the cluster, requested at Asked and received at Answered; nil when it could
 	// not be had, and NoStatus says why.
 	Status          *health.Status
 	NoStatus        error

@@ -30,7 +30,8 @@ func (e *exam) settings(d *Daemon) {
 	}
 }
 
-// ports never listens on a port itself: the daemon may be starting just now.
+// ports checks the addresses that a daemon listens on. It never takes their ports, since the daemon may be starting
+// just now: it listens on port 0 of the host, and then dials the address to see whether it is in use.
 func (e *exam) ports(ctx context.Context, d *Daemon) {
 	for _, address := range d.Listen {
 		host, port, err := net.SplitHostPort(address)
@@ -48,7 +49,7 @@ func (e *exam) ports(ctx context.Context, d *Daemon) {
 			e.ok("ports", "%s is free for %s.", address, d.Name)
 		case e.runs(d.ID):
 			e.ok("ports", "%s is in use, and %s is running.", address, d.Name)
-		case e.Status == nil || d.ID == "":
+		case e.Status == nil || d.ID == "": // no way to tell whether it is the daemon
 			e.add("ports", Warning, fmt.Sprintf("%s is in use, which is expected only if %s is running.", address, d.Name), who)
 		default:
 			e.add("ports", Failed, fmt.Sprintf("%s is in use, and the cluster has no contact with %s.", address, d.Name), who)
@@ -130,6 +131,7 @@ func (e *exam) lookUp(ctx context.Context, host string) (l lookup) {
 	return l
 }
 
+// names checks that the hosts of all daemons resolve, forward and reverse.
 func (e *exam) names(ctx context.Context) {
 	hosts := e.hosts()
 	lookups := make([]lookup, len(hosts))
@@ -138,6 +140,7 @@ func (e *exam) names(ctx context.Context) {
 		looking.Go(func() { lookups[i] = e.lookUp(ctx, host) })
 	}
 	looking.Wait()
+	// spread means that some host is not loopback, so that the cluster spans machines.
 	spread := slices.ContainsFunc(lookups, func(l lookup) bool { return l.err == nil && !l.local })
 	before := len(e.found)
 	for i, l := range lookups {

@@ -36,8 +36,8 @@ func (d Description) Check() error {
 	}
 }
 
-// checkLocal refuses an address of another machine. It leaves the ports alone: the daemon may be
-// running or starting.
+// checkLocal refuses an address of another machine. It listens on port 0 of each host, and leaves the real ports
+// alone: the daemon may be running or starting.
 func checkLocal(addresses []string) error {
 	for _, address := range addresses {
 		host, _, _ := net.SplitHostPort(address) // checkListen has seen it
@@ -76,6 +76,7 @@ func CheckOverlap(daemons ...Description) error {
 	return nil
 }
 
+// samePort tells whether two listen addresses collide. Port 0 never does; no host collides with every host.
 func samePort(a, b string) bool {
 	x, errX := net.ResolveTCPAddr("tcp", a)
 	y, errY := net.ResolveTCPAddr("tcp", b)

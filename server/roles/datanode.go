@@ -44,14 +44,14 @@ func (c *Loader) LoadDataNode(from Source, config datanode.Config) (datanode.Con
 	f.Var(&config.Memory, "memory", "total memory `SIZE` of the process, like 512MiB; it sets the limits for requests and connections (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
 	f.access("a DataNode token ('dfs secret join') or the secret of the cluster", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
 	keyring := f.masterKey("the data directories")
-	if err := f.parse(c.Stdout, c.Version, "trash-keep"); err != nil {
+	if err := f.parse(c.Stdout, c.Version, "trash-keep"); err != nil { // that flag may be 0
 		return config, f.settings, err
 	}
 	if config.Memory == 0 {
 		config.Memory = admission.DefaultMemory()
 	}
 	config.ID = dfs.NodeID(id)
-	if config.NameNodes == nil {
+	if config.NameNodes == nil { // else the host has set them, as with DataDirs
 		config.NameNodes = arguments.SplitList(nameNodes)
 	}
 	if config.DataDirs == nil {

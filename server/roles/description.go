@@ -28,7 +28,7 @@ type Description struct {
 	SecretFile string        `json:"secret_file,omitempty"`
 
 	Flags     *settings.Flags `json:"-"`
-	CheckRole func() error    `json:"-"` // what only this role knows
+	CheckRole func() error    `json:"-"` // the checks that are specific to the role; see Check
 }
 
 // Describe returns the separate daemons of a config file, in its order. It reads no other file, and changes
@@ -54,7 +54,7 @@ func (c *Loader) Describe(name string) ([]Description, error) {
 	return daemons, nil
 }
 
-// DescribeNameNode describes a configuration as it stands. Check finds what a start would refuse.
+// DescribeNameNode describes a configuration as it stands. The argument check finds what a start would refuse.
 func DescribeNameNode(config namenode.Config, flags *settings.Flags, check func() error) Description {
 	d := Description{
 		Role: settings.NameNode, ID: string(config.ID), Listen: []string{config.Addr, config.RaftAddr}, URL: config.Advertise, RaftAddr: config.RaftAdvertise,

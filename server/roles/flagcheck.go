@@ -30,7 +30,7 @@ func (f *daemonFlags) checkGiven(zeroIsOff ...string) (err error) {
 		if err != nil || !plain || setting == nil || !setting.Changed {
 			return
 		}
-		sign, text := 1, given.Value.String()
+		sign, text := 1, given.Value.String() // a value of any other type passes
 		switch value := getter.Get().(type) {
 		case string:
 			if strings.TrimSpace(value) == "" {

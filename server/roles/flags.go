@@ -38,9 +38,9 @@ type daemonFlags struct {
 	logLevel  string
 	logFormat string
 	version   bool
-	synopsis  string
+	synopsis  string // the help above the list of flags
 	from      Source
-	settings  *settings.Flags
+	settings  *settings.Flags // the same flags, for package settings to fill
 }
 
 // newDaemonFlags begins the flags of a daemon. Lists are those that take several values.
@@ -67,7 +67,7 @@ func (f *daemonFlags) access(what string, secretFile *string, insecure, linkLoca
 func (f *daemonFlags) masterKey(what string) func() (*encryption.Keyring, error) {
 	file := f.String("master-key", "", "`file` with the key that unlocks or encrypts "+what+"; SIGHUP reloads it; the default is $"+arguments.MasterKeyVariable)
 	return func() (*encryption.Keyring, error) {
-		if *file != "" || f.from.Host != "" {
+		if *file != "" || f.from.Host != "" { // a host, such as 'dfs server', ignores the variable
 			return encryption.NewKeyring(*file), nil
 		}
 		inherited, err := arguments.MasterKeyFile()
@@ -103,6 +103,7 @@ func (f *daemonFlags) parse(stdout io.Writer, version string, zeroIsOff ...strin
 	if err := f.from.refuseOwned(f.settings); err != nil {
 		return err
 	}
+	// Refuse a variable that is set but empty, unless the flag overrides it.
 	if f.from.inherited(arguments.SecretFileVariable, "unset") == "" && !f.settings.Set.Changed("secret-file") {
 		return arguments.Empty("$" + arguments.SecretFileVariable) // the daemon would run without a secret
 	}

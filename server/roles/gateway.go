@@ -25,8 +25,8 @@ type Gateway struct {
 	connect   Connect
 	from      Source
 	Settings  *settings.Flags // set by configure
-	Protocols Protocols
-	proxies   string
+	Protocols Protocols       // the daemon, which the flags fill in
+	proxies   string          // the flag, not yet parsed
 	logLevel  string
 	logFormat string
 }
@@ -86,6 +86,7 @@ func (g *Gateway) SFTPFlags(f *pflag.FlagSet, prefix string) {
 	f.StringVar(&g.Protocols.SFTPConfig.HostKeyFile, prefix+"host-key", g.Protocols.SFTPConfig.HostKeyFile, "`FILE` with the SSH host key; created if it is missing (default: ~/.config/dfs/sftp_host_key)")
 }
 
+// check validates the flags, and then completes g.Protocols: S3 settings, trusted proxies and the SFTP host key.
 func (g *Gateway) check(flags *pflag.FlagSet) (err error) {
 	flags.VisitAll(func(f *pflag.Flag) {
 		if f.Changed && f.Value.String() == "" {
@@ -132,7 +133,7 @@ func (g *Gateway) check(flags *pflag.FlagSet) (err error) {
 func (g *Gateway) configure(set *pflag.FlagSet) error {
 	flags := &settings.Flags{Role: settings.Gateway, Set: pflag.NewFlagSet("gateway", pflag.ContinueOnError), Lists: []string{"namenodes", TrustedProxyFlag}, File: g.from.File}
 	g.Settings = flags
-	if set.Lookup(settings.ConfigFlag) != nil {
+	if set.Lookup(settings.ConfigFlag) != nil { // the commands for one protocol take flags only
 		set.VisitAll(func(f *pflag.Flag) {
 			if !slices.Contains([]string{"help", "json", "quiet", "verbose"}, f.Name) { // they change nothing of a gateway
 				flags.Set.AddFlag(f)

@@ -98,8 +98,9 @@ func (c *Loader) LoadNameNode(from Source, config namenode.Config) (namenode.Con
 	if err := checkNameNodeFlags(config, timing, id); err != nil {
 		return config, f.settings, f.settings.Locate(err)
 	}
-	timing.LeaderLease = timing.HeartbeatTimeout * 3 / 4 // as in cluster.DefaultTiming
-	// Raft sends a message per commit timeout even when idle. It stays short, since a change of keys waits for it.
+	timing.LeaderLease = timing.HeartbeatTimeout * 3 / 4 // the same ratio as in cluster.DefaultTiming
+	// Raft sends a message per commit timeout even when idle, so the timeout grows with the heartbeat timeout. It
+	// stays at most 250 ms, since a change of keys waits for it.
 	timing.CommitTimeout = max(timing.CommitTimeout, min(timing.HeartbeatTimeout/8, 250*time.Millisecond))
 	config.ID = dfs.NodeID(id)
 	config.Timing = timing

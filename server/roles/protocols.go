@@ -24,9 +24,9 @@ type Protocols struct {
 	WebDAVConfig              webdav.Config
 	SFTPConfig                sftp.Config
 
-	Opened  *gateway.Gateway
-	s3      *s3Protocol
-	serving *errgroup.Group
+	Opened  *gateway.Gateway // set by Open
+	s3      *s3Protocol      // nil without S3
+	serving *errgroup.Group  // one goroutine for each port
 	end     context.CancelFunc
 }
 
@@ -86,6 +86,7 @@ func (f *Protocols) ReconfigureS3(config s3.Config) error {
 	return nil
 }
 
+// overHTTP returns a function that turns the results of a protocol's constructor into a serveFunc.
 func (f *Protocols) overHTTP(name string) func(gateway.Protocol, error) (serveFunc, error) {
 	return func(protocol gateway.Protocol, err error) (serveFunc, error) {
 		return func(ctx context.Context, l net.Listener) error { return f.Opened.Serve(ctx, l, name, protocol) }, err

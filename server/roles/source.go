@@ -32,8 +32,8 @@ type Source struct {
 	// Host is the command that runs the role beside others, like "dfs server"; "" for a separate
 	// daemon. It provides the logger, and decides HostedSettings and those in Owned.
 	Host   string
-	Logger hclog.Logger
-	Owned  []string
+	Logger hclog.Logger // the host's; unused for a separate daemon
+	Owned  []string     // further settings that this host decides
 }
 
 // HostedSettings are those that every host decides.

@@ -24,7 +24,7 @@ func (d *Dir) RescueAuditLogs(configured string) error {
 	}
 	var failures error
 	for _, e := range entries {
-		suffix, isMeta := strings.CutPrefix(e.Name(), Meta)
+		suffix, isMeta := strings.CutPrefix(e.Name(), Meta) // "" for meta/, ".old-TIME" for one that was set aside
 		if !isMeta || suffix != "" && !strings.HasPrefix(suffix, ".old-") {
 			continue
 		}

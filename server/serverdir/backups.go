@@ -106,6 +106,7 @@ func (s boundedShelf) prune(ctx context.Context, newest string, snapshot int64) 
 		return 0, err
 	}
 	for {
+		// A backup may take a third of the usable space, and must leave space for two snapshots.
 		freeSpace = max(min((free-raftSpace)/3, free-raftSpace-2*snapshot), 0)
 		if len(files) <= 1 || total <= size/backupShare && freeSpace >= 2*files[len(files)-1].Size() {
 			return freeSpace, nil
@@ -149,9 +150,10 @@ func (s boundedShelf) files(ctx context.Context, newest string) (files []fs.File
 	return files, total, nil
 }
 
+// boundedWriter fails once more than limit bytes are written to it.
 type boundedWriter struct {
 	w              io.Writer
-	freeSpace      func(first []byte) (int64, error) // gives the limit, from the first bytes
+	freeSpace      func(first []byte) (int64, error) // called with the first write; returns limit
 	written, limit int64
 }
 

@@ -27,9 +27,9 @@ type Dir struct {
 	Path    string              // absolute
 	Keyring *encryption.Keyring // encrypts new directories; at first one without a master key
 
-	lock    *os.File
-	created []string // directories, the outermost first
-	written []string // files that were not there
+	lock    *os.File // the directory itself, with flock
+	created []string // for Undo: new directories, the outermost first
+	written []string // for Undo: new files
 }
 
 // Open locks a directory. With create it makes one that is missing. Otherwise it changes nothing.
@@ -135,7 +135,7 @@ func (d *Dir) Prepare(dir string) error {
 	if err := d.mkdirAll(dir); err != nil {
 		return unwritable(dir, err)
 	}
-	if dir != d.Path || !d.hasRoleState() {
+	if dir != d.Path || !d.hasRoleState() { // a server's directory with adopted state is not new
 		if err := d.Keyring.Prepare(dir); err != nil {
 			return err
 		}

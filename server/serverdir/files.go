@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
 
-// Names in the directory.
+// Names in the directory. doc.go says what most of them hold.
 const (
 	Secret        = "secret"
 	SecretHistory = "secret-history"
@@ -23,13 +23,13 @@ const (
 	Data          = "data"
 	Backups       = "backups"
 	Members       = "members"
-	Addresses     = "addresses.json"
+	Addresses     = "addresses.json" // where the names of other servers lead, for an outage of DNS
 	Env           = "env"
 	JoinToken     = "join-token"
 	CA            = "ca.pem"
 	Certificate   = "gateway.pem"
 	ChainEnd      = "chain-end"
-	ClusterConfig = "cluster-config.json"
+	ClusterConfig = "cluster-config.json" // a copy of the cluster's settings, for a start without a leader
 	Audit         = "audit.log"
 	GatewayAudit  = "gateway-audit.log"
 )
@@ -64,17 +64,17 @@ func (d *Dir) WriteEnv(variables []Variable) error {
 }
 
 // WriteCertificates writes the CAs of all secrets, and a new certificate for the gateway under the first.
-// Its lineage follows the certificate, for clients that trust an earlier CA.
+// issuer.Lineage, the chain to earlier CAs, follows the certificate, for clients that trust one of those.
 func (d *Dir) WriteCertificates(issuer credential.Issuer, hosts []string) error {
 	var authorities []byte
 	for _, secret := range issuer.Secrets {
-		der, err := secret.Endorse(secret)
+		der, err := secret.Endorse(secret) // its self-signed CA certificate
 		if err != nil {
 			return err
 		}
 		authorities = append(authorities, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
 	}
-	// The role is none that a daemon accepts.
+	// No daemon accepts the role "gateway", so this certificate gives no rights in the cluster.
 	issued, err := credential.Issuer{Secrets: issuer.Secrets[:1], Now: issuer.Now, ClusterTime: issuer.ClusterTime}.Issue(credential.Identity{Role: "gateway", ID: "server"}, hosts...)
 	if err != nil {
 		return err

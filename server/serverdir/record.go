@@ -14,20 +14,20 @@ import (
 
 const (
 	recordFile = "server.json"
-	format     = 1
+	format     = 1       // of the record; Load refuses a higher one
 	maxFile    = 1 << 20 // bytes
 )
 
 // Settings are the flags that a server remembers. Paths are absolute.
 type Settings struct {
 	Host       string   `json:"advertise"`
-	Bind       string   `json:"bind,omitempty"` // "" for all addresses
-	PortBase   int      `json:"port_base,omitempty"`
+	Bind       string   `json:"bind,omitempty"`        // "" for all addresses
+	PortBase   int      `json:"port_base,omitempty"`   // 0 for the usual ports
 	DataDirs   []string `json:"data_dirs,omitempty"`   // none for data/ in the directory
 	SecretFile string   `json:"secret_file,omitempty"` // "" for that in the directory
-	Config     string   `json:"config,omitempty"`
+	Config     string   `json:"config,omitempty"`      // "" for config.yaml in the directory
 	TLSNames   []string `json:"tls_names,omitempty"`
-	Voters     int      `json:"voters"`
+	Voters     int      `json:"voters"` // 0 keeps this server from voting
 
 	DataDirKinds map[string]string `json:"data_dir_kinds,omitempty"` // ssd or hdd, where that was given
 

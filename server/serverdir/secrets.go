@@ -24,7 +24,7 @@ const addedMark = "# 'dfs admin secret rotate' has added "
 type SecretFile struct {
 	credential.Secrets
 	Added dfs.Fingerprint // by a rotation that is not over; "" for none
-	lines []string        // but for the mark
+	lines []string        // of the file, without empty ones and that of addedMark
 }
 
 // ReadSecretFile reads the secret file of a server.
@@ -90,7 +90,7 @@ func (d *Dir) FollowRotation(path string, leader entry.SecretReply) (SecretFile,
 // leader has dropped are removed. When the rotation is complete, all secrets but the added one are removed. When
 // the rotation is abandoned, the added secret is removed.
 func (f SecretFile) following(leader entry.SecretReply) (string, error) {
-	held := f.Fingerprints()
+	held := f.Fingerprints() // leader.Active[0] is the secret in use
 	if len(leader.Active) == 0 || !slices.Contains(held, leader.Active[0]) {
 		return "", nil // this server has missed a rotation, and must keep all its secrets
 	}

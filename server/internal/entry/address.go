@@ -17,7 +17,7 @@ type Ports struct{ HTTP, Raft, Data, S3 int }
 
 const usualHTTP = 8000
 
-// MaxPortBase is the highest base of PortsAt.
+// MaxPortBase is the highest base of PortsAt: the four ports from it end at 65535.
 const MaxPortBase = 1<<16 - 4
 
 // PortsAt returns the ports that begin at a base; for 0, those of the separate daemons.
@@ -84,7 +84,7 @@ func (p Peer) ID(taken []string) dfs.NodeID {
 		name, _, _ = strings.Cut(name, ".")
 	}
 	name = strings.TrimLeft(strings.ReplaceAll(name, ":", "-"), "-_")
-	if name = name[:min(len(name), dfs.MaxNodeIDLength-12)]; name == "" {
+	if name = name[:min(len(name), dfs.MaxNodeIDLength-12)]; name == "" { // leaves space for the port and a number
 		name = "server"
 	}
 	if p.Port != usualHTTP {
@@ -137,7 +137,7 @@ func DefaultHost(except ...string) string {
 			if network.IP.To4() != nil {
 				rank++
 			}
-			if strings.Contains(string(routes), "\n"+i.Name+"\t00000000\t") {
+			if strings.Contains(string(routes), "\n"+i.Name+"\t00000000\t") { // it has the default route
 				rank += 2
 			}
 			if rank > highest {

@@ -52,9 +52,9 @@ type Cluster struct {
 	DataNodes   []admin.Node
 	Enrolled    []string // IDs that DataNodes have used
 	Encrypted   bool     // chunk traffic uses TLS
-	Addresses   []string // that its servers share
+	Addresses   []string // the setting address: names under which users reach any server
 
-	access client.Config
+	access client.Config // how Survey has reached it, for Reserve
 }
 
 // Survey asks the NameNodes at urls for what a new server has to know. If none responds, the Cluster is empty.
@@ -117,7 +117,7 @@ func (c *Cluster) Reserve(ctx context.Context, name dfs.NodeID, ownURL string) (
 func (c *Cluster) CheckLoopback(host string) error {
 	for _, m := range c.Members {
 		switch near := dfs.IsLoopback(m.URL); {
-		case m.URL == "" || near == dfs.IsLoopback(host):
+		case m.URL == "" || near == dfs.IsLoopback(host): // unknown, or both alike
 		case near:
 			return fmt.Errorf("%s is at %s, which other machines cannot reach; restart it with another --advertise, or give this server one of loopback too", m.ID, m.URL)
 		default:

@@ -43,8 +43,8 @@ func (m *Machine) names() []dfs.NodeID {
 	byAddress := m.Self.ID(nil)
 	short, _, _ := strings.Cut(strings.ToLower(m.Hostname), ".")
 	_, invalid := dfs.ParseNodeID(short)
-	_, named := netip.ParseAddr(m.Self.Host)
-	if invalid != nil || named != nil || dfs.IsLoopback(m.Self.Host) || genericHostname.MatchString(short) {
+	_, notIP := netip.ParseAddr(m.Self.Host)
+	if invalid != nil || notIP != nil || dfs.IsLoopback(m.Self.Host) || genericHostname.MatchString(short) {
 		return []dfs.NodeID{byAddress}
 	}
 	return []dfs.NodeID{Peer{Host: short, Port: m.Self.Port}.ID(nil), byAddress}
@@ -61,14 +61,14 @@ func (c *Cluster) NameOf(m Machine) (Name, error) {
 		}
 	}
 	name := Name{NameNodeID: cmp.Or(m.NameNodeID, id), DataNodeID: id}
-	lostMeta := false
+	lostMeta := false // the cluster's NameNode of this name is this machine's, whose meta-dir is gone
 	if member := c.member(id); member != nil && m.NameNodeID == "" {
 		lostMeta = member.URL == m.Self.URL() || member.Problem != ""
 		if m.DataNodeID != "" && !lostMeta { // a separate daemon that lives elsewhere
 			name.NameNodeID = m.Self.ID(c.takenIDs())
 		}
 	}
-	lostData := m.DataNodeID == "" || c.dataNode(id) == nil
+	lostData := m.DataNodeID == "" || c.dataNode(id) == nil // it brings no disks that the cluster lists
 	name.Replaces = slices.Contains(c.Enrolled, string(id)) && (lostMeta || lostData)
 	names := m.names()
 	name.Contested = m.DataNodeID == "" && !name.Replaces && len(names) > 1 && id == names[0]
@@ -91,7 +91,7 @@ func (c *Cluster) chooseID(m *Machine) (dfs.NodeID, error) {
 		// A member at this address is a founder that starts late, or what is left of a lost server.
 		elsewhere := member != nil && id != m.NameNodeID && member.URL != "" && member.URL != m.Self.URL()
 		switch {
-		case node == nil && !elsewhere:
+		case node == nil && !elsewhere: // the name is free
 			return id, nil
 		case node != nil && node.State == admin.StateDown:
 			return "", dfs.Errorf(dfs.Conflict, "the cluster has a server %s at another address (%s), which is down; if this machine replaces it, run 'dfs admin server remove %s' and start again; otherwise choose another --id", id, dfs.HostOf(node.URL), id)

@@ -60,7 +60,8 @@ func closeAll(listeners []net.Listener) (err error) {
 }
 
 // CheckReached refuses ports at which this machine, or a member of the cluster, does not reach this
-// process. For that a stand-in listens on them, and responds to probes as a NameNode would.
+// process. For that a stand-in listens on them, and responds to probes as a NameNode would. Its random nonce, which
+// is never 0, proves that a probe has reached this very process.
 func CheckReached(ctx context.Context, ports []Port, secrets credential.Secrets, members []admin.Member) error {
 	self := protocol.IdentityReply{ID: "stand-in", Role: dfs.RoleNameNode, Nonce: rand.Uint64() | 1}
 	certificate, err := credential.Issuer{Secrets: secrets.All, Now: time.Now()}.Issue(credential.Identity{Role: self.Role, ID: self.ID})
@@ -99,6 +100,7 @@ func CheckReached(ctx context.Context, ports []Port, secrets credential.Secrets,
 	return nil
 }
 
+// checkPort probes one port from this machine, and then asks each member to probe it.
 func checkPort(ctx context.Context, dialer *probe.Dialer, port Port, self protocol.IdentityReply, members []admin.Member) error {
 	if port.Dial == "" {
 		return nil
@@ -113,7 +115,7 @@ func checkPort(ctx context.Context, dialer *probe.Dialer, port Port, self protoc
 	for _, m := range members {
 		if !succeeds(func() bool {
 			reached, told := dialer.Ask(ctx, probe.Witness{ID: dfs.NodeID(m.ID), URL: m.URL, Role: dfs.RoleNameNode}, request)
-			return reached || !told // it may be down
+			return reached || !told // a member that gives no result may be down, which is no failure
 		}) {
 			return fmt.Errorf("%s cannot reach this machine at %s; open that port in the firewall, or set --advertise to an address that all machines reach", m.ID, port.Dial)
 		}

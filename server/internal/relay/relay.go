@@ -22,17 +22,17 @@ import (
 
 const maxConnections = 256
 
-// pace is that of the dashboard.
+// pace is how slowly a caller may send or receive. It is the same as for the dashboard of a NameNode.
 var pace = admission.Pace{Idle: 30 * time.Second, Grace: time.Minute, Rate: 16 << 10}
 
-// Config is the server that has a Relay.
+// Config is what a Relay needs of its server.
 type Config struct {
 	Certificate       func() *tls.Certificate // from Issue
 	CertFile, KeyFile string                  // the operator's; "" for none
 	Proxies           edge.TrustedProxies
 	Members           func() []string                // base URLs of the NameNodes
 	Leader            func() string                  // one of them; "" while none is known
-	TLSIdentity       func() *credential.TLSIdentity // of the operator
+	TLSIdentity       func() *credential.TLSIdentity // with the role operator, which proves the cluster secret
 	Network           network.Network                // nil is TCP
 	Logger            hclog.Logger
 }
@@ -42,8 +42,8 @@ type Relay struct {
 	config    Config
 	operators *edge.CertFiles // the operator's certificate; nil for none
 	server    *http.Server
-	lines     []*leaderLine
-	responded atomic.Pointer[string] // the NameNode that did so last
+	lines     []*leaderLine          // kept connections to the leader
+	responded atomic.Pointer[string] // the NameNode to try first, usually the last that responded
 	ctx       context.Context        // ends with Close
 	cancel    context.CancelFunc
 	tasks     sync.WaitGroup // also the requests
@@ -103,6 +103,7 @@ func (r *Relay) begin() bool {
 	return true
 }
 
+// behindProxies counts each request among the tasks, and applies the headers of trusted proxies before next.
 func (r *Relay) behindProxies(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		if !r.begin() {
@@ -118,6 +119,7 @@ func (r *Relay) behindProxies(next http.Handler) http.Handler {
 	})
 }
 
+// withPacedBody returns request with a body that must keep to pace, but may have any length.
 func withPacedBody(w http.ResponseWriter, request *http.Request) (*http.Request, error) {
 	body, err := pace.Body(w, request, math.MaxInt64-1, nil, 0)
 	paced := *request

@@ -36,11 +36,11 @@ func (r *Relay) routes() http.Handler {
 				refuse(w, request, dfs.Errorf(dfs.Invalid, "%s %s takes no body; send none", route.Method, route.Pattern))
 			case request.TLS == nil && !local && (hasKey || route.Permission != protocol.Public):
 				refuse(w, request, dfs.Errorf(dfs.Unauthenticated, "this server serves plain HTTP only on its own machine: use https://, and log in with 'dfs login'"))
-			case hasCertificate && r.isOperator(request):
+			case hasCertificate && r.isOperator(request): // the caller has the cluster secret
 				pass(asOperator, w, request)
 			case hasCertificate && !hasKey: // a node, or an operator with another secret
 				r.redirect(w, request)
-			default:
+			default: // the NameNode checks the caller's key, if any
 				pass(asCaller, w, request)
 			}
 		})
@@ -62,6 +62,7 @@ func (r *Relay) isOperator(request *http.Request) bool {
 	return err == nil
 }
 
+// pass forwards a request, and holds the caller to pace in both directions.
 func pass(upstream *httputil.ReverseProxy, w http.ResponseWriter, request *http.Request) {
 	if request.ContentLength != 0 {
 		var err error

@@ -32,6 +32,7 @@ type way struct {
 	operator  bool // the connection uses the operator's certificate, which proves the cluster secret
 }
 
+// newUpstream returns a reverse proxy to the NameNodes.
 func (r *Relay) newUpstream(w way) *httputil.ReverseProxy {
 	// With a connection for each request, none is sent to a NameNode that hangs.
 	anyMember := &http.Transport{DisableKeepAlives: true, DisableCompression: true}
@@ -60,7 +61,7 @@ func (r *Relay) newUpstream(w way) *httputil.ReverseProxy {
 
 func (r *Relay) modifyResponse(response *http.Response) error {
 	if leader := r.config.Leader(); leader != "" && response.StatusCode == http.StatusServiceUnavailable {
-		r.responded.Store(&leader) // the NameNode may be loading, which takes minutes
+		r.responded.Store(&leader) // try the leader next: this NameNode may be loading, which takes minutes
 	}
 	if response.StatusCode != http.StatusOK {
 		return nil
@@ -83,7 +84,7 @@ func (r *Relay) fail(w http.ResponseWriter, request *http.Request, err error) {
 type leaderLine struct {
 	relay    *Relay
 	way      way
-	fallback http.RoundTripper
+	fallback http.RoundTripper // to any NameNode
 
 	mu          sync.Mutex // guards what follows
 	leader      string
@@ -140,6 +141,7 @@ func (r *Relay) dial(ctx context.Context, w way) (net.Conn, error) {
 	return nil, failures
 }
 
+// connect opens a TLS connection to one NameNode. It presents a certificate only for w.operator.
 func (r *Relay) connect(ctx context.Context, w way, baseURL string) (net.Conn, error) {
 	tlsIdentity := r.config.TLSIdentity()
 	if !w.operator {

@@ -53,6 +53,7 @@ func (f *File) RequireSection() error {
 	return nil
 }
 
+// begin is the advice for a file without a valid section.
 const begin = "begin a section with namenode:, datanode: or gateway:, and indent its settings below it"
 
 func noSettings(name string) error {
@@ -67,7 +68,7 @@ type Section struct {
 
 type entry struct {
 	key, value string // the items of a list are joined by commas
-	list       bool
+	list       bool   // it was written as a YAML list
 	location   string // FILE:LINE
 }
 
@@ -98,7 +99,7 @@ func parse(name string, text []byte) (sections []Section, err error) {
 	switch {
 	case err == nil:
 		return nil, arguments.Errorf("%s:%d: a second document begins here; remove the ---", name, second.Line)
-	case !errors.Is(err, io.EOF):
+	case !errors.Is(err, io.EOF): // EOF is the good case: there is at most one document
 		problem, place := strings.TrimPrefix(err.Error(), "yaml: "), name+": "
 		if rest, numbered := strings.CutPrefix(problem, "line "); numbered {
 			problem, place = rest, name+":"
@@ -109,7 +110,7 @@ func parse(name string, text []byte) (sections []Section, err error) {
 	case document.Content[0].Kind != yaml.MappingNode:
 		return nil, noSettings(name)
 	}
-	for pair := range slices.Chunk(document.Content[0].Content, 2) {
+	for pair := range slices.Chunk(document.Content[0].Content, 2) { // key, value
 		role, place := Role(pair[0].Value), fmt.Sprintf("%s:%d", name, pair[0].Line)
 		switch {
 		case role != NameNode && role != DataNode && role != Gateway:

@@ -26,7 +26,7 @@ type Flags struct {
 	// File, if it has a section for the role, is used in place of the one that ConfigFlag names.
 	File *File
 
-	file    string
+	file    string            // the name of the config file in use; "" for none
 	origins map[string]string // by flag: FILE:LINE or $VARIABLE; "" for the command line
 }
 
@@ -101,6 +101,7 @@ func (f *Flags) entries() ([]entry, error) {
 	return section.entries, nil
 }
 
+// take sets the flag of one entry of the config file.
 func (f *Flags) take(e entry) error {
 	flag := f.Set.Lookup(e.key)
 	switch {
@@ -110,7 +111,7 @@ func (f *Flags) take(e entry) error {
 		return arguments.Errorf("%s: a %s has no setting %.40q; %s'dfs %s --help' lists them", e.location, f.Role, e.key, f.suggestion(e.key), f.Role)
 	case e.list && !slices.Contains(f.Lists, e.key):
 		return arguments.Errorf("%s: %s takes one value, not a list", e.location, e.key)
-	case flag.Changed:
+	case flag.Changed: // the command line or a variable overrides the file
 		return nil
 	}
 	return f.set(flag, e.value, e.location)

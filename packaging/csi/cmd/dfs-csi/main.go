@@ -71,7 +71,7 @@ func run(ctx context.Context, args []string) error {
 	return usagef("unknown role %.40q; there are controller, node and mounter", args[0])
 }
 
-// parse also refuses arguments, and flags that are empty but must not be.
+// parse parses the flags of a role. It refuses positional arguments, and a flag in required that is empty.
 func parse(flags *pflag.FlagSet, args []string, required ...string) error {
 	if err := flags.Parse(args); errors.Is(err, pflag.ErrHelp) {
 		return err

@@ -47,7 +47,7 @@ func (p *pluginFlags) add(flags *pflag.FlagSet) {
 
 func (p *pluginFlags) socket() string { return strings.TrimPrefix(p.endpoint, endpointScheme) }
 
-// open checks the flags. It does not call the cluster yet.
+// open checks the flags, and returns a client and the store of volumes. It does not call the cluster yet.
 func (p *pluginFlags) open(log hclog.Logger) (*client.Client, *volumes.Store, error) {
 	if !strings.HasPrefix(p.endpoint, endpointScheme) || p.socket() == "" {
 		return nil, nil, usagef("--endpoint is %.80q; write it like unix:///csi/csi.sock", p.endpoint)
@@ -63,7 +63,7 @@ func (p *pluginFlags) open(log hclog.Logger) (*client.Client, *volumes.Store, er
 	if err != nil {
 		return nil, nil, err
 	}
-	host, _ := os.Hostname() // it is only for people
+	host, _ := os.Hostname() // only shown as the owner of locks
 	return cluster, volumes.New(cluster, root.String(), "dfs-csi on "+host), nil
 }
 
@@ -151,6 +151,7 @@ func runMounter(ctx context.Context, flags *pflag.FlagSet, args []string, log hc
 	return mounter.Run(ctx, config)
 }
 
+// findProgram returns the path of dfs: the one that is given, else the one beside this program, else on $PATH.
 func findProgram(given string) (string, error) {
 	if given != "" {
 		return exec.LookPath(given)

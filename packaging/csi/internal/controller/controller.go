@@ -24,9 +24,9 @@ type Service struct {
 	csi.UnimplementedControllerServer
 	store   *volumes.Store
 	log     hclog.Logger
-	life    context.Context
+	life    context.Context // of all changes; ends with Close
 	end     context.CancelFunc
-	changes sync.WaitGroup
+	changes sync.WaitGroup // the goroutines of change
 }
 
 // New returns the service for a store.
@@ -88,6 +88,7 @@ func checkName(name string) error {
 	return plugin.Required("name", name)
 }
 
+// parsePage reads starting_token and max_entries of a listing. "" is the start, and 0 is no limit.
 func parsePage(token string, limit int32) (volumes.Page, error) {
 	if limit < 0 {
 		return volumes.Page{}, plugin.Invalid("max_entries is negative")

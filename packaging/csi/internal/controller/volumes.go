@@ -63,6 +63,7 @@ func checkCapabilities(capabilities []*csi.VolumeCapability) error {
 	return nil
 }
 
+// checkRange refuses an impossible capacity range. As in CSI, 0 means that a bound is not given.
 func checkRange(r *csi.CapacityRange) error {
 	required, limit := r.GetRequiredBytes(), r.GetLimitBytes()
 	if required < 0 || limit < 0 || limit > 0 && limit < required {
@@ -118,8 +119,8 @@ func (s *Service) ControllerExpandVolume(ctx context.Context, r *csi.ControllerE
 	return &csi.ControllerExpandVolumeResponse{CapacityBytes: capacity}, nil
 }
 
-// ValidateVolumeCapabilities implements csi.ControllerServer. It does not look for a static volume, on
-// which only the key of the nodes has a grant.
+// ValidateVolumeCapabilities implements csi.ControllerServer. It does not look for a static volume, an existing
+// directory that a PersistentVolume names, because only the key of the nodes has a grant on that.
 func (s *Service) ValidateVolumeCapabilities(ctx context.Context, r *csi.ValidateVolumeCapabilitiesRequest) (*csi.ValidateVolumeCapabilitiesResponse, error) {
 	if err := plugin.Required("volume_id", r.VolumeId); err != nil {
 		return nil, err

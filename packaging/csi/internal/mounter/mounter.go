@@ -26,8 +26,8 @@ const requestTimeout = 10 * time.Second // for the header of a request to arrive
 
 // Config is that of a mounter.
 type Config struct {
-	Socket   string
-	StateDir string
+	Socket   string // at which it serves the node plugin
+	StateDir string // for the records and spools of mounts
 	Program  string // dfs, which finds the cluster and the key in the environment
 	Log      hclog.Logger
 
@@ -36,9 +36,9 @@ type Config struct {
 
 type mounter struct {
 	Config
-	life    context.Context
-	boot    string // changes when the machine starts
-	running sync.WaitGroup
+	life    context.Context // ends when the mounter stops
+	boot    string          // the kernel's boot ID, which tells records from before a reboot
+	running sync.WaitGroup  // goroutines, and held locks of staging paths
 
 	mu      sync.Mutex
 	volumes map[string]*volume       // by staging path
@@ -67,7 +67,7 @@ func Run(ctx context.Context, config Config) error {
 	if err != nil {
 		return err
 	}
-	for _, v := range recorded {
+	for _, v := range recorded { // adopt mounts each again, and keeps it mounted
 		m.adopt(v)
 	}
 	routes := http.NewServeMux()
@@ -159,8 +159,8 @@ func (m *mounter) stage(ctx context.Context, r Request) error {
 	}
 	v = m.newVolume(record{Request: r, Boot: m.boot})
 	if err := m.prepare(v); err != nil {
-		if left := v.discard(); left != nil {
-			v.log.Error("a failed mount cannot be cleaned up", "error", left)
+		if discardErr := v.discard(); discardErr != nil {
+			v.log.Error("a failed mount cannot be cleaned up", "error", discardErr)
 		}
 		return err
 	}
@@ -207,6 +207,7 @@ func checkFree(r Request) error {
 	return nil
 }
 
+// unstage waits for the commits of a volume, unmounts it, and removes its record.
 func (m *mounter) unstage(ctx context.Context, r Request) error {
 	staging := mounts.Resolve(r.Staging)
 	v, done, err := m.lock(ctx, staging)
@@ -226,11 +227,11 @@ func (m *mounter) unstage(ctx context.Context, r Request) error {
 	if err := v.unmount(ctx); err != nil {
 		return err
 	}
-	lost := v.process.await(exitGrace)
+	lost := v.process.await(exitGrace) // an error if its last writes were lost
 	if err := v.discard(); err != nil {
 		return err
 	}
-	v.abandon()
+	v.abandon() // ends its supervision
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.volumes, staging)

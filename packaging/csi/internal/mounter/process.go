@@ -44,8 +44,8 @@ type process struct {
 	ended   chan struct{}
 
 	// These are set before ended is closed.
-	err      error
-	lastLine string
+	err      error  // how it has ended; nil for exit code 0
+	lastLine string // of its log, which says why it failed
 }
 
 // startMount starts 'dfs mount', and returns when the mount works. The process reports that through NOTIFY_SOCKET,
@@ -109,6 +109,7 @@ func (p *process) run(started chan<- error, log hclog.Logger) {
 	}
 }
 
+// forward copies the output of the process to log until it ends, and keeps the last line.
 func (p *process) forward(output io.Reader, log hclog.Logger) {
 	relay := log.StandardLogger(&hclog.StandardLoggerOptions{InferLevels: true, InferLevelsWithTimestamp: true})
 	lines := bufio.NewReaderSize(output, maxLine)

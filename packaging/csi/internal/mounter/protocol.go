@@ -25,7 +25,7 @@ const (
 // Request names a volume and where it is staged. Resuming and unstaging need no more.
 type Request struct {
 	Volume  string        `json:"volume"`
-	Staging string        `json:"staging"`
+	Staging string        `json:"staging"`        // the local path of the mount
 	Root    string        `json:"root,omitempty"` // the directory of the cluster
 	Mount   options.Mount `json:"mount,omitzero"`
 

@@ -24,12 +24,13 @@ const (
 // record is what the next mounter needs, which may be of a later release.
 type record struct {
 	Request
-	Boot    string   `json:"boot"`
+	Boot    string   `json:"boot"`              // the boot ID of the machine when it was staged
 	Device  uint64   `json:"device,omitempty"`  // of the latest mount, until its targets are noted
 	Targets []string `json:"targets,omitempty"` // that show a dead mount, and are yet to be covered
 	Fenced  bool     `json:"fenced,omitempty"`  // see mounts.ErrFenced; it is mounted again only for new pods
 }
 
+// newVolume returns the volume of a record. Its directory is named by a hash of the staging path.
 func (m *mounter) newVolume(r record) *volume {
 	sum := sha256.Sum256([]byte(r.Staging))
 	dir := filepath.Join(m.StateDir, fmt.Sprintf("%s%x", volumePrefix, sum[:16]))
@@ -65,11 +66,11 @@ func (m *mounter) load() (staged []*volume, err error) {
 			err = json.Unmarshal(text, &r)
 		}
 		switch {
-		case err != nil && !errors.Is(err, fs.ErrNotExist): // that must not keep the others from their mounts
+		case err != nil && !errors.Is(err, fs.ErrNotExist): // only logged, so that the others are mounted
 			m.Log.Error("a record cannot be read, so its volume is not mounted again", "directory", dir, "error", err)
 		case r.Boot == m.boot:
 			staged = append(staged, m.newVolume(r))
-		default:
+		default: // from before a reboot, or without a record
 			if err := removeVolumeDir(dir); err != nil {
 				m.Log.Error("an outdated record cannot be removed", "error", err)
 			}

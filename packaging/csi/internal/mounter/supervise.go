@@ -16,9 +16,10 @@ const (
 	fencePoll    = 2 * time.Second
 )
 
-// adopt keeps a volume mounted until it is abandoned, fenced or idle.
+// adopt registers a volume, and starts a goroutine that keeps it mounted. That ends when v.abandon is called, when
+// the mount is fenced (doc.go), or when it is idle: exclusive, and without a pod for idleTimeout.
 func (m *mounter) adopt(v *volume) {
-	if v.abandon != nil {
+	if v.abandon != nil { // end the previous goroutine
 		v.abandon()
 	}
 	ctx, abandon := context.WithCancel(m.life)

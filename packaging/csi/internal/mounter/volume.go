@@ -28,7 +28,7 @@ const idleTimeout = time.Minute
 type volume struct {
 	record
 	dir     string // in the state directory
-	program string
+	program string // the path of dfs
 	log     hclog.Logger
 	process *process  // the latest, which may have ended; nil before the first
 	abandon func()    // ends its supervision; nil before the first
@@ -126,7 +126,7 @@ func (v *volume) release(ctx context.Context) error {
 	if err := v.unmount(ctx); err != nil {
 		return err
 	}
-	lost := v.process.await(exitGrace)
+	lost := v.process.await(exitGrace) // an error if its last writes were lost
 	v.log.Info("no pod on this node has the volume, so it is unmounted until one asks for it")
 	return errors.Join(lost, v.clear())
 }
@@ -156,6 +156,7 @@ func (v *volume) leaveStaging() error {
 	return mounts.Detach(v.Staging)
 }
 
+// start runs 'dfs mount' at the staging path, and records the device number of the new mount.
 func (v *volume) start(ctx context.Context) error {
 	flags, err := v.Mount.Flags()
 	if err != nil {
@@ -208,7 +209,7 @@ func (v *volume) cover(target string) error {
 		return nil // the node plugin has unpublished it
 	}
 	if err := old.Check(); !errors.Is(err, mounts.ErrDead) {
-		return err // none if the node plugin has covered it
+		return err // nil if it works: the node plugin has covered it
 	}
 	if err := table.Cover(v.latest(), target, old.Flags); err != nil {
 		return err

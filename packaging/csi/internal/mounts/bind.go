@@ -24,7 +24,7 @@ func Bind(source Mount, target string, flags Flags) error {
 	if err := unix.Statx(tree, "", unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, 0, &found); err != nil {
 		return bindError(source, target, err)
 	}
-	if unix.Mkdev(found.Dev_major, found.Dev_minor) != source.Device {
+	if unix.Mkdev(found.Dev_major, found.Dev_minor) != source.Device { // the clone is not of that mount
 		return bindError(source, target, ErrDead)
 	}
 	attributes := unix.MountAttr{Propagation: unix.MS_PRIVATE}

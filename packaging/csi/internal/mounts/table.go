@@ -23,7 +23,7 @@ type Mount struct {
 	Flags
 
 	whole      bool // not a bind mount of a subdirectory
-	id, parent int
+	id, parent int  // the kernel's IDs of this mount, and of the one that it lies on
 }
 
 // IsDFS tells whether 'dfs mount' has made the mount.
@@ -66,6 +66,7 @@ func Resolve(path string) string {
 	return filepath.Join(parent, filepath.Base(path))
 }
 
+// layers returns all mounts at a path.
 func (t Table) layers(path string) Table {
 	return slices.DeleteFunc(slices.Clone(t), func(m Mount) bool { return m.Path != path })
 }

@@ -49,9 +49,9 @@ func (s *Service) applyGroup(ctx context.Context, target mounts.Mount, group int
 // groupWalk gives files the group and the modes that the kubelet would, but works on a volume that others change.
 // Through os.Root, no link that a pod makes meanwhile leads it out of the volume.
 type groupWalk struct {
-	group         int
-	wanted        func() bool // asked before each entry
-	rejections    int
+	group         int         // the fsGroup
+	wanted        func() bool // asked before each entry; false stops the walk
+	rejections    int         // changes that were refused; see tolerate
 	lastRejection error
 }
 
@@ -134,6 +134,8 @@ func (w *groupWalk) isRight(info fs.FileInfo) bool {
 	return int(info.Sys().(*syscall.Stat_t).Gid) == w.group && info.Mode() == sharedMode(info.Mode())
 }
 
+// sharedMode adds read and write access for owner and group. A directory also gets search access, and the
+// set-group-ID bit, by which new files inherit its group.
 func sharedMode(mode fs.FileMode) fs.FileMode {
 	if mode.IsDir() {
 		return mode | 0o770 | fs.ModeSetgid

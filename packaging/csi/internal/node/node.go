@@ -29,7 +29,7 @@ const maxVolumes = 100
 
 // Config is that of a node's service.
 type Config struct {
-	ID      string
+	ID      string // the node's name in Kubernetes
 	Cluster *client.Client
 	Store   *volumes.Store
 	Mounter *mounter.Client
@@ -81,7 +81,8 @@ func checkPath(field, path string) error {
 	return plugin.Required(field, path)
 }
 
-// rootOf returns the directory of the cluster that a volume shows.
+// rootOf returns the directory of the cluster that a volume shows. A static volume is an existing directory that
+// its attributes name; any other was made by the controller.
 func (s *Service) rootOf(id string, attributes map[string]string) (root string, static bool, err error) {
 	root, err = options.StaticPath(attributes)
 	if err != nil || root != "" {
@@ -153,7 +154,8 @@ func (s *Service) NodeGetVolumeStats(ctx context.Context, r *csi.NodeGetVolumeSt
 	if err != nil {
 		return nil, unavailable(m, err)
 	}
-	// A directory that is gone looks empty. Only then is the cluster asked, since that recalls delegations.
+	// A directory that is gone looks empty. Ask the cluster only then, because the request would recall the mount's
+	// delegations, its rights to answer from its cache.
 	if stats.Ffree == stats.Files {
 		if err := s.checkDir(ctx, m.Root); err != nil {
 			return nil, err

@@ -21,7 +21,7 @@ import (
 	"github.com/dfs-go/dfs-go/packaging/csi/internal/plugin"
 )
 
-// NodePublishVolume implements csi.NodeServer.
+// NodePublishVolume implements csi.NodeServer. It bind-mounts a staged volume at the target path of one pod.
 func (s *Service) NodePublishVolume(ctx context.Context, r *csi.NodePublishVolumeRequest) (*csi.NodePublishVolumeResponse, error) {
 	capability, err := options.ParseCapability(r.VolumeCapability)
 	err = cmp.Or(plugin.Required("volume_id", r.VolumeId), checkPath("target_path", r.TargetPath), err)
@@ -35,7 +35,8 @@ func (s *Service) NodePublishVolume(ctx context.Context, r *csi.NodePublishVolum
 	if err := cmp.Or(checkPath("staging_target_path", r.StagingTargetPath), err); err != nil {
 		return nil, err
 	}
-	// A mounter that is away cannot say why there is no mount. The mount table can.
+	// Have the mounter mount the volume again if necessary. If the mounter does not respond, go on: the mount table
+	// shows whether there is a working mount.
 	err = s.Mounter.Resume(ctx, r.VolumeId, r.StagingTargetPath)
 	if err != nil && status.Code(err) != codes.Unavailable {
 		return nil, err
@@ -53,7 +54,7 @@ func (s *Service) NodePublishVolume(ctx context.Context, r *csi.NodePublishVolum
 	if err != nil {
 		return nil, err
 	}
-	// If the mount has just died, the mounter may have missed this target. The next call covers it.
+	// If the mount has just died, the mounter may have missed this target. Fail, so that the retry binds the new mount.
 	source.Path = target
 	if err := source.Check(); err != nil {
 		return nil, unavailable(source, err)
@@ -80,6 +81,7 @@ func staged(root, staging string) (mounts.Mount, error) {
 	return m, nil
 }
 
+// bind creates target, and binds source there. With oneTarget it refuses if source is bound elsewhere already.
 func (s *Service) bind(source mounts.Mount, target string, flags mounts.Flags, oneTarget bool) error {
 	s.binding.Lock()
 	defer s.binding.Unlock()
@@ -125,7 +127,7 @@ func (s *Service) NodeUnpublishVolume(_ context.Context, r *csi.NodeUnpublishVol
 		return nil, err
 	}
 	target := mounts.Resolve(r.TargetPath)
-	s.walking.Delete(target)
+	s.walking.Delete(target) // stops applyGroup
 	s.binding.Lock()
 	defer s.binding.Unlock()
 	if err := mounts.Detach(target); err != nil {

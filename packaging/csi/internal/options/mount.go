@@ -24,7 +24,7 @@ type Mount struct {
 	ReadOnly      bool              `json:"read_only,omitempty"`
 	NoExec        bool              `json:"noexec,omitempty"`
 	Exclusive     bool              `json:"exclusive,omitempty"`
-	Delegations   bool              `json:"delegations,omitempty"`
+	Delegations   bool              `json:"delegations,omitempty"` // explicitly on, not by default
 	NoDelegations bool              `json:"no_delegations,omitempty"`
 	Writeback     bool              `json:"writeback,omitempty"`
 	Values        map[string]string `json:"values,omitempty"` // by the names in valued
@@ -63,12 +63,12 @@ func ParseCapability(capability *csi.VolumeCapability) (c Capability, err error)
 		c.Group = new(int(group))
 	}
 	switch mode := capability.GetAccessMode().GetMode(); mode {
-	case csi.VolumeCapability_AccessMode_MULTI_NODE_MULTI_WRITER:
+	case csi.VolumeCapability_AccessMode_MULTI_NODE_MULTI_WRITER: // no restriction
 	case csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY:
 		c.ReadOnly = true
 	case csi.VolumeCapability_AccessMode_SINGLE_NODE_READER_ONLY:
 		c.ReadOnly, c.OneTarget = true, true
-	case csi.VolumeCapability_AccessMode_SINGLE_NODE_MULTI_WRITER:
+	case csi.VolumeCapability_AccessMode_SINGLE_NODE_MULTI_WRITER: // an exclusive mount keeps other nodes out
 		c.Exclusive = !c.ReadOnly
 	case csi.VolumeCapability_AccessMode_SINGLE_NODE_WRITER, csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER:
 		c.Exclusive, c.OneTarget = !c.ReadOnly, true
@@ -117,7 +117,7 @@ func (m *Mount) add(option string) error {
 	return nil
 }
 
-// Flags returns those of 'dfs mount'.
+// Flags returns the flags of 'dfs mount' for m, sorted.
 func (m Mount) Flags() (flags []string, err error) {
 	for flag, set := range map[string]bool{
 		"--read-only": m.ReadOnly, "--noexec": m.NoExec, "--exclusive": m.Exclusive,

@@ -62,7 +62,7 @@ func Serve(ctx context.Context, socket string, log hclog.Logger, register func(*
 		return err
 	case <-ctx.Done():
 	}
-	defer time.AfterFunc(stopGrace, server.Stop).Stop()
+	defer time.AfterFunc(stopGrace, server.Stop).Stop() // cuts off the calls that outlast stopGrace
 	server.GracefulStop()
 	if err := <-failed; !errors.Is(err, grpc.ErrServerStopped) {
 		return err
@@ -70,7 +70,8 @@ func Serve(ctx context.Context, socket string, log hclog.Logger, register func(*
 	return nil
 }
 
-// reporting gives errors their codes, and logs them and all changes. Requests are not logged whole: they may have secrets.
+// reporting returns an interceptor that turns errors into gRPC statuses, and logs them and all changes. Requests are
+// not logged whole: they may have secrets.
 func reporting(log hclog.Logger) grpc.UnaryServerInterceptor {
 	return func(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 		began := time.Now()

@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/packaging/csi/internal/plugin"
 )
 
+// defaultBytes is the capacity of a volume that has neither a requested size nor a source.
 const defaultBytes = 1 << 30
 
 // Request is a volume to be made.
@@ -23,7 +24,7 @@ type Request struct {
 	MinBytes, MaxBytes int64 // 0 is no bound
 	Source             Source
 	Parameters         Parameters
-	Claim              string // namespace/name, if known
+	Claim              string // namespace/name of its PersistentVolumeClaim, if known
 }
 
 // Equal tells whether both say the same.
@@ -65,8 +66,8 @@ func (s *Store) Create(ctx context.Context, r Request) (volume Volume, err error
 		}
 		// After a permanent error nobody comes back to delete the volume, so it is removed here. If the removal
 		// fails, its error is returned instead, because the caller must repeat the request.
-		_, undone := s.remove(ctx, v, held)
-		return cmp.Or(undone, err)
+		_, removeErr := s.remove(ctx, v, held)
+		return cmp.Or(removeErr, err)
 	})
 	return volume, err
 }
@@ -90,7 +91,7 @@ func (s *Store) findOrBegin(ctx context.Context, r Request, held client.Conditio
 	case v.state != stateDeleted:
 		return nil, status.Errorf(codes.AlreadyExists, "%s has the unknown state %.40q", entry.Path, v.state)
 	}
-	gone, err := s.remove(ctx, v, held)
+	gone, err := s.remove(ctx, v, held) // a deleted volume of this name: finish its removal first
 	if err != nil {
 		return nil, err
 	}
@@ -100,6 +101,7 @@ func (s *Store) findOrBegin(ctx context.Context, r Request, held client.Conditio
 	return s.begin(ctx, r, held)
 }
 
+// begin chooses the capacity, and creates the directory of the volume in the state "creating".
 func (s *Store) begin(ctx context.Context, r Request, held client.Condition) (*volumeDir, error) {
 	_, sourceBytes, err := s.content(ctx, r.Source)
 	if err != nil {

@@ -56,7 +56,7 @@ func (s *Store) findReservation(ctx context.Context, id string) (*reservation, e
 	return reservationOf(entry), nil
 }
 
-// taken returns nil unless the snapshot exists.
+// taken returns the snapshot that a reservation is for, or nil if it has not been taken.
 func (s *Store) taken(ctx context.Context, r *reservation) (*Snapshot, error) {
 	id := idOf(r.Name)
 	entry, exists, err := s.lookup(ctx, client.SnapshotPath(s.dirOf(r.Volume), id))
@@ -109,6 +109,7 @@ func (s *Store) CreateSnapshot(ctx context.Context, name, volume string) (snapsh
 	return snapshot, err
 }
 
+// ensureSnapshot takes the wanted snapshot unless it exists, and refuses a name that is in use for something else.
 func (s *Store) ensureSnapshot(ctx context.Context, wanted *reservation, held client.Condition) error {
 	dir := s.reservationDir(idOf(wanted.Name))
 	entry, reserved, err := s.lookup(ctx, dir)
@@ -128,7 +129,7 @@ func (s *Store) ensureSnapshot(ctx context.Context, wanted *reservation, held cl
 	switch {
 	case err != nil:
 		return err
-	case snapshot != nil && reserved:
+	case snapshot != nil && reserved: // an earlier call has done it
 		return nil
 	case snapshot != nil:
 		return status.Errorf(codes.AlreadyExists, "%s has a snapshot %q that the driver has not taken", s.dirOf(wanted.Volume), snapshot.ID)
@@ -140,6 +141,7 @@ func (s *Store) ensureSnapshot(ctx context.Context, wanted *reservation, held cl
 	return s.take(ctx, wanted, held)
 }
 
+// take writes the reservation, and then takes the snapshot. After a permanent failure it removes the reservation.
 func (s *Store) take(ctx context.Context, r *reservation, held client.Condition) error {
 	volume, err := s.Get(ctx, r.Volume)
 	if err != nil {
@@ -164,6 +166,7 @@ func (s *Store) take(ctx context.Context, r *reservation, held client.Condition)
 	return cmp.Or(s.release(ctx, s.reservationDir(id), held), err)
 }
 
+// release deletes the reservation in dir.
 func (s *Store) release(ctx context.Context, dir string, held client.Condition) error {
 	return s.cluster.Delete(ctx, dir, client.DeleteOptions{Permanent: true, If: held})
 }
@@ -188,6 +191,7 @@ func (s *Store) DeleteSnapshot(ctx context.Context, id string) error {
 	})
 }
 
+// drop deletes a snapshot of a volume, and tries again to remove the volume if that is deleted.
 func (s *Store) drop(ctx context.Context, volume, id string, held client.Condition) error {
 	v, err := s.find(ctx, volume)
 	if v == nil {

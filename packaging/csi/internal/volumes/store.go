@@ -126,7 +126,7 @@ type Page struct {
 // list returns a page of what read makes of the entries of a directory. Read returns nil to leave one out.
 func list[T any](ctx context.Context, cluster Cluster, dir string, page Page, read func(client.Entry) (*T, error)) (items []T, more bool, err error) {
 	for entry, err := range cluster.List(ctx, dir) {
-		if errors.Is(err, client.ErrNotFound) { // the first is yet to be made
+		if errors.Is(err, client.ErrNotFound) { // the directory is created with its first entry
 			break
 		}
 		if err != nil {

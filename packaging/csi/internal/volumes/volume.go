@@ -14,7 +14,7 @@ import (
 const (
 	attrVolume = "csi-volume" // a volumeRecord
 	attrState  = "csi-state"
-	attrClaim  = "csi-claim" // for people
+	attrClaim  = "csi-claim" // namespace/name of its PersistentVolumeClaim; only for people
 )
 
 // States of a volume. Each leads only to a later one.
@@ -32,8 +32,8 @@ type Source struct {
 
 // Parameters are those of a StorageClass.
 type Parameters struct {
-	Policy   map[string]string `json:"policy,omitempty"` // in canonical form
-	MaxFiles int64             `json:"max_files,omitempty"`
+	Policy   map[string]string `json:"policy,omitempty"`    // in canonical form
+	MaxFiles int64             `json:"max_files,omitempty"` // the quota of files; 0 for none
 }
 
 // Volume is one that is ready.
@@ -47,7 +47,7 @@ type Volume struct {
 // volumeRecord is the request that made a volume. It is stored, so its fields keep their meaning.
 type volumeRecord struct {
 	Name   string `json:"name"`
-	Bytes  int64  `json:"bytes"` // at first
+	Bytes  int64  `json:"bytes"` // the initial capacity; Expand changes only the quota
 	Source Source `json:"source,omitzero"`
 	Parameters
 }
