@@ -166,11 +166,11 @@ func encode[T any](version byte, items []T, code func(*T, *codec.Coder)) []byte 
 
 func decode[T any](version byte, data []byte, code func(*T, *codec.Coder)) (items []T, err error) {
 	if len(data) == 0 || data[0] != version {
-		return nil, dfs.Errorf(dfs.Invalid, "this is not a batch of version %d; docs/internal-api.md describes the format", version)
+		return nil, dfs.Errorf(dfs.Invalid, "this is not a batch of version %d; docs/dev/internal-api.md describes the format", version)
 	}
 	x := codec.Reader(data[1:])
 	if codec.ListUpTo(x, &items, MaxItems, code); !x.Done() || len(items) == 0 {
-		return nil, dfs.Errorf(dfs.Invalid, "the batch is damaged, or does not have 1 to %d items; docs/internal-api.md describes the format", MaxItems)
+		return nil, dfs.Errorf(dfs.Invalid, "the batch is damaged, or does not have 1 to %d items; docs/dev/internal-api.md describes the format", MaxItems)
 	}
 	return items, nil
 }
