@@ -46,13 +46,13 @@ func parseNumber(text string, base int, otherwise uint32) uint32 {
 
 func targetOf(link client.Entry) string { return posix.UnescapeTarget(link.Target(), link.Attributes) }
 
-// blockSizeOf returns st_blksize, by which programs size their buffers. A file has the usual 8 KiB. With a larger
+// blockSizeOf returns st_blksize, by which programs size their buffers. A file has the 4 KiB of ext4. With a larger
 // buffer, a Python script that never closes its file would make its only write in a finalizer, which ignores a full disk.
 func blockSizeOf(entry client.Entry) uint32 {
 	if entry.IsDir() {
 		return maxRequest
 	}
-	return 8 << 10
+	return 4 << 10
 }
 
 // attrOf is what stat shows of a node.
