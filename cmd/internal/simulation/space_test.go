@@ -50,6 +50,20 @@ func TestTheStatusJudgesTheSpaceByWhatANewFileNeeds(t *testing.T) {
 	})
 }
 
+// A mount refuses writes by this, and a lone server stores one replica where its policy asks for three.
+func TestALoneServerSaysThatItIsFull(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := New(t, Server{Disks: []int64{reserve + 100<<20}})
+		b.WaitReady()
+		c := b.Client()
+		b.FillDisk(b.Dirs(b.Servers()[0])[0], reserve)
+		virtual.Eventually(t, "the free space of a directory is full", func() bool {
+			space, err := c.Room(t.Context(), "/")
+			return err == nil && space.Full
+		})
+	})
+}
+
 func TestAFullClusterNamesItsTrash(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		b := New(t, Server{Disks: []int64{reserve + 100<<20}})

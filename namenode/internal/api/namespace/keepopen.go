@@ -86,7 +86,7 @@ func (n *Namespace) spaceToWrite(c *api.Request, dir dfs.Path) *dfs.FreeSpace {
 		return nil
 	}
 	if l := n.Leading(); l != nil {
-		freeSpace.Full = l.Flights.Full(policy.Redundancy().Replication())
+		freeSpace.Full = l.Flights.Full(n.durable(policy.Redundancy().Replication(), nil))
 	}
 	return &freeSpace
 }

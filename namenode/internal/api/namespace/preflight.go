@@ -80,7 +80,7 @@ func (n *Namespace) addSpace(c *api.Request, dir string, reply *protocol.Preflig
 			nodes[i] = capacity.Node{ID: string(d.ID), Rack: d.Rack, State: d.State, Reason: d.Reason, Writable: d.Writable, Free: d.Free - d.SharedFree}
 		}
 		fits, _ = l.Fits(nodes, policy)
-		reply.FreeSpace.Full = l.Flights.Full(policy.Redundancy().Replication())
+		reply.FreeSpace.Full = l.Flights.Full(n.durable(policy.Redundancy().Replication(), nil))
 	}
 	space.Free = min(space.Free, fits)
 	return nil
