@@ -320,6 +320,9 @@ func (x *exchange) end(reuse bool) {
 	x.reader.Reset(nil)
 	x.t.readers.Put(x.reader)
 	x.reader = nil
+	if !reuse && x.request.Context().Err() != nil {
+		x.c.discardUnsent()
+	}
 	if !reuse || !x.whole || x.frame.last || x.limited && x.c.tcp.SetDeadline(time.Time{}) != nil {
 		x.c.close()
 		return

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/iotest"
 
@@ -292,6 +293,27 @@ func TestAnswerBeforeHangingUp(t *testing.T) {
 	r.Body, r.ContentLength = body, 50<<10
 	if got := call(rt, r); got.err != nil || got.status != 507 || got.body != "full" {
 		t.Fatal(got)
+	}
+}
+
+// Only a reset keeps the kernel from sending the rest of a request later, when a partition has ended.
+func TestAnAbandonedRequestResetsItsConnection(t *testing.T) {
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	ended := make(chan error, 1)
+	server := newRawServer(t, func(_ *net.TCPConn, r *bufio.Reader) {
+		_, _ = r.ReadString('\n') // an error comes again below
+		giveUp()
+		_, err := io.Copy(io.Discard, r)
+		ended <- err
+	})
+	rt := transport.New(transport.Config{})
+	defer rt.CloseIdleConnections()
+	if got := call(rt, request(t, ctx, "DELETE", server.url(), nil)); !errors.Is(got.err, context.Canceled) {
+		t.Fatal(got)
+	}
+	if err := <-ended; !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("the server's connection has ended with %v, want a reset", err)
 	}
 }
 

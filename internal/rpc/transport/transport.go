@@ -280,6 +280,14 @@ func (c *conn) wakeAt(want int) bool {
 // plain tells whether the bytes go over the socket as they are.
 func (c *conn) plain() bool { return c.stream == c.tcp }
 
+// discardUnsent makes close reset the connection. After a plain close the kernel would go on retransmitting a request
+// that its caller has given up, and a deletion could arrive after the caller's next write.
+func (c *conn) discardUnsent() {
+	if socket, ok := c.tcp.(*net.TCPConn); ok {
+		_ = socket.SetLinger(0) // fails only when it is closed
+	}
+}
+
 func (c *conn) close() { _ = c.tcp.Close() } // what mattered has been sent, or has failed already
 
 // check refuses what this package does not do, and returns where to connect.
