@@ -29,7 +29,7 @@ func TestALeaderThatIsOutgrownHandsOverAndRefusesNothing(t *testing.T) {
 			w.run("touch", "/"+name)
 			w.run("attr", "set", "/"+name, "note", strings.Repeat("x", 60_000))
 		}
-		status := w.awaitFinding(health.NameNodeUnfit, "s1 is not fit to lead: it has 0.5 MiB of memory")
+		status := w.awaitFinding(health.NameNodeUnfit, "s1 is not fit to lead: it has 488.3 KiB of memory")
 		if status.Leader == "s1" || status.Has(health.LimitReached) {
 			t.Errorf("%s leads, and the findings are %+v", status.Leader, status.Findings)
 		}
@@ -38,7 +38,7 @@ func TestALeaderThatIsOutgrownHandsOverAndRefusesNothing(t *testing.T) {
 
 		// A spare that is as small is not invited, and the status says why.
 		w.AddServer(small)
-		w.awaitFinding(health.SpareCannotJoin, "s4 could not take a vote: it has 0.5 MiB of memory")
+		w.awaitFinding(health.SpareCannotJoin, "s4 could not take a vote: it has 488.3 KiB of memory")
 	})
 }
 
