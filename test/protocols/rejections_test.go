@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -267,4 +268,22 @@ func TestAScriptThatNeverClosesItsOutputFailsAtAFullQuota(t *testing.T) {
 		t.Errorf("the script has succeeded: %s", said)
 	}
 	m.shows("/in", content)
+}
+
+func TestAFileThatIsRewrittenOnFullDataNodesKeepsItsNewContent(t *testing.T) {
+	site, rejections := newRefusingSite(t)
+	m := site.mount()
+	check(t, os.WriteFile(m.dir+"/f", []byte("b\nc\na\n"), 0o644))
+	full := rejections[slices.IndexFunc(rejections, func(r rejection) bool { return r.name == "full DataNodes" })]
+	end := full.begin()
+	site.WaitUntil("a new file takes no write", func() bool {
+		f, err := os.CreateTemp(m.dir, "probe")
+		check(t, err)
+		defer f.Close() // it fails while the mount has not heard of the full DataNodes
+		_, err = f.WriteString("x")
+		return errors.Is(err, syscall.ENOSPC)
+	})
+	_, _ = bash(t, m.dir, "sort -o f f") // its close may report the full DataNodes
+	end()
+	site.mount().eventuallyShows("/f", "a\nb\nc\n")
 }

@@ -113,6 +113,9 @@ type refusedGrowth struct{ bytes, size int64 }
 // checkSpaceOf is checkSpace, but after a write of the handle was rejected, a smaller write at the same file size is
 // checked as if it were as large. A local disk would be full after the first failure, so programs such as zip check
 // only their last write, and would take a file with a gap for whole.
+//
+// On full DataNodes, a handle may write as much as it has truncated, and the file is then held. A local disk would
+// reuse the freed blocks, so "sort -o f f" counts on that: the old content is gone already.
 func (f *File[F]) checkSpaceOf(h *Handle, growth int64) error {
 	size := f.writeBuffer.Size()
 	if growth > 0 && size == h.refused.size {
@@ -121,6 +124,9 @@ func (f *File[F]) checkSpaceOf(h *Handle, growth int64) error {
 	err := f.checkSpace(growth)
 	if growth > 0 && dfs.CodeOf(err) == dfs.OverQuota {
 		h.refused = refusedGrowth{growth, size}
+	}
+	if dfs.CodeOf(err) == dfs.NoSpace && h.truncatedFrom > 0 && size+growth <= h.truncatedFrom && f.m.held.Load() < maxHeld {
+		return nil
 	}
 	return err
 }

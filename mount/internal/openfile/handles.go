@@ -28,10 +28,11 @@ type Handle struct {
 	reader atomic.Pointer[writebuffer.Reader] // nil unless Check passes
 	saving atomic.Bool                        // it has made or changed the file
 
-	closeCommits uint64    // its close commits until File.commits has reached this
-	closed       time.Time // when a descriptor of it was last closed
-	released     bool
-	refused      refusedGrowth // its last write that exceeded a quota; see checkSpaceOf
+	closeCommits  uint64    // its close commits until File.commits has reached this
+	closed        time.Time // when a descriptor of it was last closed
+	released      bool
+	refused       refusedGrowth // its last write that exceeded a quota; see checkSpaceOf
+	truncatedFrom int64         // the largest size that the file had before a truncation through it; see checkSpaceOf
 }
 
 // Reader returns a reader that works without the file's lock, or nil if the handle cannot be used.

@@ -165,6 +165,7 @@ func (f *File[F]) Truncate(ctx context.Context, h *Handle, size int64) error {
 			return err
 		}
 		h.saving.Store(true)
+		h.truncatedFrom = max(h.truncatedFrom, f.writeBuffer.Size())
 	}
 	if size == 0 {
 		_ = f.m.Losses.Take(f.inode()) // what was lost earlier is not wanted any more
