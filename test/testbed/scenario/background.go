@@ -62,7 +62,7 @@ func killDuringCoding(r *run) {
 	names := []string{r.newName(dir), r.newName(dir)} // the data of one stripe
 	chunks := make(map[string][]admin.Replica)
 	for _, name := range names {
-		if !r.apply(route{cliProtocol, alice}, putting(name, r.randomBytes(200_000))) {
+		if !r.putChunkFiles(name) {
 			return
 		}
 		chunks[name] = r.chunksOf(name)[0].Replicas

@@ -97,6 +97,16 @@ func putting(name, data string) change {
 	}
 }
 
+// putChunkFiles stores two chunks that are too large for segments, so that each replica is a file of its own.
+func (r *run) putChunkFiles(name string) bool {
+	data := r.randomBytes(640_000)
+	put := putting(name, data)
+	put.do = func(_ protocol, c caller) error {
+		return errorOf(c.dfs(data, "put", "-f", "--chunk-size", "320k", "-", name))
+	}
+	return r.apply(route{cliProtocol, alice}, put)
+}
+
 func create(r *run) {
 	r.focus = r.newName(pick(r.random, r.areas))
 	r.try(putting(r.focus, r.newContent()))

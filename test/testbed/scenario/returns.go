@@ -156,12 +156,8 @@ const confirmTime = time.Minute
 // emptyChunkFiles is what the repair of a file system may do after a crash. The cluster must find
 // that out long before its next scrub.
 func emptyChunkFiles(r *run) {
-	large, data := r.newName("/users"), r.randomBytes(700_000)
-	put := putting(large, data)
-	put.do = func(_ protocol, c caller) error { // in one chunk, since small ones are in segments
-		return errorOf(c.dfs(data, "put", "-f", "--chunk-size", "1m", "-", large))
-	}
-	if !r.apply(route{cliProtocol, alice}, put) {
+	large := r.newName("/users")
+	if !r.putChunkFiles(large) {
 		return
 	}
 	replica := pick(r.random, r.chunksOf(large)[0].Replicas)
