@@ -136,13 +136,13 @@ func (fs *fileSystem) awaitEnd(ended <-chan error) error {
 	defer fs.session.close(fs.ctx)
 	fs.log.Warn("the mount ends while it is in use; it commits what was written, and refuses more")
 	fs.stopped.Store(true)
-	go func() {
+	fs.running.Go(func() {
 		select {
 		case <-fs.config.Hurry:
 			fs.outages.Hurry()
 		case <-fs.ctx.Done():
 		}
-	}()
+	})
 	return fs.end(fs.files.CommitAll)
 }
 
