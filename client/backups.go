@@ -21,14 +21,14 @@ type Schedule struct {
 }
 
 // ScheduleSnapshots sets the schedule of a directory. The zero Schedule ends it, and deletes no
-// snapshot. That needs the grant own on a directory above it.
+// snapshot. Setting or ending a schedule needs the grant own on a directory above dir.
 func (c *Client) ScheduleSnapshots(ctx context.Context, dir string, schedule Schedule) error {
 	return c.post(ctx, protocol.SetSchedule, dir, namenodes.FollowLast, nil, func(path string) any {
 		return protocol.ScheduleRequest{Path: path, Schedule: dfs.Schedule(schedule)}
 	})
 }
 
-// Settings is what no listing of a directory shows.
+// Settings is what a backup of a directory needs besides the listing of its files.
 type Settings struct {
 	ClusterID  string
 	Generation uint64           // of the cluster's history; a restore or a recovery raises it
@@ -40,7 +40,8 @@ type Settings struct {
 // Settings returns the snapshot schedule of a directory, and the quotas at and below it.
 func (c *Client) Settings(ctx context.Context, dir string) (Settings, error) {
 	const maxPages = maxEntries / protocol.DefaultListLimit
-	quotas, query := make(map[uint64]Quota), url.Values{}
+	quotas := make(map[uint64]Quota)
+	query := url.Values{}
 	for range maxPages {
 		var page protocol.SettingsReply
 		if err := c.about(ctx, protocol.GetSettings, dir, namenodes.FollowLast, &page, query); err != nil {
@@ -78,8 +79,8 @@ func (c *Client) Schedules(ctx context.Context, dir string) (all []ScheduledDire
 }
 
 // AliasKeys maps the names of aliases in dir to their S3 keys, relative to dir. An alias is a file named "~s3~...",
-// which holds an object whose key cannot be a path; see Bucket. One call returns the next few hundred whose names sort
-// behind after. It also works in a snapshot.
+// which holds an object whose key cannot be a path; see Bucket. One call returns a page of a few hundred aliases;
+// after is the last name of the previous page, or "". It also works in a snapshot.
 func (c *Client) AliasKeys(ctx context.Context, dir, after string) (map[string]string, error) {
 	var page protocol.AliasesReply
 	err := c.about(ctx, protocol.ListAliases, dir, namenodes.FollowLast, &page, url.Values{protocol.QueryCursor: {after}})
@@ -96,22 +97,24 @@ type OffsiteReport struct {
 	Every  time.Duration // between two runs, rounded up to seconds; 0 leaves that as it is
 	Point  string        // the restore point that the run has completed; "" when a run begins
 	Taken  time.Time     // when the point's snapshot was taken
-	// Whole has the inodes of the directories that the point holds with all that is in them, among the
-	// copied one, the top directories and the buckets: 4,096 at most. It is nil if they are not known.
+	// Whole lists the inodes of the directories that the restore point contains completely, 4,096 at most. Only
+	// the copied directory, the top directories and the buckets are considered. It is nil if they are not known.
 	Whole *[]uint64
 }
 
 // ReportOffsite tells the leader that a run of the off-site copy of dir has begun or completed. It needs the grant
 // backup.
 func (c *Client) ReportOffsite(ctx context.Context, dir string, report OffsiteReport) error {
-	// Every is rounded up to whole seconds.
-	request := protocol.OffsiteRequest{Target: report.Target, Seconds: int64((report.Every + time.Second - 1) / time.Second), Point: report.Point}
+	seconds := int64((report.Every + time.Second - 1) / time.Second) // rounded up
+	request := protocol.OffsiteRequest{Target: report.Target, Seconds: seconds, Point: report.Point}
 	if report.Point != "" {
-		request.Taken, request.Whole = report.Taken.UnixMilli(), report.Whole
+		request.Taken = report.Taken.UnixMilli()
+		request.Whole = report.Whole
 	}
 	err := c.postOffsite(ctx, dir, request)
 	// A cluster below the feature level dfs.Level012 refuses Whole, so report again without it.
-	if request.Whole != nil && (CodeOf(err) == ErrConflict || CodeOf(err) == ErrInvalid) {
+	refused := CodeOf(err) == ErrConflict || CodeOf(err) == ErrInvalid
+	if refused && request.Whole != nil {
 		request.Whole = nil
 		return c.postOffsite(ctx, dir, request)
 	}

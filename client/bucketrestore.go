@@ -40,7 +40,8 @@ func (b Bucket) PlanRestore(ctx context.Context, key string, recursive bool, at 
 		return nil, err
 	}
 	dropLaterNames(states)
-	if !slices.ContainsFunc(states, func(s keyState) bool { return s.then.exists }) {
+	anyExisted := slices.ContainsFunc(states, func(s keyState) bool { return s.then.exists })
+	if !anyExisted {
 		return nil, resultOf(dfs.Errorf(dfs.NotFound, "%s/%s has no version from %s or before", strings.TrimSuffix(b.dir, "/"), key, at.Format(time.RFC3339)))
 	}
 	var steps []VersionStep
@@ -67,48 +68,57 @@ type keyState struct {
 
 // listedVersion is one version of a key. The zero value means that the key did not exist.
 type listedVersion struct {
-	exists     bool // it is no delete marker
+	exists     bool // false for a delete marker
 	id         dfs.VersionID
 	content    uint64 // its Entry.Version, which a rename keeps
 	size       int64
 	written    time.Time // of its content, which a copy or a move keeps
-	superseded time.Time // zero for the current version
+	superseded time.Time // when it ceased to be the current version; zero if it still is
 }
 
 // statesAt lists the keys that PlanRestore covers, in order, each with its current version and the version that it
 // had at the given time.
 func (b Bucket) statesAt(ctx context.Context, key string, recursive bool, at time.Time) (states []keyState, _ error) {
-	var history []listedVersion // of the last key, from the newest
-	settle := func() {          // completes the last state from its history
+	// A listing has the versions of each key together, the newest first. history collects those of the last key in
+	// states, and finishKey fills in that key's state from them.
+	var history []listedVersion
+	finishKey := func() {
 		if len(history) > 0 {
 			last := &states[len(states)-1]
-			last.now, last.then = history[0], versionAt(history, at)
+			last.now = history[0]
+			last.then = versionAt(history, at)
 		}
 		history = history[:0]
 	}
 	add := func(o *protocol.Object) {
 		if len(states) == 0 || states[len(states)-1].key != o.Name {
-			settle()
+			finishKey()
 			states = append(states, keyState{key: o.Name})
 		}
-		history = append(history, listedVersion{!o.DeleteMarker, o.VersionID, o.Entry.Content(), o.Size, o.Stored, o.Superseded})
+		history = append(history, listedVersion{
+			exists: !o.DeleteMarker, id: o.VersionID, content: o.Entry.Content(), size: o.Size,
+			written: o.Stored, superseded: o.Superseded,
+		})
 	}
+	// List the key itself, unless it is a folder, which the listing of the keys below it includes.
 	isFolder := key == "" || strings.HasSuffix(key, "/")
-	if !recursive || !isFolder { // first the key itself, then the keys below it
-		err := b.listTimes(ctx, key, true, add)
-		if err != nil && !(recursive && dfs.Hidden(err)) { // the caller may have a grant only below the key
+	if !recursive || !isFolder {
+		err := b.listTimes(ctx, key, exactKey, add)
+		mayBeGrantedBelow := recursive && dfs.Hidden(err) // the caller may have a grant only below the key
+		if err != nil && !mayBeGrantedBelow {
 			return nil, err
 		}
 	}
 	if recursive {
+		prefix := key
 		if !isFolder {
-			key += "/"
+			prefix += "/"
 		}
-		if err := b.listTimes(ctx, key, false, add); err != nil {
+		if err := b.listTimes(ctx, prefix, allWithPrefix, add); err != nil {
 			return nil, err
 		}
 	}
-	settle()
+	finishKey()
 	return states, nil
 }
 
@@ -118,7 +128,9 @@ func (b Bucket) statesAt(ctx context.Context, key string, recursive bool, at tim
 // superseded. It returns the newest version for which neither is after at.
 func versionAt(history []listedVersion, at time.Time) listedVersion {
 	for i, v := range history {
-		if !v.written.After(at) && (i+1 == len(history) || !history[i+1].superseded.After(at)) {
+		writtenLater := v.written.After(at)
+		olderWasCurrent := i+1 < len(history) && history[i+1].superseded.After(at)
+		if !writtenLater && !olderWasCurrent {
 			return v
 		}
 	}
@@ -130,15 +142,20 @@ func versionAt(history []listedVersion, at time.Time) listedVersion {
 // whose version was superseded first is the real one; the others are set to "did not exist". For example, if a was
 // renamed to b at 12:00, a restore to 11:00 brings back a and deletes b.
 func dropLaterNames(states []keyState) {
-	first := make(map[uint64]time.Time) // by content: the earliest time at which it was superseded
+	firstSuperseded := make(map[uint64]time.Time) // by content
 	for _, s := range states {
-		known, seen := first[s.then.content]
-		if s.then.exists && !s.then.superseded.IsZero() && (!seen || s.then.superseded.Before(known)) {
-			first[s.then.content] = s.then.superseded
+		if !s.then.exists || s.then.superseded.IsZero() {
+			continue
+		}
+		earliest, seen := firstSuperseded[s.then.content]
+		if !seen || s.then.superseded.Before(earliest) {
+			firstSuperseded[s.then.content] = s.then.superseded
 		}
 	}
 	for i, s := range states {
-		if moved, seen := first[s.then.content]; seen && s.then.exists && !s.then.superseded.Equal(moved) {
+		earliest, seen := firstSuperseded[s.then.content]
+		isLaterName := seen && !s.then.superseded.Equal(earliest)
+		if s.then.exists && isLaterName {
 			states[i].then = listedVersion{}
 		}
 	}
@@ -147,10 +164,12 @@ func dropLaterNames(states []keyState) {
 // sameContent tells whether a key needs no step. It also compares different versions, by chunks and attributes,
 // because an earlier restore may have left an identical copy as the current version.
 func (b Bucket) sameContent(ctx context.Context, s keyState) (bool, error) {
-	if !s.now.exists || !s.then.exists || s.now.id == s.then.id {
+	switch {
+	case !s.now.exists || !s.then.exists:
 		return s.now.exists == s.then.exists, nil
-	}
-	if s.now.size != s.then.size {
+	case s.now.id == s.then.id:
+		return true, nil
+	case s.now.size != s.then.size:
 		return false, nil
 	}
 	now, errNow := b.layoutOf(ctx, s.key, s.now.id)
@@ -158,6 +177,7 @@ func (b Bucket) sameContent(ctx context.Context, s keyState) (bool, error) {
 	return now.Attributes == then.Attributes && sameChunks(now, then), cmp.Or(errNow, errThen)
 }
 
+// layoutOf returns the layout of a version. That of a directory has only the attributes.
 func (b Bucket) layoutOf(ctx context.Context, key string, id dfs.VersionID) (Layout, error) {
 	file, o, err := b.Open(ctx, key, id.String())
 	if err != nil || file == nil {
@@ -167,12 +187,18 @@ func (b Bucket) layoutOf(ctx context.Context, key string, id dfs.VersionID) (Lay
 	return file.Layout(), nil
 }
 
-// listTimes visits the versions whose keys begin with a prefix or, if exact is set, equal it. Unlike List it is not
-// batched, since batches do not say when a version was superseded.
+// The values for the parameter exact of listTimes.
+const exactKey, allWithPrefix = true, false
+
+// listTimes visits the versions whose keys begin with a prefix or, if exact is set, equal it. Unlike List it sends
+// unbatched requests, because only their responses say when a version was superseded.
 func (b Bucket) listTimes(ctx context.Context, prefix string, exact bool, visit func(*protocol.Object)) error {
 	for afterKey, afterVersion := "", dfs.VersionID(0); ; {
 		query := url.Values{protocol.QueryVersions: {"true"}}
-		for name, value := range map[string]string{protocol.QueryPrefix: prefix, protocol.QueryKey: afterKey, protocol.QueryVersion: afterVersion.String()} {
+		optional := map[string]string{
+			protocol.QueryPrefix: prefix, protocol.QueryKey: afterKey, protocol.QueryVersion: afterVersion.String(),
+		}
+		for name, value := range optional {
 			if value != "" {
 				query.Set(name, value)
 			}
@@ -182,7 +208,7 @@ func (b Bucket) listTimes(ctx context.Context, prefix string, exact bool, visit 
 			return err
 		}
 		for i, o := range page.Objects {
-			if exact && o.Name != prefix {
+			if exact && o.Name != prefix { // the key itself sorts first, so all its versions have come
 				return nil
 			}
 			visit(&page.Objects[i])
@@ -190,7 +216,7 @@ func (b Bucket) listTimes(ctx context.Context, prefix string, exact bool, visit 
 		if page.NextKey == "" {
 			return nil
 		}
-		if page.NextKey < afterKey || page.NextKey == afterKey && page.NextVersion == afterVersion {
+		if !cursorAdvances(afterKey, afterVersion, page.NextKey, page.NextVersion) {
 			return resultOf(dfs.Errorf(dfs.Internal, "the listing of %s does not advance past %.80q", b.dir, afterKey))
 		}
 		afterKey, afterVersion = page.NextKey, page.NextVersion

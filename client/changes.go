@@ -41,7 +41,8 @@ type MkdirOptions struct {
 
 // MkdirWith is Mkdir with options.
 func (c *Client) MkdirWith(ctx context.Context, name string, options MkdirOptions) error {
-	return c.post(ctx, protocol.Mkdir, name, options.Parents, nil, func(path string) any {
+	followLast := options.Parents // as with mkdir -p, a symbolic link to a directory counts as that directory
+	return c.post(ctx, protocol.Mkdir, name, followLast, nil, func(path string) any {
 		return protocol.MkdirRequest{Path: path, Parents: options.Parents, Anchor: options.Anchor, Attributes: options.Attributes.packed, If: dfs.Condition(options.If)}
 	})
 }
@@ -61,8 +62,10 @@ func (c *Client) RemoveAll(ctx context.Context, name string) error {
 type DeleteOptions struct {
 	Recursive bool // a directory with all that is in it
 	Permanent bool // not into the trash; refused for what holds snapshots
-	Prune     bool // also the implicit directories above it that are empty then; one that is not empty loses its attributes and becomes implicit
-	If        Condition
+	// Prune also deletes the implicit directories above the path that become empty. If the path itself is a
+	// directory that is not empty, that directory stays, but loses its attributes and becomes implicit.
+	Prune bool
+	If    Condition
 }
 
 // Delete moves a file or directory into the trash, from which Restore brings it back. In a
@@ -78,7 +81,8 @@ func (c *Client) Delete(ctx context.Context, name string, options DeleteOptions)
 // delete is Delete in one step. A plain permanent deletion uses the older route, which NameNodes of every release
 // have.
 func (c *Client) delete(ctx context.Context, name string, options DeleteOptions) error {
-	if options.Permanent && !options.Prune && dfs.Condition(options.If).IsZero() {
+	plain := !options.Prune && dfs.Condition(options.If).IsZero()
+	if options.Permanent && plain {
 		query := url.Values{}
 		if options.Recursive {
 			query.Set(protocol.QueryRecursive, "true")
@@ -109,20 +113,24 @@ func (c *Client) Rename(ctx context.Context, from, to string) error {
 
 // RenameWith is Rename that may replace something, or has a condition.
 func (c *Client) RenameWith(ctx context.Context, from, to string, how Placing) error {
-	return c.rename(ctx, from, to, how, false)
+	const trash = false
+	return c.rename(ctx, from, to, how, trash)
 }
 
 // RenameWithTrash is RenameWith that moves what it replaces into the trash, in the same step.
 func (c *Client) RenameWithTrash(ctx context.Context, from, to string, how Placing) error {
-	return c.rename(ctx, from, to, how, true)
+	const trash = true
+	return c.rename(ctx, from, to, how, trash)
 }
 
 func (c *Client) rename(ctx context.Context, from, to string, how Placing, trash bool) error {
 	err := c.names.Between(ctx, from, to, func(from, to string) error {
-		return c.names.Call(ctx, protocol.Rename, leader.Request{Body: protocol.MoveRequest{RenameRequest: how.request(from, to), Trash: trash}})
+		request := protocol.MoveRequest{RenameRequest: how.request(from, to), Trash: trash}
+		return c.names.Call(ctx, protocol.Rename, leader.Request{Body: request})
 	})
 	if goesFileByFile(ctx, err) {
-		return c.placeFileByFile(ctx, from, to, how, true, func(from, to string, how Placing) error { return c.rename(ctx, from, to, how, trash) })
+		renameOne := func(from, to string, how Placing) error { return c.rename(ctx, from, to, how, trash) }
+		return c.placeFileByFile(ctx, from, to, how, asRename, renameOne)
 	}
 	return resultOf(err)
 }
@@ -131,13 +139,15 @@ func (c *Client) rename(ctx context.Context, from, to string, how Placing, trash
 // missing parents. No byte moves: both share their chunks, and neither notices what becomes of
 // the other.
 func (c *Client) Copy(ctx context.Context, from, to string, how Placing) error {
-	return c.copy(ctx, from, to, how, false)
+	const recursive = false
+	return c.copy(ctx, from, to, how, recursive)
 }
 
 // CopyAll is Copy for a directory with all that is in it. The copy appears whole or not at all,
 // and is of one moment, whatever changes meanwhile; but see InOneStep.
 func (c *Client) CopyAll(ctx context.Context, from, to string, how Placing) error {
-	return c.copy(ctx, from, to, how, true)
+	const recursive = true
+	return c.copy(ctx, from, to, how, recursive)
 }
 
 func (c *Client) copy(ctx context.Context, from, to string, how Placing, recursive bool) error {
@@ -146,7 +156,8 @@ func (c *Client) copy(ctx context.Context, from, to string, how Placing, recursi
 	}
 	err := c.copyInOneStep(ctx, from, to, how, recursive)
 	if goesFileByFile(ctx, err) {
-		return c.placeFileByFile(ctx, from, to, how, false, func(from, to string, how Placing) error { return c.copy(ctx, from, to, how, recursive) })
+		copyOne := func(from, to string, how Placing) error { return c.copy(ctx, from, to, how, recursive) }
+		return c.placeFileByFile(ctx, from, to, how, asCopy, copyOne)
 	}
 	return err
 }
@@ -155,16 +166,18 @@ func (c *Client) copy(ctx context.Context, from, to string, how Placing, recursi
 // response names a job, the request is repeated with that job. After an error the job is ended.
 func (c *Client) copyInOneStep(ctx context.Context, from, to string, how Placing, recursive bool) error {
 	return resultOf(c.names.Between(ctx, from, to, func(from, to string) error {
-		for request := (protocol.CopyRequest{RenameRequest: how.request(from, to), Recursive: recursive}); ; {
+		request := protocol.CopyRequest{RenameRequest: how.request(from, to), Recursive: recursive}
+		for {
 			var reply protocol.CopyReply
 			err := c.names.Call(ctx, protocol.Copy, leader.Request{Body: request, Out: &reply})
 			if err != nil && request.Job != 0 {
 				// A job is a lease; Tidy ends it even after ctx has ended.
 				c.names.Tidy(ctx, protocol.EndLease, leader.Request{Body: protocol.Token{Token: request.Job}})
 			}
-			if request.Job = reply.Job; err != nil || reply.Job == 0 {
+			if err != nil || reply.Job == 0 {
 				return err
 			}
+			request.Job = reply.Job
 		}
 	}))
 }

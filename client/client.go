@@ -25,7 +25,7 @@ const (
 	defaultParallelism  = 4
 	defaultTimeout      = 60 * time.Second
 	defaultStallTimeout = 10 * time.Second
-	defaultWaitTimeout  = 30 * time.Second
+	defaultPatience     = 30 * time.Second
 )
 
 // MaxParallelism is how many chunks of one transfer may be in flight.
@@ -33,14 +33,20 @@ const MaxParallelism = 64
 
 // Config says which cluster to talk to, and how. Only NameNodes is required.
 type Config struct {
-	NameNodes    []string      // base URLs of some NameNodes of the cluster
-	Parallelism  int           // chunks in flight in each transfer, 1 to 64; 0 means 4
-	Timeout      time.Duration // of one metadata call with all its retries; 0 means 60 s
-	StallTimeout time.Duration // how long a DataNode may make no progress; 0 means 10 s. A replica that lags behind the others gets a tenth of it, and at least 1 s
-	Patience     time.Duration // how long a transfer waits for a chunk that nobody can give, or a DataNode that is busy; 0 means 30 s, and a damaged chunk gets no more
-	CacheSize    int64         // bytes of memory for blocks that were read; 0 means no cache
-	HedgeAfter   time.Duration // at the earliest, a read that lags behind others also asks another replica; 0 means 0.5 s, negative never
-	Logger       hclog.Logger  // nil logs nothing
+	NameNodes   []string      // base URLs of some NameNodes of the cluster
+	Parallelism int           // chunks in flight in each transfer, 1 to 64; 0 means 4
+	Timeout     time.Duration // of one metadata call with all its retries; 0 means 60 s
+	// StallTimeout is how long a DataNode may make no progress; 0 means 10 s. A replica that lags behind the others
+	// gets a tenth of that time, and at least 1 s.
+	StallTimeout time.Duration
+	// Patience is how long a transfer waits for a chunk that no DataNode can serve, or for a DataNode that is busy;
+	// 0 means 30 s. The wait for a damaged chunk is never longer than 30 s.
+	Patience  time.Duration
+	CacheSize int64 // bytes of memory for blocks that were read; 0 means no cache
+	// HedgeAfter is the least time after which a read that lags behind the others also asks another replica; 0 means
+	// 0.5 s, and a negative value means never.
+	HedgeAfter time.Duration
+	Logger     hclog.Logger // nil logs nothing
 	// Credential says who calls a secured cluster: a key ("dfs-key-1-..."), or the content of the secret file for
 	// the operator. Either one also identifies the cluster to trust. An anonymous reader of published files passes
 	// the cluster's fingerprint instead. With "", https encrypts but does not authenticate the server.
@@ -50,18 +56,18 @@ type Config struct {
 	// is rotated. It is ignored for a key, which a rotation does not affect.
 	SecretFile string
 	// LatestLogin, when set, returns the newest login of the user, or "". If Credential is a login, the
-	// client calls it every second, and goes on with a new one that is of the same user.
+	// client calls LatestLogin every second, and switches to a new login if that belongs to the same user.
 	LatestLogin func() string
-	// Relayed says that the program serves users elsewhere, as a gateway does. Policies then take
-	// the address and the encryption of its connections for unknown, not for those of the user.
+	// Relayed says that the program serves users elsewhere, as a gateway does. Access policies then treat the
+	// user's address and encryption as unknown, instead of taking them from the program's own connections.
 	// It implies LongRunning.
 	Relayed bool
 	// LongRunning says that the program runs for long, as a mount does. The client then spends some requests in the
 	// background to save round trips: it keeps chunk IDs allocated in advance for small files even while it is
 	// idle, and finds the DataNodes on this machine by their addresses.
 	LongRunning bool
-	// LocalDataNode is the ID of the DataNode on this machine, if the program knows it. Where that is
-	// among the DataNodes of a chunk, it is written to and read from first.
+	// LocalDataNode is the ID of the DataNode on this machine, if the program knows it. If that DataNode
+	// is among those of a chunk, the client writes to it and reads from it first.
 	LocalDataNode string
 	// LocalReplicas is set by 'dfs server', whose DataNode runs in the same process: the client then
 	// reads its replicas without a socket. Other programs cannot set it.
@@ -74,12 +80,11 @@ type Config struct {
 	// passed to another cluster is skipped. It is called from several goroutines, and must not block.
 	Remembered func() []string
 
-	// Notice, when set, is told a sentence for the user when something is waited
-	// for: once for the NameNodes, and once in each download. It is called from
-	// several goroutines at once, and must not block.
+	// Notice, when set, gets a message for the user when the client has to wait: once for the NameNodes, and once
+	// in each download. It is called from several goroutines at once, and must not block.
 	Notice func(message string)
 
-	// NoNameNodeAdvice is added to that sentence if none of the addresses has a NameNode.
+	// NoNameNodeAdvice is added to the message about the NameNodes if none of the addresses has a NameNode.
 	NoNameNodeAdvice string
 
 	// Network, when set, carries all connections in place of TCP.
@@ -138,29 +143,43 @@ func newClient(config Config) (*Client, error) {
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "the credential cannot be used: %w", err)
 	}
-	var told sync.Once // the user is told only once that the NameNodes are waited for
-	nameNodes := leader.Config{Endpoints: config.NameNodes, Remembered: config.Remembered, Setting: "--namenodes", TLSIdentity: tlsIdentity, Relayed: config.Relayed, Network: config.Network, Logger: config.Logger, NoNameNodeAdvice: config.NoNameNodeAdvice, Notice: func(reason string) {
-		told.Do(func() {
+	var noticeOnce sync.Once
+	noticeWaiting := func(reason string) {
+		noticeOnce.Do(func() {
 			config.Notice(waiting.Notice("no NameNode responds yet ("+reason+")", timeout, ", see --timeout"))
 		})
-	}}
+	}
+	leaderConfig := leader.Config{
+		Endpoints: config.NameNodes, Remembered: config.Remembered, Setting: "--namenodes",
+		TLSIdentity: tlsIdentity, Relayed: config.Relayed, Network: config.Network, Logger: config.Logger,
+		NoNameNodeAdvice: config.NoNameNodeAdvice, Notice: noticeWaiting,
+	}
 	var logins *namenodes.LoginFollower
 	if config.LatestLogin != nil && namenodes.IsLogin(config.Credential) {
-		logins = namenodes.FollowLogins(namenodes.LoginConfig{Latest: config.LatestLogin, NameNodes: nameNodes, Logger: config.Logger})
-		tlsIdentity, nameNodes.TLSIdentity = logins.TLSIdentity, logins.TLSIdentity
+		logins = namenodes.FollowLogins(namenodes.LoginConfig{
+			Latest: config.LatestLogin, NameNodes: leaderConfig, Logger: config.Logger,
+		})
+		// Connections to both NameNodes and DataNodes then use the newest login.
+		tlsIdentity = logins.TLSIdentity
+		leaderConfig.TLSIdentity = logins.TLSIdentity
 	}
-	names, err := leader.New(nameNodes)
+	leaderClient, err := leader.New(leaderConfig)
 	if err != nil {
-		logins.Close()
+		logins.Close() // does nothing for nil
 		return nil, err
 	}
 	c := &Client{config: config, crew: batch.NewCrew(), notice: config.Notice, logins: logins}
 	log := config.Logger.Named("client")
-	parallelism, waitTimeout := orDefault(config.Parallelism, defaultParallelism), orDefault(config.Patience, defaultWaitTimeout)
-	c.session = &clientcore.Session{NameNodes: names, Timeout: timeout, Result: resultOf, CheckDataNode: c.checkDataNode, Metrics: c.metrics, MendChunk: c.mendChunk, RemoveMember: c.removeMember}
+	parallelism := orDefault(config.Parallelism, defaultParallelism)
+	patience := orDefault(config.Patience, defaultPatience)
+	stallTimeout := orDefault(config.StallTimeout, defaultStallTimeout)
+	c.session = &clientcore.Session{
+		NameNodes: leaderClient, Timeout: timeout, Result: resultOf,
+		CheckDataNode: c.checkDataNode, Metrics: c.metrics, MendChunk: c.mendChunk, RemoveMember: c.removeMember,
+	}
 	c.internalsHandle = clientcore.NewHandle(internals{c.session, c})
 	c.names = namenodes.New(c.session, c.crew, log)
-	c.data = datanodes.New(config.Network, names, tlsIdentity, c.crew, orDefault(config.StallTimeout, defaultStallTimeout), log)
+	c.data = datanodes.New(config.Network, leaderClient, tlsIdentity, c.crew, stallTimeout, log)
 	longRunning := config.LongRunning || config.Relayed
 	if config.LocalDataNode != "" {
 		c.data.Local = datanodes.LocalByID(dfs.NodeID(config.LocalDataNode))
@@ -173,11 +192,13 @@ func newClient(config Config) (*Client, error) {
 	}
 	c.uploads = upload.New(upload.Config{
 		Names: c.names, Data: c.data, Buffers: &c.buffers, Log: log, Start: c.crew.Start,
-		Parallelism: parallelism, Timeout: timeout, StallTimeout: waitTimeout, Warm: longRunning, Streams: config.Relayed, ChunkSize: names.ChunkSize,
+		Parallelism: parallelism, Timeout: timeout, Warm: longRunning, ChunkSize: leaderClient.ChunkSize,
+		StallTimeout: patience,       // this field bounds the wait for a busy DataNode; c.data has stallTimeout
+		Streams:      config.Relayed, // a gateway's sources are on the network, so chunks are sent while they arrive
 	})
 	c.downloads = download.New(download.Config{
 		Names: c.names, Data: c.data, Buffers: &c.buffers, Log: log, Notice: config.Notice,
-		Parallelism: parallelism, Timeout: waitTimeout, CacheSize: config.CacheSize, HedgeAfter: config.HedgeAfter,
+		Parallelism: parallelism, Timeout: patience, CacheSize: config.CacheSize, HedgeAfter: config.HedgeAfter,
 	})
 	c.edits = &writebuffer.Client{Session: c.session, Names: c.names, Uploads: c.uploads, Downloads: c.downloads, Buffers: &c.buffers}
 	return c, nil
@@ -195,7 +216,7 @@ func orDefault[T int | time.Duration](value, fallback T) T {
 func (c *Client) Close() {
 	c.logins.Close()
 	c.crew.Close()
-	c.data.Close() // first, because it may still be calling the NameNodes
+	c.data.Close() // before the connections to the NameNodes, which it may still be using
 	c.session.NameNodes.Close()
 }
 

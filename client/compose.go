@@ -27,7 +27,7 @@ func (c *Client) Append(ctx context.Context, name string, r io.Reader, options U
 	switch {
 	case err == nil:
 		name = entry.Path
-		options.editing(entry) // keep the file's inode, chunk size and replication
+		options.replaceContentOf(entry) // keep the file's inode, chunk size and replication
 	case CodeOf(err) != ErrNotFound:
 		return UploadResult{}, err
 	}
@@ -35,10 +35,10 @@ func (c *Client) Append(ctx context.Context, name string, r io.Reader, options U
 	return c.Upload(ctx, name, r, options)
 }
 
-// Splice puts what r gives in the place of length bytes from offset on, or of all that follow for
-// ToTheEnd. A gap behind the end is filled with zeros. The file keeps its identity and
-// attributes, and only the chunks at the cuts are written anew; of a file with extents, all. Errors:
-// ErrConflict when somebody changes the file meanwhile.
+// Splice replaces length bytes of a file, from offset on, with the content of r. The length ToTheEnd replaces all
+// that follows offset. A gap behind the end is filled with zeros. The file keeps its identity and attributes. Only the
+// chunks at the cuts are written anew, except that a file with extents is rewritten whole. Errors: ErrConflict when
+// somebody changes the file meanwhile.
 func (c *Client) Splice(ctx context.Context, name string, offset, length int64, r io.Reader) (UploadResult, error) {
 	if offset < 0 || length < ToTheEnd {
 		return UploadResult{}, resultOf(dfs.Errorf(dfs.Invalid, "%d bytes from byte %d on are not a range: neither may be negative", length, offset))
@@ -51,12 +51,13 @@ func (c *Client) Splice(ctx context.Context, name string, offset, length int64, 
 	head := min(offset, f.Size()) // the bytes before offset that stay
 	// The new content is the head, zeros up to offset, the bytes of r, and what follows the replaced range.
 	parts := []Part{{File: f, Length: head}, {Data: io.LimitReader(zeros{}, offset-head)}, {Data: r}}
-	if rest := f.Size() - head - length; length != ToTheEnd && rest > 0 {
-		parts = append(parts, Part{File: f, Offset: head + length, Length: rest})
+	tail := f.Size() - head - length
+	if length != ToTheEnd && tail > 0 {
+		parts = append(parts, Part{File: f, Offset: head + length, Length: tail})
 	}
 	entry := f.Layout().Entry()
 	options := UploadOptions{If: Condition{Version: entry.Version}}
-	options.editing(entry)
+	options.replaceContentOf(entry)
 	return c.Compose(ctx, entry.Path, parts, options)
 }
 
@@ -67,20 +68,24 @@ func (c *Client) Truncate(ctx context.Context, name string, size int64) error {
 
 // Grow is Truncate that never cuts anything off.
 func (c *Client) Grow(ctx context.Context, name string, size int64) error {
-	return c.resize(ctx, name, dfs.Edit{Op: dfs.OpGrow, Offset: size}, 0)
+	const cutNothing = 0
+	return c.resize(ctx, name, dfs.Edit{Op: dfs.OpGrow, Offset: size}, cutNothing)
 }
 
-// resize changes the size of a file. It sends the edit to the NameNode if the file grows, or already has extents
-// because it was edited in place. Otherwise it uses Splice to remove length bytes at the edit's offset: a file that
-// consists of whole chunks then stays such a file. Splice also reports a negative size or a missing file.
-func (c *Client) resize(ctx context.Context, name string, edit dfs.Edit, length int64) error {
-	if edit.Offset >= 0 {
-		if path, file, err := c.names.Find(ctx, name); err == nil && (file.Window != nil || edit.Offset > file.Size) {
+// resize changes the size of a file to edit.Offset. It sends the edit to the NameNode if the file grows, or already
+// has extents. Otherwise it has Splice remove cutLength bytes behind the new size, so that a file of whole chunks does
+// not turn into one with extents. Splice also reports a negative size or a missing file.
+func (c *Client) resize(ctx context.Context, name string, edit dfs.Edit, cutLength int64) error {
+	size := edit.Offset
+	if size >= 0 {
+		path, file, err := c.names.Find(ctx, name)
+		needsExtents := file.Window != nil || size > file.Size
+		if err == nil && needsExtents {
 			request := protocol.WriteRequest{Path: path.String(), Inode: file.Inode, Edits: []dfs.Edit{edit}}
 			return resultOf(c.names.Call(ctx, protocol.WriteFile, leader.Request{Body: request}))
 		}
 	}
-	_, err := c.Splice(ctx, name, edit.Offset, length, strings.NewReader(""))
+	_, err := c.Splice(ctx, name, size, cutLength, strings.NewReader(""))
 	return err
 }
 
@@ -97,27 +102,38 @@ type Part struct {
 	File           *File
 	Offset, Length int64
 
-	// NewChunk has the part begin a chunk, so that other files can share what is before it or from it on.
+	// NewChunk puts a chunk boundary before the part, so that other files can share the chunks on either side.
 	NewChunk bool
+}
+
+// valid tells whether the part is either data, or a range that lies within its file.
+func (p Part) valid() bool {
+	if p.File == nil {
+		return p.Data != nil
+	}
+	withinFile := p.Offset >= 0 && p.Length >= 0 && p.Length <= p.File.Size()-p.Offset
+	return p.Data == nil && withinFile
 }
 
 // Compose is Upload for a file that is made of parts. Whole chunks of other files are shared, and
 // only the rest moves. Size and Journal of the options are not used. Errors: ErrConflict when
 // one of those files has changed since it was opened.
 func (c *Client) Compose(ctx context.Context, name string, parts []Part, options UploadOptions) (UploadResult, error) {
-	options.Late, options.Size = true, 0 // Late: the commit resolves the path
-	path, err := dfs.ParsePath(name)
-	largest := int64(0) // chunk size among the parts' files; the default for the new file
+	options.Late = true // the commit resolves the path
+	options.Size = 0
+	path, invalid := dfs.ParsePath(name)
+	var largestChunkSize int64 // among the files of the parts; it is the default for the new file
 	for i, p := range parts {
-		if (p.Data == nil) == (p.File == nil) || p.File != nil && (p.Offset < 0 || p.Length < 0 || p.Length > p.File.Size()-p.Offset) {
-			err = dfs.Errorf(dfs.Invalid, "part %d must be either data or a range within a file", i)
+		if !p.valid() {
+			invalid = dfs.Errorf(dfs.Invalid, "part %d must be either data or a range within a file", i)
 		} else if p.File != nil {
-			largest = max(largest, p.File.v.File.ChunkSize)
+			largestChunkSize = max(largestChunkSize, p.File.v.File.ChunkSize)
 		}
 	}
-	options.ChunkSize = cmp.Or(options.ChunkSize, largest)
-	prepared := options.inside()
-	if err := cmp.Or(err, prepared.Prepare(c.ChunkSize())); err != nil {
+	options.ChunkSize = cmp.Or(options.ChunkSize, largestChunkSize)
+	prepared := options.toInternal()
+	badOptions := prepared.Prepare(c.ChunkSize())
+	if err := cmp.Or(invalid, badOptions); err != nil {
 		return UploadResult{}, resultOf(err)
 	}
 	u, err := c.uploads.Begin(ctx, path, prepared)
@@ -164,26 +180,37 @@ func (w *composer) add(ctx context.Context, part Part) error {
 	if !download.Covers(&v.File, offset, offset+part.Length) {
 		return dfs.Errorf(dfs.Invalid, "%s was not opened for its bytes %d to %d", v.Path, offset, offset+part.Length)
 	}
-	suits := w.u.Suits(&v.File)                       // the new file may share chunks of this one
-	first, _ := slices.BinarySearch(v.Ends, offset+1) // the index of the chunk that holds offset
-	if suits && v.File.Window != nil {                // only a part of the layout was fetched, so add the chunks before it
-		first += *v.File.Window.FirstChunk
+	mayShare := w.u.Suits(&v.File)
+	// firstChunk is the index, in the whole source file, of the chunk that holds offset. If only a window of the
+	// file's layout was fetched, v.Ends begins at that window.
+	firstChunk, _ := slices.BinarySearch(v.Ends, offset+1)
+	if mayShare && v.File.Window != nil {
+		firstChunk += *v.File.Window.FirstChunk
 	}
-	follows := false // the chunk before was adopted
-	for i, p := range v.Ranges(offset, offset+part.Length) {
-		adopts := suits && p.To-p.From == p.Size && !w.shared[p.ID]
+	previousAdopted := false
+	for i, piece := range v.Ranges(offset, offset+part.Length) { // one piece for each chunk
+		length := piece.To - piece.From
+		wholeChunk := length == piece.Size
+		adopt := mayShare && wholeChunk && !w.shared[piece.ID]
 		switch {
-		case !adopts: // its bytes are uploaded anew
-			w.pending = append(w.pending, io.NewSectionReader(part.File, offset, p.To-p.From))
-		case follows: // extend the run of adopted chunks
+		case !adopt: // its bytes are uploaded anew
+			w.pending = append(w.pending, io.NewSectionReader(part.File, offset, length))
+		case previousAdopted: // extend the run of adopted chunks
 			w.u.AdoptNext()
 		default: // begin a run of adopted chunks, behind the pending bytes
 			if err := w.flush(ctx); err != nil {
 				return err
 			}
-			w.u.Adopt(protocol.Adoption{Before: len(w.sent), Path: v.Path.String(), Inode: v.File.Inode, Version: v.File.Version, From: first + i, Count: 1})
+			w.u.Adopt(protocol.Adoption{
+				Path: v.Path.String(), Inode: v.File.Inode, Version: v.File.Version, From: firstChunk + i, Count: 1,
+				Before: len(w.sent), // the run goes before the next chunk that is uploaded
+			})
 		}
-		offset, follows, w.shared[p.ID] = offset+p.To-p.From, adopts, adopts || w.shared[p.ID]
+		if adopt {
+			w.shared[piece.ID] = true
+		}
+		previousAdopted = adopt
+		offset += length
 	}
 	return nil
 }
@@ -200,6 +227,7 @@ func (w *composer) flush(ctx context.Context) error {
 		}
 	}
 	chunks, err := w.u.Cut(ctx, io.MultiReader(w.pending...))
-	w.sent, w.pending = append(w.sent, chunks...), nil
+	w.sent = append(w.sent, chunks...)
+	w.pending = nil
 	return err
 }

@@ -14,11 +14,11 @@ import (
 type Writer struct {
 	pipe   *io.PipeWriter
 	cancel context.CancelFunc
-	ended  chan struct{} // closed when the upload is over; then what follows is set
+	ended  chan struct{} // closed when the upload is over, and result and err are set
 	result UploadResult
 	err    error
 
-	closing sync.Once
+	closing sync.Once // only the first call of Close or Abort takes effect
 }
 
 // Create begins to write a file. What is written goes to the DataNodes while more comes; memory is bounded as in
@@ -56,6 +56,7 @@ func (w *Writer) Write(p []byte) (int, error) { return w.pipe.Write(p) }
 // Close makes the file appear, and returns when it is safe. When it fails nothing
 // is stored, with the exception of ErrUnknownOutcome.
 func (w *Writer) Close() error {
+	// This error is returned unless the call is the first of Close or Abort.
 	err := resultOf(dfs.Errorf(dfs.Invalid, "the file is closed already: %w", fs.ErrClosed))
 	w.closing.Do(func() {
 		_ = w.pipe.Close() // never fails

@@ -14,24 +14,24 @@ type DownloadOptions struct {
 
 	// The rest is for DownloadFile.
 	// Preserve gives the local file the time and what is stored of mode, ACL and extended attributes; as root, the
-	// owner too. A file that cannot get one of those is in its place all the same, and the error is ErrInvalid.
+	// owner too. If one of these cannot be set, the file is still written, and the error is ErrInvalid.
 	Preserve          bool
 	NoOwner, NoXattrs bool // leave those out of Preserve
 
 	KeepPartial bool              // leave what has arrived when the download is interrupted
-	Resumed     func(bytes int64) // is told, in place of Progress, of what an earlier download had left
+	Resumed     func(bytes int64) // gets the bytes kept from an earlier download, which Progress does not count
 }
 
 // Download writes the content of the file path to w. Chunks are fetched ahead,
 // several at once, and written in order; nothing is written that was not
-// verified. Memory is bounded by the chunk size times the parallelism; from the
-// fifth download at once on, they share four times that, down to two chunks each.
+// verified. Memory is bounded by the chunk size times the parallelism. More than four
+// concurrent downloads share four times that memory, but each gets at least two chunks.
 //
 // The content is that of the moment when Download began, also when the file is
 // replaced meanwhile. When ctx ends, Download returns without waiting for a
 // Write to w that blocks. Errors: ErrNotFound when the file, or what a replaced
 // file consisted of, is gone; ErrCorrupt or ErrUnavailable when no replica of a
-// chunk could be read for Config.Timeout.
+// chunk could be read for Config.Patience.
 func (c *Client) Download(ctx context.Context, name string, w io.Writer, options DownloadOptions) (Layout, error) {
 	v, err := c.downloads.Open(ctx, name)
 	if err != nil {

@@ -24,11 +24,13 @@ func NewScratch(dir string, bytes int64, streams int) *Scratch {
 // else waits in the Scratch. When changes are lost, every later call fails with the same error.
 type Draft struct{ buffer *writebuffer.Buffer }
 
-// Edit begins a draft of the version of a file that entry describes. opened is nil, or an open File of that
-// version; the draft takes over closing it unless Edit fails. If only a range of it is open, the draft fetches the
-// locations of other bytes when it needs them, and all of them once it is read in order. That fails with
-// ErrConflict if the file was moved, replaced or overwritten by then, unless a versioned bucket has kept it. It
-// works until ctx ends. The caller must call Close.
+// Edit begins a draft of the version of a file that entry describes. The draft works until ctx ends, and the caller
+// must call Close.
+//
+// opened is nil, or an open File of that version, which the draft will close unless Edit fails. If the File was opened
+// only for a range, the draft fetches the locations of other bytes when it needs them, and all locations once it is
+// read in order. Such a fetch fails with ErrConflict if the file has been moved, replaced or overwritten, unless a
+// versioned bucket has kept the version.
 func (c *Client) Edit(ctx context.Context, entry Entry, opened *File, scratch *Scratch) (*Draft, error) {
 	return c.newDraft(ctx, entry, opened, writebuffer.Options{Scratch: scratch.shared})
 }
@@ -81,14 +83,14 @@ func (d *Draft) SeekHole(offset int64) (int64, error) { return d.buffer.SeekHole
 // those of Upload, and ErrConflict when somebody else has changed the file.
 func (d *Draft) Commit(attributes Attributes) error { return d.buffer.Commit(attributes.packed) }
 
-// Merge is Commit for a shared draft without its condition: what others have written to other bytes
+// Merge commits a shared draft even if others have changed the file: what they have written to other bytes
 // stays, and on the same bytes the last commit wins. It sends only the bytes that were changed, and
 // holes stay holes. It also works on a file that is deleted and pinned. For a draft that is not
 // shared it is Commit.
 //
-// After an error the draft keeps its changes, and Merge can be called again, unless Err says otherwise.
-// It then fails with ErrConflict if somebody else has written to the file since the first of
-// those changes, unless they are appends.
+// After an error the draft keeps its changes, unless Err reports them lost, and Merge can be called again. That
+// retry fails with ErrConflict if somebody else has written to the file since the first of those changes. Appends
+// cause no such conflict.
 func (d *Draft) Merge(attributes Attributes) error { return d.buffer.Merge(attributes.packed) }
 
 // Clone puts length bytes of source, starting at from, into this draft at the offset to, and returns

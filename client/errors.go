@@ -75,7 +75,8 @@ type failure struct{ error }
 // resultOf wraps an error in a failure, so that errors.Is matches its Code. It returns nil and an error that is
 // already wrapped as they are.
 func resultOf(err error) error {
-	if _, done := err.(*failure); err == nil || done {
+	_, wrapped := err.(*failure)
+	if err == nil || wrapped {
 		return err
 	}
 	return &failure{err}

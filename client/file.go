@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"io/fs"
@@ -21,9 +20,9 @@ import (
 // fetches only what is wanted. Memory is bounded as in Download.
 // ReadAt may be called at any time, also while others are reading.
 type File struct {
-	v   *download.Version // the chunks of the opened version, and where they lie
-	ctx context.Context   // of all reading; ends with Close
-	end context.CancelFunc
+	v      *download.Version // the chunks of the opened version, and where they lie
+	ctx    context.Context   // of all reading; ends with Close
+	cancel context.CancelFunc
 
 	using  iolock.Mutex // held for reading while the file is read, for writing by Close; taken after mu
 	closed bool         // guarded by using
@@ -40,7 +39,7 @@ func (c *Client) Open(ctx context.Context, name string) (*File, error) {
 
 func newFile(ctx context.Context, v *download.Version) *File {
 	f := &File{v: v}
-	f.ctx, f.end = context.WithCancel(ctx)
+	f.ctx, f.cancel = context.WithCancel(ctx)
 	f.cursor = download.NewCursor(f.ctx, v, v.File.Size)
 	return f
 }
@@ -60,12 +59,15 @@ type Range struct{ Offset, Length int64 }
 // Data returns the ranges of the file that are not holes, in order.
 func (f *File) Data() []Range { return dataOf(f.v) }
 
+// dataOf returns the ranges of a version that are not holes. It merges adjacent ranges.
 func dataOf(v *download.Version) (ranges []Range) {
 	for offset := int64(0); offset < v.End(); {
-		data, end := v.RunAt(offset) // the bytes up to end are all data, or all a hole
-		if last := len(ranges) - 1; data && last >= 0 && ranges[last].Offset+ranges[last].Length == offset {
+		isData, end := v.RunAt(offset) // the bytes up to end are all data, or all a hole
+		last := len(ranges) - 1
+		adjoinsLast := last >= 0 && ranges[last].Offset+ranges[last].Length == offset
+		if isData && adjoinsLast {
 			ranges[last].Length += end - offset
-		} else if data {
+		} else if isData {
 			ranges = append(ranges, Range{offset, end - offset})
 		}
 		offset = end
@@ -114,29 +116,36 @@ func (f *File) WriteTo(w io.Writer) (n int64, err error) {
 	err = f.use(func() error {
 		f.cursor.Stop() // ends the read-ahead
 		offset := f.cursor.Offset()
-		err := f.v.Write(f.ctx, w, offset, max(offset, f.Size()), func(written int64) { n += written })
+		end := max(offset, f.Size()) // Seek may have moved the offset beyond the size
+		err := f.v.Write(f.ctx, w, offset, end, func(written int64) { n += written })
 		f.cursor.MoveTo(offset + n)
 		return err
 	})
 	return n, err
 }
 
-// WriteRange writes length bytes from offset on to w, and holds about memory bytes meanwhile. It
-// fetches ahead when that is two chunks or more. Errors: those of Download, and ErrInvalid for a
+// WriteRange writes length bytes from offset on to w. The parameter memory says about how many bytes it may buffer;
+// with room for two chunks or more, it fetches ahead. Errors: those of Download, and ErrInvalid for a
 // range that does not lie within the file.
 func (f *File) WriteRange(w io.Writer, offset, length, memory int64) error {
 	return f.use(func() (err error) {
 		if offset < 0 || length < 0 || length > f.Size()-offset {
 			return dfs.Errorf(dfs.Invalid, "%s has no %d bytes from byte %d on", f.v.Path, length, offset)
 		}
-		// chunks is how many whole chunks fit into memory. If not even one does, the range is written in steps of
-		// memory bytes, and at least one block.
-		chunks, step := int(memory/cmp.Or(max(f.v.File.ChunkSize, 0), dfs.DefaultChunkSize)), length
-		if chunks < 1 {
-			chunks, step = 1, max(memory, dfs.BlockSize)
+		chunkSize := f.v.File.ChunkSize
+		if chunkSize <= 0 {
+			chunkSize = dfs.DefaultChunkSize
+		}
+		// Write the range in one step, buffering as many whole chunks as fit. If not even one chunk fits, write it
+		// in steps that do fit, but of at least one block.
+		bufferedChunks := int(memory / chunkSize)
+		step := length
+		if bufferedChunks < 1 {
+			bufferedChunks = 1
+			step = max(memory, dfs.BlockSize)
 		}
 		for end := offset + length; offset < end && err == nil; offset += step {
-			err = f.v.WriteWithin(f.ctx, w, offset, min(end, offset+step), chunks)
+			err = f.v.WriteWithin(f.ctx, w, offset, min(end, offset+step), bufferedChunks)
 		}
 		return err
 	})
@@ -179,7 +188,7 @@ func (f *File) Seek(offset int64, whence int) (int64, error) {
 
 // Close ends all reading.
 func (f *File) Close() error {
-	f.end() // cancels running reads, so the locks below are soon free
+	f.cancel() // cancels running reads, so the locks below are soon free
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.using.Lock()

@@ -2,7 +2,6 @@ package client
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -34,13 +33,15 @@ func (t *tree) at(op, name string) (string, error) {
 	return path.Join(t.root, name), nil
 }
 
-// failed wraps an error in an fs.PathError. An invalid name, or a path that leads through a file, is reported as
-// not existing.
-func failed(op, name string, err error) error {
+// pathError wraps an error in an fs.PathError, and returns nil for nil. A name that the cluster finds invalid, or a
+// path that leads through a file, is reported as not existing.
+func pathError(op, name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	if code := CodeOf(err); code == ErrInvalid || code == ErrNotDirectory && op != "readdir" {
+	code := CodeOf(err)
+	leadsThroughFile := code == ErrNotDirectory && op != "readdir" // for ReadDir, the path itself may be the file
+	if code == ErrInvalid || leadsThroughFile {
 		err = resultOf(dfs.Errorf(dfs.NotFound, "%s", err))
 	}
 	return &fs.PathError{Op: op, Path: name, Err: err}
@@ -53,15 +54,15 @@ func (t *tree) Open(name string) (fs.File, error) {
 		return nil, err
 	}
 	file, err := t.c.Open(t.ctx, at)
-	if CodeOf(err) != ErrIsDirectory {
-		if err != nil {
-			return nil, failed("open", name, err)
-		}
+	if err == nil {
 		return file, nil
+	}
+	if CodeOf(err) != ErrIsDirectory {
+		return nil, pathError("open", name, err)
 	}
 	entry, err := t.c.Stat(t.ctx, at)
 	if err != nil {
-		return nil, failed("open", name, err)
+		return nil, pathError("open", name, err)
 	}
 	return &directory{tree: t, name: name, entry: entry}, nil
 }
@@ -75,27 +76,29 @@ func (t *tree) Lstat(name string) (fs.FileInfo, error) { return t.stat(name, nam
 // ReadLink implements fs.ReadLinkFS.
 func (t *tree) ReadLink(name string) (string, error) {
 	info, err := t.Lstat(name)
-	if err != nil || info.Mode().Type() != fs.ModeSymlink {
-		return "", cmp.Or[error](err, &fs.PathError{Op: "readlink", Path: name, Err: fs.ErrInvalid})
+	if err != nil {
+		return "", err
+	}
+	if info.Mode().Type() != fs.ModeSymlink {
+		return "", &fs.PathError{Op: "readlink", Path: name, Err: fs.ErrInvalid}
 	}
 	return info.Sys().(Entry).Target(), nil
 }
 
-// stat follows a symbolic link at the end of name if last is namenodes.FollowLast.
-func (t *tree) stat(name string, last bool) (fs.FileInfo, error) {
+// stat is Stat if followLast is set, and Lstat otherwise.
+func (t *tree) stat(name string, followLast bool) (fs.FileInfo, error) {
 	at, err := t.at("stat", name)
 	if err != nil {
 		return nil, err
 	}
-	entry, err := t.c.stat(t.ctx, at, last)
+	entry, err := t.c.stat(t.ctx, at, followLast)
 	if err != nil {
-		return nil, failed("stat", name, err)
+		return nil, pathError("stat", name, err)
 	}
 	return named{entry.Info(), path.Base(name)}, nil
 }
 
-// named is a FileInfo with the name that it was asked for by: the root of a tree
-// is called ".".
+// named is a FileInfo whose Name is the one that the caller has used. For example, the root of a tree is called ".".
 type named struct {
 	fs.FileInfo
 	name string
@@ -112,7 +115,7 @@ func (t *tree) ReadDir(name string) ([]fs.DirEntry, error) {
 	list := []fs.DirEntry{}
 	for entry, err := range t.c.List(t.ctx, at) {
 		if err != nil {
-			return list, failed("readdir", name, err)
+			return list, pathError("readdir", name, err)
 		}
 		list = append(list, fs.FileInfoToDirEntry(entry.Info()))
 	}
@@ -127,7 +130,7 @@ func (t *tree) ReadFile(name string) ([]byte, error) {
 	}
 	var content bytes.Buffer
 	_, err = t.c.Download(t.ctx, at, &content, DownloadOptions{Start: func(size int64) { content.Grow(int(size)) }})
-	return content.Bytes(), failed("read", name, err)
+	return content.Bytes(), pathError("read", name, err)
 }
 
 // Sub implements fs.SubFS.
@@ -198,7 +201,7 @@ func (d *directory) Stat() (fs.FileInfo, error) {
 func (d *directory) Close() error { return nil }
 
 func (d *directory) Read([]byte) (int, error) {
-	return 0, failed("read", d.name, resultOf(dfs.Errorf(dfs.IsDirectory, "%s is a directory", d.entry.Path)))
+	return 0, pathError("read", d.name, resultOf(dfs.Errorf(dfs.IsDirectory, "%s is a directory", d.entry.Path)))
 }
 
 // ReadDir implements fs.ReadDirFile.

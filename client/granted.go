@@ -15,52 +15,65 @@ import (
 // a walk of / yields a/, a/b/, and all that is below a/b/.
 func (c *Client) walkGranted(ctx context.Context, name string, options WalkOptions) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		plain, begun := options, false
-		plain.GrantedOnly, plain.PastClosed = false, true
-		var rejection error
+		plain := options
+		plain.GrantedOnly = false
+		plain.PastClosed = true
+		// walkChildren matches the prefix against single names, so it cannot serve a prefix with a slash.
+		mayFallBack := !strings.Contains(options.Prefix, "/")
 		for entry, err := range c.Walk(ctx, name, plain) {
-			if !begun && dfs.Hidden(err) && !strings.Contains(options.Prefix, "/") {
-				rejection = err
-			} else if begun = true; !yield(entry, err) {
+			if mayFallBack && dfs.Hidden(err) {
+				c.walkChildren(ctx, name, options, yield)
+				return
+			}
+			mayFallBack = false // falling back later would repeat entries
+			if !yield(entry, err) {
 				return
 			}
 		}
-		if rejection == nil {
+	}
+}
+
+// walkChildren yields what a walk of a directory would, by listing the directory and walking each subdirectory.
+func (c *Client) walkChildren(ctx context.Context, name string, options WalkOptions, yield func(Entry, error) bool) {
+	var children []Entry
+	for entry, err := range c.List(ctx, name) {
+		if err != nil {
+			yield(Entry{}, err)
 			return
 		}
-		var children []Entry
-		for entry, err := range c.List(ctx, name) {
-			if err != nil {
-				yield(Entry{}, err)
+		if entry.IsDir() {
+			entry.Name += "/"
+		}
+		if strings.HasPrefix(entry.Name, options.Prefix) {
+			children = append(children, entry)
+		}
+	}
+	// The added slashes can change the order: "a-b" sorts after "a", but before "a/".
+	slices.SortFunc(children, func(a, b Entry) int { return strings.Compare(a.Name, b.Name) })
+	for _, child := range children {
+		below := WalkOptions{Page: options.Page, GrantedOnly: true}
+		switch {
+		case strings.HasPrefix(options.After, child.Name): // the child was yielded earlier; resume inside it
+			below.After = strings.TrimPrefix(options.After, child.Name)
+		case child.Name < options.After: // the walk has passed the child and all that is below it
+			continue
+		default:
+			if !yield(child, nil) {
 				return
-			}
-			if entry.IsDir() {
-				entry.Name += "/"
-			}
-			if strings.HasPrefix(entry.Name, options.Prefix) {
-				children = append(children, entry)
 			}
 		}
-		slices.SortFunc(children, func(a, b Entry) int { return strings.Compare(a.Name, b.Name) })
-		for _, child := range children {
-			below := WalkOptions{Page: options.Page, GrantedOnly: true}
-			if after, inside := strings.CutPrefix(options.After, child.Name); inside {
-				below.After = after
-			} else if child.Name < options.After {
-				continue
-			} else if !yield(child, nil) {
+		listable := child.IsDir() && !child.Closed
+		if !listable || options.Shallow {
+			continue
+		}
+		for entry, err := range c.Walk(ctx, child.Path, below) {
+			if err != nil {
+				yield(entry, err)
 				return
 			}
-			if !child.IsDir() || child.Closed || options.Shallow {
-				continue
-			}
-			for entry, err := range c.Walk(ctx, child.Path, below) {
-				if err == nil {
-					entry.Name = child.Name + entry.Name
-				}
-				if !yield(entry, err) || err != nil {
-					return
-				}
+			entry.Name = child.Name + entry.Name
+			if !yield(entry, nil) {
+				return
 			}
 		}
 	}

@@ -19,7 +19,8 @@ type internals struct {
 	c *Client
 }
 
-// The Handles of public types. The aliases keep an embedded field unexported.
+// A clientcore.Handle lets a public type carry a value that only this module can unwrap, with clientcore.Of. An
+// embedded field is named after its type, so these aliases keep such a field unexported.
 type (
 	internalsHandle = clientcore.Handle[internals]
 	replicasHandle  = clientcore.Handle[byterange.LocalOpener]
@@ -65,7 +66,8 @@ func (i internals) OpenDescribed(ctx context.Context, path dfs.Path, file protoc
 	return newFile(ctx, v), nil
 }
 
-// ReadChunk fills p with the bytes from an offset on of the chunk of one extent. The file need not use them.
+// ReadChunk fills p from the chunk behind one extent of a file, beginning at the offset from in that chunk. The bytes
+// may lie outside the extent.
 func (internals) ReadChunk(f *File, p []byte, extent int, from int64) error {
 	return f.use(func() error { return f.v.FillFromChunk(f.ctx, p, extent, from) })
 }

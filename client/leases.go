@@ -16,9 +16,9 @@ import (
 
 const defaultTTL = 30 * time.Second
 
-// Lease is a lock or a session. It lasts until Release, or until it was not renewed for TTL. A
-// change of the leader only makes that longer. A session with pinned files outlasts its TTL: it keeps them for
-// 12 hours, and its file locks until somebody asks for one. Renew then fails.
+// Lease is a lock or a session. It lasts until Release, or until it was not renewed for TTL. A change of the leader
+// can only extend that time. When a session with pinned files expires, Renew fails, but the files stay pinned for
+// 12 hours, and the session's file locks stay until somebody else asks for one of them.
 type Lease struct {
 	Token uint64 // a fencing token, higher than that of any earlier lease; see Condition
 	TTL   time.Duration
@@ -72,11 +72,13 @@ func (c *Client) Hold(ctx context.Context, l Lease, work func(context.Context) e
 	// Renewals go on when ctx ends: work may take its time to stop.
 	renewing, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
-	safe := time.Now().Add(l.TTL) // until when the lease surely lasts
+	// expiry is counted from the sending of the last renewal. The leader starts the TTL later, so the lease lasts at
+	// least that long. A renewal must succeed a sixth of the TTL before the previous expiry.
+	expiry := time.Now().Add(l.TTL)
 	renew := func(ctx context.Context) error {
-		ctx, cancel := context.WithDeadline(ctx, safe.Add(-l.TTL/6))
+		ctx, cancel := context.WithDeadline(ctx, expiry.Add(-l.TTL/6))
 		defer cancel()
-		safe = time.Now().Add(l.TTL) // errs on the safe side: the leader starts the TTL later
+		expiry = time.Now().Add(l.TTL) // if this renewal fails, Hold ends
 		return c.Renew(ctx, l.Token)
 	}
 	if err := renew(ctx); err != nil {
@@ -88,7 +90,7 @@ func (c *Client) Hold(ctx context.Context, l Lease, work func(context.Context) e
 		return work(ctx)
 	})
 	group.Go(func() error {
-		for dfs.Sleep(renewing, time.Until(safe)-l.TTL*2/3) == nil { // wakes when two thirds of the TTL are left
+		for dfs.Sleep(renewing, time.Until(expiry)-l.TTL*2/3) == nil { // wakes when two thirds of the TTL are left
 			if err := renew(renewing); err != nil && renewing.Err() == nil {
 				return resultOf(dfs.Errorf(dfs.Conflict, "the lease is lost: %w", err))
 			}
@@ -126,7 +128,8 @@ func (c *Client) OpenPinned(ctx context.Context, session Lease, name string) (*F
 	var v *download.Version
 	err := c.names.At(ctx, name, namenodes.FollowLast, func(path dfs.Path) error {
 		var pin protocol.Pinned
-		if err := c.names.Call(ctx, protocol.Pin, leader.Request{Body: protocol.PinRequest{Session: session.Token, Path: path.String()}, Out: &pin}); err != nil {
+		request := protocol.PinRequest{Session: session.Token, Path: path.String()}
+		if err := c.names.Call(ctx, protocol.Pin, leader.Request{Body: request, Out: &pin}); err != nil {
 			return err
 		}
 		unpin := func() { c.names.Tidy(ctx, protocol.Unpin, leader.Request{Body: pin}) }

@@ -11,29 +11,37 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
+const regularFile fs.FileMode = 0 // the type bits of a regular file
+
 // DownloadFile is Download into a local file, as WriteLocal writes one. A named
 // pipe is waited for until somebody reads it; Config.Notice is told so. What an earlier download
 // of the same version to the same place has left is verified, and not fetched again. Holes stay holes.
 // A new file gets the stored mode, less the umask.
 func (c *Client) DownloadFile(ctx context.Context, name, local string, options DownloadOptions) (layout Layout, err error) {
+	// The remote file is opened by the first of the two callbacks of localfile.Write that needs it. So a named pipe
+	// is waited for before the file is opened.
 	var v *download.Version
-	open := func() error { // opens the remote file at the first call only
-		if v == nil && err == nil {
-			v, err = c.downloads.Open(ctx, name)
+	var openErr error
+	openOnce := func() error {
+		if v == nil && openErr == nil {
+			v, openErr = c.downloads.Open(ctx, name)
 		}
-		return err
+		return openErr
 	}
 	permissions := func() fs.FileMode { // of the partial file, which is renamed to local in the end
-		if open() != nil {
-			return 0o666 // nothing is written, and an earlier partial file has at most that
+		if openOnce() != nil {
+			// The callback below returns the error before it writes. No earlier partial file has a wider mode than
+			// this one, so such a file is still accepted.
+			return 0o666
 		}
-		switch stored := posix.FromStored(0, v.File.Attributes); {
+		stored := posix.FromStored(regularFile, v.File.Attributes)
+		switch {
 		case stored.Bare: // no mode is stored
 			return 0o666
-		case !options.Preserve:
-			return stored.LocalPerm()
+		case options.Preserve:
+			return 0o600 // private until it is complete and gets the stored metadata
 		}
-		return 0o600 // private until it is complete and gets the stored metadata
+		return stored.LocalPerm()
 	}
 	defer func() {
 		if v != nil {
@@ -42,15 +50,17 @@ func (c *Client) DownloadFile(ctx context.Context, name, local string, options D
 	}()
 	err = localfile.Write(ctx, local, permissions, c.notice, func(w *localfile.Writer) error {
 		w.Keep = options.KeepPartial
-		if err := open(); err != nil {
+		if err := openOnce(); err != nil {
 			return err
 		}
-		if layout = layoutOf(v.File); options.Start != nil {
+		layout = layoutOf(v.File)
+		if options.Start != nil {
 			options.Start(layout.Size)
 		}
 		if options.Preserve {
 			scope := posix.Scope{NoOwner: options.NoOwner, NoXattrs: options.NoXattrs}.Local()
-			w.Preserved = &localfile.Preserved{Metadata: posix.FromStored(0, layout.Attributes), Scope: scope, MTime: layout.MTime}
+			metadata := posix.FromStored(regularFile, layout.Attributes)
+			w.Preserved = &localfile.Preserved{Metadata: metadata, Scope: scope, MTime: layout.MTime}
 		}
 		from, err := w.Begin(v.File) // the bytes before from are there from an earlier download
 		if err != nil {
@@ -67,15 +77,17 @@ func (c *Client) DownloadFile(ctx context.Context, name, local string, options D
 	return layout, resultOf(err)
 }
 
-// writeSparse leaves holes where the version has them. Progress may be nil.
+// writeSparse writes the data of a version to w, and skips its holes. progress may be nil, and counts the holes too.
 func writeSparse(ctx context.Context, v *download.Version, w *localfile.Writer, progress func(int64)) error {
 	done := int64(0)
-	for _, data := range append(dataOf(v), Range{Offset: v.File.Size}) { // the empty range at the end covers a final hole
-		if err := w.Skip(data.Offset - done); err != nil {
+	ranges := append(dataOf(v), Range{Offset: v.File.Size}) // the empty range makes the loop skip a final hole
+	for _, data := range ranges {
+		hole := data.Offset - done
+		if err := w.Skip(hole); err != nil {
 			return err
 		}
 		if progress != nil {
-			progress(data.Offset - done)
+			progress(hole)
 		}
 		done = data.Offset + data.Length
 		if err := v.Write(ctx, w, data.Offset, done, progress); err != nil {
@@ -86,14 +98,17 @@ func writeSparse(ctx context.Context, v *download.Version, w *localfile.Writer, 
 }
 
 // WriteLocal calls write to fill a temporary file beside local, and renames that file to local when it is complete
-// and on disk. A failure leaves nothing behind, and what was there before as it was. What is replaced hands on its
-// permissions and attributes, and its owner as far as the process may give files away; a new file gets the
-// permissions given, without what the umask takes. Symbolic links stay, and lead to the new file. What is no
-// regular file, like a named pipe or a device, is written to as it is; so is an open descriptor of the process, as
-// in /dev/fd/3.
+// and on disk. A failure leaves nothing behind, and leaves an existing file unchanged.
+//
+// If a file is replaced, the new file inherits its permissions and attributes, and its owner if the process may set
+// that. Otherwise the new file gets the given permissions, less the umask. Symbolic links stay, and lead to the new
+// file. Anything but a regular file, like a named pipe or a device, is written to directly; so is an open descriptor
+// of the process, as in /dev/fd/3.
 func WriteLocal(ctx context.Context, local string, permissions fs.FileMode, write func(io.Writer) error) error {
-	return resultOf(localfile.Write(ctx, local, func() fs.FileMode { return permissions }, func(string) {}, func(w *localfile.Writer) error {
-		if _, err := w.Begin(protocol.File{}); err != nil {
+	mode := func() fs.FileMode { return permissions }
+	noNotice := func(string) {}
+	return resultOf(localfile.Write(ctx, local, mode, noNotice, func(w *localfile.Writer) error {
+		if _, err := w.Begin(protocol.File{}); err != nil { // there is no remote file whose download could be resumed
 			return err
 		}
 		return write(w)
@@ -124,8 +139,8 @@ func (c *Client) OpenSource(ctx context.Context, name string) (*Source, error) {
 	return s, nil
 }
 
-// Size returns how many bytes will come, -1 when nobody knows. Files that the
-// kernel makes up say that they are empty, and are not.
+// Size returns how many bytes will come, or -1 if that is unknown. A size of 0 counts as unknown, because files in
+// /proc report it and still have content.
 func (s *Source) Size() int64 { return s.file.Size() }
 
 // HasHoles tells whether some bytes of the file take no space. Ask before reading.

@@ -38,17 +38,17 @@ type DownloadItem struct {
 	Create func(Entry) (io.WriteCloser, error)
 }
 
-// UploadMany stores many files, each as Upload does. It keeps 128 under way, which fills the
-// batches in which small files travel; only four of them are larger than 64 KiB, so memory
-// stays that of four uploads and 8 MiB.
+// UploadMany stores many files, each as Upload does. It keeps 128 uploads in flight, which fills the batches in
+// which small files travel. Only four of them may be larger than 64 KiB, so it needs the memory of four uploads and
+// 8 MiB.
 //
-// It works while its result is ranged over, and yields each item once, in the order in which
-// they end, with the Path of the item in the result. A file that fails stops no other. When ctx
-// ends, no more items are taken, and the last thing yielded is an error with an empty Path.
-// Nothing is yielded while items blocks, so items must not wait for results.
-// To leave the loop interrupts the files under way, of which each is stored wholly or not at all.
+// It works while its result is ranged over, and yields one result for each item, with the item's Path, in the order
+// of completion. A file that fails stops no other. When ctx ends, no more items are taken, and the last thing yielded
+// is an error with an empty Path. Nothing is yielded while the iterator items blocks, so that iterator must not wait
+// for results. Leaving the loop interrupts the uploads in flight; each of their files is stored wholly or not at all.
 func (c *Client) UploadMany(ctx context.Context, items iter.Seq[UploadItem]) iter.Seq2[UploadResult, error] {
-	large := upload.NewBudget(manyLarge, manyLarge, manyLarge) // at least and at most manyLarge at once
+	// With these arguments each upload costs 1, whatever its size, so the budget is a semaphore with manyLarge slots.
+	large := upload.NewBudget(manyLarge, manyLarge, manyLarge)
 	return many(ctx, items, func(ctx context.Context, item UploadItem) (UploadResult, error) {
 		result, err := c.uploadItem(ctx, item, large)
 		result.Path = item.Path
@@ -83,7 +83,9 @@ func (c *Client) DownloadMany(ctx context.Context, items iter.Seq[DownloadItem])
 func (c *Client) downloadItem(ctx context.Context, item DownloadItem, large waiting.Semaphore) (Entry, error) {
 	v, err := c.downloads.Open(ctx, item.Path)
 	if err == nil && v.File.Size > upload.MaxSmall {
-		v.Close() // during the wait the file may be replaced, and the access tokens may expire
+		// A large file must wait for a slot. It is opened again afterwards, because during the wait the file may be
+		// replaced, and the access tokens may expire.
+		v.Close()
 		if err := large.Take(ctx); err != nil {
 			return Entry{}, v.Interrupted(ctx, err)
 		}
@@ -101,7 +103,8 @@ func (c *Client) downloadItem(ctx context.Context, item DownloadItem, large wait
 	}
 	lent := &lentStream{move: w.Write, close: w.Close}
 	err = v.Write(ctx, lent, 0, v.File.Size, nil)
-	return entry, cmp.Or(err, download.Unwritable(lent.Close()))
+	closeErr := lent.Close()
+	return entry, cmp.Or(err, download.Unwritable(closeErr))
 }
 
 // lentStream wraps the caller's reader or writer so that it is never closed during a Read or Write. An interrupted
@@ -115,66 +118,74 @@ type lentStream struct {
 
 // The bits of the state of a lentStream.
 const (
-	streamBusy = 1 << iota
-	streamClosed
+	streamBusy   = 1 << iota // a Read or Write is running
+	streamClosed             // Close has been called
 )
 
-func (s *lentStream) Read(p []byte) (int, error) {
+func (s *lentStream) Read(p []byte) (int, error)  { return s.transfer(p) }
+func (s *lentStream) Write(p []byte) (int, error) { return s.transfer(p) }
+
+// transfer calls move, and then closes the stream if Close was called meanwhile.
+func (s *lentStream) transfer(p []byte) (int, error) {
 	if !s.state.CompareAndSwap(0, streamBusy) {
 		return 0, fs.ErrClosed
 	}
 	n, err := s.move(p)
-	if s.state.And(streamClosed)&streamClosed != 0 { // clears streamBusy; Close may have been called meanwhile
+	previous := s.state.And(streamClosed) // clears streamBusy
+	if previous&streamClosed != 0 {
 		err = cmp.Or(err, s.close())
 	}
 	return n, err
 }
 
-// Write can share the code of Read, because move decides the direction.
-func (s *lentStream) Write(p []byte) (int, error) { return s.Read(p) }
-
 func (s *lentStream) Close() error {
-	if s.state.Or(streamClosed) != 0 { // closed already, or busy: then the blocked call closes it
+	previous := s.state.Or(streamClosed)
+	if previous != 0 { // the stream is closed already, or the running transfer will close it
 		return nil
 	}
 	return s.close()
 }
 
-// many does work for manyFiles items at once. Items are taken, and results yielded, on the
-// caller's goroutine.
+// many calls work for each item, for up to manyFiles items at once, and yields the results. Items are taken, and
+// results yielded, on the caller's goroutine.
 func many[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Context, I) (R, error)) iter.Seq2[R, error] {
 	return func(yield func(R, error) bool) {
 		var workers sync.WaitGroup
 		defer workers.Wait()
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		ended, running := make(chan frame.Result[R], manyFiles), 0
-		// downTo yields the finished results, and waits until no more than most items are running. It returns false
-		// if the caller has left the loop.
-		downTo := func(most int) bool {
-			for ; running > most || len(ended) > 0; running-- {
-				if one := <-ended; !yield(one.Response, resultOf(one.Err)) {
+		results := make(chan frame.Result[R], manyFiles)
+		pending := 0 // items that were begun, and whose results are not yet yielded
+		// drainTo yields all results that are ready, and waits for more while over limit items are pending. It
+		// returns false if the caller has left the loop.
+		drainTo := func(limit int) bool {
+			for pending > limit || len(results) > 0 {
+				result := <-results
+				pending--
+				if !yield(result.Response, resultOf(result.Err)) {
 					return false
 				}
 			}
 			return true
 		}
 		for item := range items {
-			running++
+			pending++
 			workers.Go(func() {
 				batch.GrowStack() // growing the stack now is cheaper than deep inside a request
 				result, err := work(ctx, item)
-				ended <- frame.Result[R]{Response: result, Err: err}
+				results <- frame.Result[R]{Response: result, Err: err}
 			})
-			if !downTo(manyFiles - 1) {
+			if !drainTo(manyFiles - 1) { // make room for the next item
 				return
 			}
 			if ctx.Err() != nil {
 				break
 			}
 		}
-		if downTo(0) && ctx.Err() != nil {
-			yield(*new(R), resultOf(waiting.Interrupted(ctx, "the transfer was interrupted; there may be files that were not begun")))
+		if drainTo(0) && ctx.Err() != nil {
+			var none R
+			err := waiting.Interrupted(ctx, "the transfer was interrupted; there may be files that were not begun")
+			yield(none, resultOf(err))
 		}
 	}
 }

@@ -15,8 +15,11 @@ import (
 func (c *Client) mendChunk(ctx context.Context, offer protocol.ChunkInfo, stored []byte) error {
 	chunk := datanodes.Chunk{ID: offer.ID, Data: stored, Sum: offer.CRC32C}
 	var reply protocol.MendReply
-	if err := c.session.Call(ctx, protocol.MendChunk, leader.Request{Body: offer, Out: &reply}); err != nil || len(reply.Targets) == 0 {
+	if err := c.session.Call(ctx, protocol.MendChunk, leader.Request{Body: offer, Out: &reply}); err != nil {
 		return resultOf(err)
+	}
+	if len(reply.Targets) == 0 {
+		return nil
 	}
 	failures := make(datanodes.Failures)
 	for _, target := range reply.Targets {

@@ -15,20 +15,20 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// about sends a request with the path of name, and the values of more, in its query, and decodes the response into
-// out. It resolves symbolic links in name; last says whether that includes the last component (namenodes.FollowLast
-// or namenodes.KeepLast).
-func (c *Client) about(ctx context.Context, route protocol.Route, name string, last bool, out any, more url.Values) error {
-	return resultOf(c.names.At(ctx, name, last, func(path dfs.Path) error {
+// about sends a request without a body, and decodes the response into out, which may be nil. The query consists of
+// the path that name resolves to, and extraQuery. followLast says whether a symbolic link in the last component of
+// name is resolved too: it is namenodes.FollowLast or namenodes.KeepLast.
+func (c *Client) about(ctx context.Context, route protocol.Route, name string, followLast bool, out any, extraQuery url.Values) error {
+	return resultOf(c.names.At(ctx, name, followLast, func(path dfs.Path) error {
 		query := namenodes.PathQuery(path)
-		maps.Copy(query, more)
+		maps.Copy(query, extraQuery)
 		return c.names.Call(ctx, route, leader.Request{Query: query, Out: out})
 	}))
 }
 
 // post is like about for a request with a body, which the function body builds from the resolved path.
-func (c *Client) post(ctx context.Context, route protocol.Route, name string, last bool, out any, body func(path string) any) error {
-	return resultOf(c.names.At(ctx, name, last, func(path dfs.Path) error {
+func (c *Client) post(ctx context.Context, route protocol.Route, name string, followLast bool, out any, body func(path string) any) error {
+	return resultOf(c.names.At(ctx, name, followLast, func(path dfs.Path) error {
 		return c.names.Call(ctx, route, leader.Request{Body: body(path.String()), Out: out})
 	}))
 }
@@ -44,10 +44,13 @@ func (c *Client) Lstat(ctx context.Context, name string) (Entry, error) {
 	return c.stat(ctx, name, namenodes.KeepLast)
 }
 
-func (c *Client) stat(ctx context.Context, name string, last bool) (Entry, error) {
+func (c *Client) stat(ctx context.Context, name string, followLast bool) (Entry, error) {
 	var entry protocol.Entry
-	err := c.names.At(ctx, name, last, func(path dfs.Path) (err error) {
-		if entry, err = c.names.Stat(ctx, path); last && entry.Type == TypeSymlink {
+	err := c.names.At(ctx, name, followLast, func(path dfs.Path) (err error) {
+		entry, err = c.names.Stat(ctx, path)
+		if followLast && entry.Type == TypeSymlink {
+			// This code makes At resolve the link and call again, unless ctx is WithoutLinks. The message is for
+			// the case that the resolved path has turned into a link as well.
 			return dfs.Errorf(dfs.IsSymlink, "%s has just become a symbolic link; try again", path)
 		}
 		return err
@@ -64,15 +67,15 @@ func (c *Client) Layout(ctx context.Context, name string) (Layout, error) {
 	return layoutOf(file), resultOf(err)
 }
 
-// CRC32C returns the checksum of a whole file. It follows from those of the chunks, so no byte
-// is read unless the file was edited in place. It detects damage, but does not identify content: all files of one size that end in
-// their own CRC-32C have the same.
+// CRC32C returns the checksum of a whole file. It is combined from the checksums of the chunks, so no byte is read
+// unless the file was edited in place. It detects damage, but does not identify content: for example, all files of
+// one size that end in their own CRC-32C have the same checksum.
 func (c *Client) CRC32C(ctx context.Context, name string) (uint32, error) {
 	path, file, err := c.names.Find(ctx, name)
 	if err == nil && file.Window != nil { // edited in place
 		hash := dfs.NewHash()
 		if _, err := c.Download(ctx, path.String(), hash, DownloadOptions{}); err != nil {
-			return 0, err // a write to hash may still be running
+			return 0, err // hash must not be read: a failed Download may still be writing to it
 		}
 		return hash.Sum32(), nil
 	}
@@ -85,8 +88,8 @@ func (c *Client) CRC32C(ctx context.Context, name string) (uint32, error) {
 
 const (
 	maxEntries = 1 << 27 // of one directory: more than any NameNode can remember
-	fewEntries = 16      // a page with fewer is short; a NameNode sends hundreds, unless names are very long
-	maxPoor    = 64      // short pages, not counting the last page, that a listing may have
+	fewEntries = 16      // a page with fewer is poor; a NameNode sends hundreds, unless names are very long
+	maxPoor    = 64      // how many poor pages a listing may have before its last page
 )
 
 // List goes through a directory in the order of names, page by page. An error
@@ -128,8 +131,10 @@ func (c *Client) Walk(ctx context.Context, name string, options WalkOptions) ite
 			keys.Limit = min(max(options.Page, fewEntries), protocol.MaxListLimit)
 		}
 		page, err = c.names.Keys(ctx, path, keys)
-		for _, entry := range page.Entries { // callers make local paths of keys
-			if key := strings.TrimSuffix(entry.Name, "/"); key == "." || !fs.ValidPath(key) { // such as "../x"
+		// Callers make local paths of keys, so refuse a key like "../x", which would lead out of their directory.
+		for _, entry := range page.Entries {
+			key := strings.TrimSuffix(entry.Name, "/")
+			if key == "." || !fs.ValidPath(key) {
 				return page, dfs.Errorf(dfs.Internal, "the NameNode lists %.80q below %s, which is not possible", entry.Name, path)
 			}
 		}
@@ -141,7 +146,8 @@ func (c *Client) Walk(ctx context.Context, name string, options WalkOptions) ite
 	return func(yield func(Entry, error) bool) {
 		for entry, err := range entries {
 			if entry.Closed && entry.IsDir() {
-				entry, err = Entry{}, entry.Refusal()
+				yield(Entry{}, entry.Refusal())
+				return
 			}
 			if !yield(entry, err) || err != nil {
 				return
@@ -153,12 +159,12 @@ func (c *Client) Walk(ctx context.Context, name string, options WalkOptions) ite
 // pages yields the entries of a paged listing, beginning at the cursor after. next fetches the page at a cursor.
 func (c *Client) pages(ctx context.Context, name, after string, next func(dfs.Path, string) (protocol.Listing, error)) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		listing := listing{cursor: after}
+		progress := listing{cursor: after}
 		err := c.names.At(ctx, name, namenodes.FollowLast, func(path dfs.Path) error {
 			for {
-				page, err := next(path, listing.cursor)
+				page, err := next(path, progress.cursor)
 				if err == nil {
-					err = listing.check(path, page)
+					err = progress.advance(path, page)
 				}
 				if err != nil {
 					return err
@@ -184,15 +190,15 @@ type listing struct {
 	cursor  string // of the next page
 	last    string // the last name seen
 	entries int    // how many have come
-	poor    int    // how many short pages have come; see fewEntries
+	poor    int    // how many poor pages have come; see fewEntries
 }
 
-// check records a page, and refuses one that is out of order or makes too little progress. Otherwise a faulty
-// NameNode could keep the client listing forever.
-func (l *listing) check(path dfs.Path, page protocol.Listing) error {
-	weight := 0 // entries, of which one with many attributes counts for several
+// advance moves the cursor past a page. It refuses a page that is out of order or makes too little progress, because
+// a faulty NameNode could otherwise keep the client listing forever.
+func (l *listing) advance(path dfs.Path, page protocol.Listing) error {
+	weight := 0 // the number of entries, plus one for each 4 KiB of an entry's attributes, which also fill a page
 	for _, entry := range page.Entries {
-		weight += 1 + len(entry.Attributes)/(4<<10) // each 4 KiB of attributes count as one more entry
+		weight += 1 + len(entry.Attributes)/(4<<10)
 		if entry.Name <= l.last {
 			return dfs.Errorf(dfs.Internal, "the listing of %s is out of order: %.80q comes after %.80q", path, entry.Name, l.last)
 		}
@@ -208,7 +214,8 @@ func (l *listing) check(path dfs.Path, page protocol.Listing) error {
 	if weight < fewEntries {
 		l.poor++
 	}
-	if l.entries += len(page.Entries); l.entries > maxEntries || l.poor > maxPoor {
+	l.entries += len(page.Entries)
+	if l.entries > maxEntries || l.poor > maxPoor {
 		return dfs.Errorf(dfs.Internal, "the listing of %s does not end: %d entries have come, and %d pages of less than %d", path, l.entries, l.poor, fewEntries)
 	}
 	return nil

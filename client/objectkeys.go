@@ -25,9 +25,10 @@ func (b Bucket) find(ctx context.Context, key, version string, open *OpenOptions
 		found, err = b.c.names.Object(ctx, frame.WantedObject{ObjectRef: ref, Content: open != nil})
 		return err
 	})
-	switch code := dfs.CodeOf(err); {
-	// Requests by key do not see snapshots, so a key with the name ".snapshot" in it is tried as a path.
-	case (code == dfs.NoSuchKey || code == dfs.NotFound || code == dfs.Forbidden) && inSnapshot(ref.Key):
+	code := dfs.CodeOf(err)
+	missingOrHidden := code == dfs.NoSuchKey || code == dfs.NotFound || code == dfs.Forbidden
+	switch {
+	case missingOrHidden && inSnapshot(ref.Key): // requests by key do not see snapshots, so try the key as a path
 		return b.findInSnapshot(ctx, ref, open)
 	case err != nil:
 		return nil, Object{}, resultOf(err)
@@ -47,7 +48,7 @@ func (b Bucket) openContent(ctx context.Context, bucket string, o *protocol.Obje
 	if err != nil {
 		return nil, err
 	}
-	if o.Content != nil {
+	if o.Content != nil { // the response has the chunks
 		o.Content.Attributes = o.Attributes
 	} else {
 		content, err := b.c.describeObject(ctx, path, o, choose)
@@ -70,7 +71,7 @@ func (b Bucket) openContent(ctx context.Context, bucket string, o *protocol.Obje
 
 // listKeys is List outside of snapshots. It fetches page after page, until yield returns false.
 func (b Bucket) listKeys(ctx context.Context, options ListObjectsOptions, yield func(Object) bool) error {
-	after, err := dfs.ParseVersionID(options.AfterVersion)
+	afterVersion, err := dfs.ParseVersionID(options.AfterVersion)
 	for _, text := range []string{options.Prefix, options.Delimiter, options.After} {
 		if text != "" {
 			err = cmp.Or(err, dfs.CheckKey(text))
@@ -80,16 +81,21 @@ func (b Bucket) listKeys(ctx context.Context, options ListObjectsOptions, yield 
 		return err
 	}
 	q := frame.ObjectQuery{
-		Prefix: options.Prefix, Delimiter: options.Delimiter, Versions: options.Versions, AfterKey: options.After, AfterVersion: after,
-		Limit: min(cmp.Or(max(options.Page, 0), protocol.DefaultListLimit), protocol.MaxListLimit),
+		Prefix: options.Prefix, Delimiter: options.Delimiter, Versions: options.Versions,
+		AfterKey: options.After, AfterVersion: afterVersion, Limit: protocol.DefaultListLimit,
+	}
+	if options.Page > 0 {
+		q.Limit = min(options.Page, protocol.MaxListLimit)
 	}
 	return b.c.names.At(ctx, b.dir, namenodes.FollowLast, func(dir dfs.Path) error {
-		for q.Path = dir.String(); ; {
+		q.Path = dir.String()
+		for {
 			page, err := b.c.names.Objects(ctx, q)
 			if err != nil {
 				return err
 			}
-			if page.NextKey != "" && (page.NextKey < q.AfterKey || page.NextKey == q.AfterKey && page.NextVersion == q.AfterVersion) {
+			isLast := page.NextKey == ""
+			if !isLast && !cursorAdvances(q.AfterKey, q.AfterVersion, page.NextKey, page.NextVersion) {
 				return dfs.Errorf(dfs.Internal, "the listing of %s does not advance past %.80q", dir, q.AfterKey)
 			}
 			for i := range page.Objects {
@@ -97,9 +103,18 @@ func (b Bucket) listKeys(ctx context.Context, options ListObjectsOptions, yield 
 					return nil
 				}
 			}
-			if q.AfterKey, q.AfterVersion = page.NextKey, page.NextVersion; q.AfterKey == "" { // that was the last page
+			if isLast {
 				return nil
 			}
+			q.AfterKey, q.AfterVersion = page.NextKey, page.NextVersion
 		}
 	})
+}
+
+// cursorAdvances tells whether a listing has moved on: to a later key, or to another version of the same key.
+func cursorAdvances(key string, version dfs.VersionID, nextKey string, nextVersion dfs.VersionID) bool {
+	if nextKey == key {
+		return nextVersion != version
+	}
+	return nextKey > key
 }

@@ -13,8 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// This file has the S3 operations of a Bucket: stat, read, write, delete and list objects and their versions. A method
-// named inside converts a public type to its internal form.
+// This file has the S3 operations of a Bucket: stat, read, write, delete and list objects and their versions.
 
 // The modes of a retention.
 const (
@@ -28,7 +27,7 @@ type Retention struct {
 	Until time.Time
 }
 
-func (r Retention) inside() dfs.Retention {
+func (r Retention) toInternal() dfs.Retention {
 	if r.Until.IsZero() {
 		return dfs.Retention{Mode: r.Mode}
 	}
@@ -51,8 +50,8 @@ type Object struct {
 	DeleteMarker bool       `json:"delete_marker,omitempty"`
 	Prefix       bool       `json:"prefix,omitempty"` // it is a common prefix, and has only a Key
 	Lock         ObjectLock `json:"lock,omitzero"`
-	// Modified is since when the key has had this content, if that is not MTime, which a writer may
-	// choose and a copy keeps.
+	// Modified is the time at which the key got this content, or zero if that time is MTime. The two can differ
+	// because a writer may choose MTime, and a copy keeps it.
 	Modified time.Time `json:"-"`
 }
 
@@ -75,8 +74,8 @@ func objectOf(o *protocol.Object) Object {
 	return object
 }
 
-// ObjectMatch is what a version must be like for a change; else the error is ErrConflict. The zero
-// value always holds.
+// ObjectMatch is a precondition on the version that a change applies to. If it does not hold, the error is
+// ErrConflict. The zero value always holds.
 type ObjectMatch struct {
 	ETag    string    // without quotes; "*" for any object that exists, "" for no condition
 	Size    *int64    // nil for any
@@ -84,10 +83,11 @@ type ObjectMatch struct {
 	Version uint64    // of its Entry
 }
 
-func (m ObjectMatch) inside() dfs.ObjectMatch {
+func (m ObjectMatch) toInternal() dfs.ObjectMatch {
 	match := dfs.ObjectMatch{ETag: m.ETag, Size: m.Size, Version: m.Version}
 	if len(m.ETag) > dfs.MaxETagLength || !utf8.ValidString(m.ETag) {
-		match.ETag = `"` // a valid stand-in that matches no object either
+		// No object has such an ETag, and a request cannot carry it. Send a valid ETag that no object has either.
+		match.ETag = `"`
 	}
 	if !m.MTime.IsZero() {
 		match.MTime = new(m.MTime.Unix())
@@ -95,7 +95,7 @@ func (m ObjectMatch) inside() dfs.ObjectMatch {
 	return match
 }
 
-// objectRef checks a key and a version ID.
+// objectRef validates a key and a version ID, and returns them as a reference without the bucket's Path.
 func objectRef(key, version string) (protocol.ObjectRef, error) {
 	id, badVersion := dfs.ParseVersionID(version)
 	return protocol.ObjectRef{Key: key, VersionID: id}, resultOf(cmp.Or(dfs.CheckKey(key), badVersion))
@@ -118,7 +118,8 @@ func (b Bucket) Open(ctx context.Context, key, version string) (file *File, obje
 // The entry that Range gets has the LastModified as its MTime.
 func (b Bucket) OpenWith(ctx context.Context, key, version string, options OpenOptions) (file *File, object Object, err error) {
 	for range maxReopens {
-		if file, object, err = b.find(ctx, key, version, &options); CodeOf(err) != ErrConflict {
+		file, object, err = b.find(ctx, key, version, &options)
+		if CodeOf(err) != ErrConflict {
 			break
 		}
 	}
@@ -155,13 +156,15 @@ func (b Bucket) Compose(ctx context.Context, key string, parts []Part, options P
 // store converts the options of an object to those of an upload into the bucket's directory, and calls write with
 // them.
 func (b Bucket) store(key string, options PutObjectOptions, write func(name string, options UploadOptions) (UploadResult, error)) (UploadResult, error) {
-	lock := dfs.ObjectLock{Retention: Retention{options.Lock.Mode, options.Lock.Until}.inside(), Hold: options.Lock.Hold}
-	conditions := &dfs.ObjectConditions{Key: key, Match: options.Match.inside(), Lock: lock, Source: options.source}
-	if err := conditions.Check(); err != nil { // it would spoil a batch that others share
+	retention := Retention{Mode: options.Lock.Mode, Until: options.Lock.Until}
+	lock := dfs.ObjectLock{Retention: retention.toInternal(), Hold: options.Lock.Hold}
+	conditions := &dfs.ObjectConditions{Key: key, Match: options.Match.toInternal(), Lock: lock, Source: options.source}
+	// Validate here, because an invalid request would fail the batch that it shares with other requests.
+	if err := conditions.Check(); err != nil {
 		return UploadResult{}, resultOf(err)
 	}
 	upload := options.UploadOptions
-	upload.If, upload.Inode, upload.Anchor, upload.Journal = Condition{}, 0, 0, ""
+	upload.If, upload.Inode, upload.Anchor, upload.Journal = Condition{}, 0, 0, "" // not used for objects
 	upload.object = conditions
 	return write(b.dir, upload)
 }
@@ -174,21 +177,25 @@ func (b Bucket) Restore(ctx context.Context, key, version string) (UploadResult,
 		return UploadResult{}, err
 	}
 	options := PutObjectOptions{Overwrite: true, Attributes: o.Attributes}
-	var parts []Part
-	if file != nil {
-		defer file.Close()       // only read from
-		options.editing(o.Entry) // keep its chunk size and replication
-		// First ask the NameNode to copy the version itself. A cluster below the feature level dfs.Level012 refuses
-		// that.
-		if options.source, _ = dfs.ParseVersionID(o.VersionID); options.source != 0 && o.Size > 0 {
-			if made, err := b.Compose(ctx, key, nil, options); CodeOf(err) != ErrConflict && CodeOf(err) != ErrInvalid {
-				return made, err
-			}
-		}
-		options.source = 0 // the fallback composes the copy: it shares only whole chunks, and fills holes
-		parts = append(parts, Part{File: file, Length: file.Size()})
+	if file == nil { // a directory has no content
+		return b.Compose(ctx, key, nil, options)
 	}
-	return b.Compose(ctx, key, parts, options)
+	defer file.Close()                // only read from
+	options.replaceContentOf(o.Entry) // keep its chunk size and replication
+
+	// First ask the NameNode to copy the version itself. A cluster below the feature level dfs.Level012 refuses that.
+	source, _ := dfs.ParseVersionID(o.VersionID) // 0 in a bucket that was never versioned
+	if source != 0 && o.Size > 0 {
+		copyOptions := options
+		copyOptions.source = source
+		result, err := b.Compose(ctx, key, nil, copyOptions)
+		refused := CodeOf(err) == ErrConflict || CodeOf(err) == ErrInvalid
+		if !refused {
+			return result, err
+		}
+	}
+	// Otherwise compose the copy from the open file. That shares only whole chunks, and fills holes.
+	return b.Compose(ctx, key, []Part{{File: file, Length: file.Size()}}, options)
 }
 
 // DeleteObjectOptions are for Bucket.Delete.
@@ -216,7 +223,7 @@ func (b Bucket) Delete(ctx context.Context, key string, options DeleteObjectOpti
 	var reply protocol.ObjectReply
 	err = b.c.post(ctx, protocol.DeleteObject, b.dir, namenodes.FollowLast, &reply, func(dir string) any {
 		ref.Path = dir
-		return protocol.DeleteObjectRequest{ObjectRef: ref, Match: options.Match.inside(), Bypass: options.BypassGovernance, Trash: options.Trash}
+		return protocol.DeleteObjectRequest{ObjectRef: ref, Match: options.Match.toInternal(), Bypass: options.BypassGovernance, Trash: options.Trash}
 	})
 	return DeletedObject{reply.VersionID.String(), reply.DeleteMarker}, err
 }
@@ -241,10 +248,10 @@ func (b Bucket) Update(ctx context.Context, key string, change ObjectChange) (ve
 	}
 	request := protocol.UpdateObjectRequest{ObjectRef: ref, Set: change.Set.packed, Remove: change.Remove, Hold: change.Hold, Bypass: change.BypassGovernance}
 	if change.Retention != nil {
-		request.Retention = new(change.Retention.inside())
+		request.Retention = new(change.Retention.toInternal())
 	}
 	if change.Match != (ObjectMatch{}) {
-		request.Match = new(change.Match.inside())
+		request.Match = new(change.Match.toInternal())
 	}
 	var reply protocol.ObjectReply
 	err = b.c.post(ctx, protocol.UpdateObject, b.dir, namenodes.FollowLast, &reply, func(dir string) any {
@@ -273,7 +280,7 @@ func (b Bucket) List(ctx context.Context, options ListObjectsOptions) iter.Seq2[
 			empty = false
 			return yield(o, nil)
 		})
-		if err == nil && empty && inSnapshot(options.Prefix) {
+		if err == nil && empty && inSnapshot(options.Prefix) { // listKeys does not see snapshots
 			err = b.listInSnapshot(ctx, options, func(o Object) bool { return yield(o, nil) })
 		}
 		if err != nil {

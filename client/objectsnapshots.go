@@ -11,30 +11,39 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Requests by key see only the present. A key that leads into a snapshot is therefore read as a path.
+// This file reads the snapshots of a bucket through keys like ".snapshot/monday/a/b". A NameNode looks up and lists
+// keys only in the present, so the client reads such a key as a path below the bucket's directory.
+//
+// A directory stands for the key "dir/", and lookups and listings differ on which directories are objects, as they do
+// in the present of an unversioned bucket. A lookup finds every directory that was made on purpose, even by mkdir. A
+// listing shows only the directories that were put through S3, which have an ETag.
 
-// inSnapshot tells whether a key that no object has may still lead into a snapshot.
+// inSnapshot tells whether a key or a prefix has the component ".snapshot" with a slash behind it.
 func inSnapshot(key string) bool { return strings.Contains("/"+key, "/"+dfs.SnapshotDir+"/") }
 
-// isPath tells whether a key names a path in its bucket, outside the multipart uploads.
+// isPath tells whether a key is a valid path in its bucket, and lies outside the bucket's directory of multipart
+// uploads.
 func isPath(key string) bool {
 	for i, name := range strings.Split(strings.TrimSuffix(key, "/"), "/") {
-		if dfs.CheckName(name) != nil || i == 0 && name == dfs.MultipartDir {
+		isMultipartDir := i == 0 && name == dfs.MultipartDir
+		if isMultipartDir || dfs.CheckName(name) != nil {
 			return false
 		}
 	}
 	return true
 }
 
+// isMissing tells whether an error means that nothing of the wanted type is at a path.
 func isMissing(err error) bool {
 	code := CodeOf(err)
 	return code == ErrNotFound || code == ErrNotDirectory || code == ErrIsSymlink || code == ErrIsDirectory
 }
 
-// checkBucket returns ErrNoSuchBucket or nil.
+// checkBucket returns nil if the bucket's directory exists, ErrNoSuchBucket if it does not, or the error of the lookup.
 func (b Bucket) checkBucket(ctx context.Context) error {
 	dir, err := b.c.Stat(ctx, b.dir)
-	if isMissing(err) || err == nil && !dir.IsDir() {
+	isFile := err == nil && !dir.IsDir()
+	if isMissing(err) || isFile {
 		return resultOf(dfs.Errorf(dfs.NoSuchBucket, "there is no bucket %s", b.dir))
 	}
 	return err
@@ -43,86 +52,99 @@ func (b Bucket) checkBucket(ctx context.Context) error {
 // findInSnapshot is Bucket.find for a key inside a snapshot. It follows no symbolic link.
 func (b Bucket) findInSnapshot(ctx context.Context, ref protocol.ObjectRef, open *OpenOptions) (file *File, o Object, err error) {
 	name := path.Join(b.dir, ref.Key)
-	folder := strings.HasSuffix(ref.Key, "/")
+	wantsDir := strings.HasSuffix(ref.Key, "/")
 	switch {
 	case !isPath(ref.Key) || ref.VersionID > dfs.NullVersion: // in a snapshot, an object has no version but "null"
 		err = resultOf(dfs.Errorf(dfs.NotFound, "nothing can have that key or version"))
-	case open != nil && !folder:
+	case open != nil && !wantsDir:
 		if file, err = b.c.OpenWith(WithoutLinks(ctx), name, *open); err == nil {
 			o.Entry = file.Entry()
 		}
 	default:
 		o.Entry, err = b.c.Stat(WithoutLinks(ctx), name)
 	}
-	// A key ends in a slash exactly if it names a directory, and a directory that was made only as a parent is no
-	// object.
-	if isMissing(err) || err == nil && (o.IsDir() != folder || o.Implicit) {
-		return nil, Object{}, cmp.Or(b.checkBucket(ctx), resultOf(dfs.Errorf(dfs.NoSuchKey, "there is no object %.200q in %s", ref.Key, b.dir)))
+	// Only a key that ends in a slash names a directory. An implicit directory, made only as a parent, is no object.
+	isObject := o.IsDir() == wantsDir && !o.Implicit
+	foundOther := err == nil && !isObject
+	if isMissing(err) || foundOther {
+		noSuchKey := resultOf(dfs.Errorf(dfs.NoSuchKey, "there is no object %.200q in %s", ref.Key, b.dir))
+		return nil, Object{}, cmp.Or(b.checkBucket(ctx), noSuchKey)
 	}
 	o.Key, o.Latest = ref.Key, true
 	return file, o, err
 }
 
-// isObject leaves out links, and directories that nobody has put through S3.
-func isObject(e Entry) bool {
-	_, put := e.Attributes.Get(dfs.AttrETag)
-	return e.Type == TypeFile || e.IsDir() && put
+// isListed tells whether a listing shows an entry as an object: a file, or a directory that was put through S3.
+func isListed(e Entry) bool {
+	if e.IsDir() {
+		_, hasETag := e.Attributes.Get(dfs.AttrETag)
+		return hasETag
+	}
+	return e.Type == TypeFile
 }
 
-// beyond sorts after every name. So a listing that resumes after prefix+beyond skips all keys with that prefix.
-var beyond = strings.Repeat(string(utf8.MaxRune), dfs.MaxNameLength/utf8.UTFMax+1)
+// afterAllNames sorts after every name. A listing that resumes at prefix+afterAllNames skips all keys with that prefix.
+var afterAllNames = strings.Repeat(string(utf8.MaxRune), dfs.MaxNameLength/utf8.UTFMax+1)
 
-// listInSnapshot is List for a prefix inside a snapshot. It walks the paths, and groups them into common prefixes.
+// listInSnapshot is List for a prefix for which inSnapshot holds. It walks the paths, and groups them into common
+// prefixes.
 func (b Bucket) listInSnapshot(ctx context.Context, options ListObjectsOptions, yield func(Object) bool) error {
-	after, last := options.After, ""              // last is the common prefix that was yielded last
-	if strings.HasPrefix(after, options.Prefix) { // resume behind all keys of a common prefix that was listed
+	after := options.After
+	// If an earlier page has ended with a common prefix, resume behind all the keys that this prefix stands for.
+	if strings.HasPrefix(after, options.Prefix) {
 		if common := dfs.CommonPrefix(after, options.Prefix, options.Delimiter); common != "" {
-			after = common + beyond
+			after = common + afterAllNames
 		}
 	}
+	lastCommon := "" // the common prefix that was yielded last
 	err := b.walkPaths(WithoutLinks(ctx), options, after, func(e Entry) bool {
 		common := dfs.CommonPrefix(e.Name, options.Prefix, options.Delimiter)
 		switch {
-		case common == "":
-			return !isObject(e) || yield(Object{Entry: e, Key: e.Name, Latest: true})
-		case common == last: // yielded already
-			return true
+		case common == "" && isListed(e):
+			return yield(Object{Entry: e, Key: e.Name, Latest: true})
+		case common != "" && common != lastCommon:
+			lastCommon = common
+			return yield(Object{Key: common, Prefix: true})
 		}
-		last = common
-		return yield(Object{Key: common, Prefix: true})
+		return true
 	})
-	if isMissing(err) && strings.Contains(options.Prefix, "/") {
+	if isMissing(err) { // no key has the prefix, which is an error only if the whole bucket is missing
 		return b.checkBucket(ctx)
 	}
 	return err
 }
 
-// walkPaths yields what is in the bucket, except for the directory of multipart uploads, with its key as the Name.
-// It begins in the directory of the prefix, which may be all that the caller can read.
+// walkPaths yields the entries whose keys begin with options.Prefix and sort behind the key after, each with its key
+// as the Name. It begins in the directory of the prefix, which may be all that the caller can read.
 func (b Bucket) walkPaths(ctx context.Context, options ListObjectsOptions, after string, yield func(Entry) bool) error {
-	dir, rest := path.Split(options.Prefix)
-	from, within := strings.CutPrefix(after, dir)            // within: the listing resumes inside dir, behind from
-	if dir != "" && !isPath(dir) || !within && after > dir { // dir cannot exist, or the listing has passed it
+	dirKey, namePrefix := path.Split(options.Prefix) // dirKey is not empty: it includes ".snapshot/"
+	if !isPath(dirKey) {
 		return nil
 	}
-	if !within {
-		if from = ""; rest == "" { // the directory itself comes first
-			e, err := b.c.Lstat(ctx, path.Join(b.dir, dir))
-			if e.Name = dir; err != nil || e.IsDir() && !yield(e) {
-				return err
-			}
+	dir := path.Join(b.dir, dirKey)
+	walk := WalkOptions{Prefix: namePrefix, Shallow: options.Delimiter == "/", Page: options.Page, PastClosed: true}
+	switch {
+	case strings.HasPrefix(after, dirKey): // the listing resumes inside the directory
+		walk.After = strings.TrimPrefix(after, dirKey)
+	case after > dirKey: // the listing has passed the directory
+		return nil
+	case namePrefix == "": // the directory's own key matches and comes first, but Walk yields only what is below it
+		e, err := b.c.Lstat(ctx, dir)
+		if err != nil {
+			return err
+		}
+		e.Name = dirKey
+		if e.IsDir() && !yield(e) {
+			return nil
 		}
 	}
-	for again := true; again; { // the walk is begun again to jump over the multipart uploads
-		again = false
-		for e, err := range b.c.Walk(ctx, path.Join(b.dir, dir), WalkOptions{Prefix: rest, After: from, Shallow: options.Delimiter == "/", Page: options.Page, PastClosed: true}) {
-			if e.Name = dir + e.Name; strings.HasPrefix(e.Name, dfs.MultipartDir+"/") {
-				from, again = dfs.MultipartDir+"/"+beyond, true
-				break
-			}
-			if err != nil || !yield(e) {
-				return err
-			}
+	for e, err := range b.c.Walk(ctx, dir, walk) {
+		if err != nil {
+			return err
+		}
+		e.Name = dirKey + e.Name
+		if !yield(e) {
+			return nil
 		}
 	}
 	return nil

@@ -41,7 +41,8 @@ func (choose chooseRange) within(e Entry) (offset, length int64) {
 	return offset, min(max(chosen.Length, 0), e.Size-offset)
 }
 
-// openVersion fetches the whole layout if choose is nil.
+// openVersion opens the present version of a file for the chosen range, or for all its bytes if choose is nil. For a
+// range it first fetches the start of the layout, which for most files is the whole layout.
 func (c *Client) openVersion(ctx context.Context, name string, choose chooseRange) (*download.Version, error) {
 	if choose == nil {
 		return c.downloads.Open(ctx, name)
@@ -69,17 +70,19 @@ func (c *Client) extendTo(ctx context.Context, path dfs.Path, start protocol.Fil
 	if download.Covers(&start, offset, offset+length) {
 		return start, nil
 	}
-	if length < start.Size { // a range that is the whole file needs the whole layout, below
+	if length < start.Size { // the range is only a part of the file
 		guess := guessExtents(len(start.Chunks), start.Window.To, length)
 		file, err := c.downloads.Describe(ctx, path, start.Inode, offset, offset+length, guess)
 		if err == nil && file.Content() == start.Content() {
 			return file, nil
 		}
-		if code := dfs.CodeOf(err); err != nil && code != dfs.NotFound && code != dfs.Conflict {
+		fileChanged := err == nil || dfs.CodeOf(err) == dfs.NotFound || dfs.CodeOf(err) == dfs.Conflict
+		if !fileChanged {
 			return file, err
 		}
 	}
-	return c.names.File(ctx, path, 0) // the inode 0 stands for whichever file is at the path
+	const anyInode = 0 // whichever file is at the path
+	return c.names.File(ctx, path, anyInode)
 }
 
 // describeObject fetches the layout of an object whose lookup did not include it. If choose is nil, it fetches the
@@ -87,18 +90,21 @@ func (c *Client) extendTo(ctx context.Context, path dfs.Path, start protocol.Fil
 func (c *Client) describeObject(ctx context.Context, path dfs.Path, o *protocol.Object, choose chooseRange) (protocol.File, error) {
 	if choose != nil {
 		object := objectOf(o)
-		object.MTime = object.LastModified()
-		if offset, length := choose.within(object.Entry); length < o.Size {
-			return c.downloads.Describe(ctx, path, o.Inode, offset, offset+length, guessExtents(o.Chunks, o.Size, length))
+		object.MTime = object.LastModified() // as Bucket.OpenWith promises
+		offset, length := choose.within(object.Entry)
+		if length < o.Size {
+			guess := guessExtents(o.Chunks, o.Size, length)
+			return c.downloads.Describe(ctx, path, o.Inode, offset, offset+length, guess)
 		}
 	}
 	return c.names.File(ctx, path, o.Inode)
 }
 
-// guessExtents estimates how many extents cover a range of the given length, from a sample of the file in which so
-// many extents cover so many bytes. It errs on the high side.
-func guessExtents(extents int, bytes, length int64) int {
+// guessExtents estimates how many extents cover a range of the given length, from a sample of the file in which
+// sampleExtents cover sampleBytes. It errs on the high side.
+func guessExtents(sampleExtents int, sampleBytes, length int64) int {
 	const slack = 1.25
-	// 2 for the partial extents at both ends.
-	return 2 + int(min(slack*float64(extents)*float64(length)/float64(max(bytes, 1)), dfs.MaxExtents))
+	const partialExtents = 2 // one at each end of the range
+	estimate := slack * float64(sampleExtents) * float64(length) / float64(max(sampleBytes, 1))
+	return partialExtents + int(min(estimate, dfs.MaxExtents))
 }

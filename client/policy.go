@@ -34,8 +34,8 @@ type Policy struct {
 
 	InUse       string  `json:"in_use"`      // the redundancy as it fits this cluster
 	Cost        float64 `json:"cost"`        // of InUse: bytes on disk per byte of a large file
-	Replication int     `json:"replication"` // of files; they survive the loss of one DataNode fewer
-	DataNodes   int     `json:"datanodes"`   // that count for InUse
+	Replication int     `json:"replication"` // of files, which survive the loss of Replication-1 DataNodes
+	DataNodes   int     `json:"datanodes"`   // how many DataNodes InUse was fitted to
 	Spare       int     `json:"spare"`       // of those, how many more there are than InUse needs
 
 	Bytes   int64           `json:"bytes"`        // for one replica
@@ -43,10 +43,10 @@ type Policy struct {
 	Stored  int64           `json:"stored_bytes"` // on disks, with replicas and parity
 	Waiting []PolicyWaiting `json:"waiting"`
 
-	// Bytes that files have beyond Bytes, for one replica.
+	// How much larger Bytes would be without compression, and without deduplication.
 	SavedByCompression int64 `json:"saved_by_compression"`
 	SavedByDedup       int64 `json:"saved_by_dedup"`
-	// NoMatches says that dedup is on, and finds nothing for this key, which may not read all of the directory.
+	// NoMatches says that dedup is on, but finds no equal chunks for the caller, who may not read the whole directory.
 	NoMatches bool `json:"no_matches,omitempty"`
 
 	// Margin is how many more DataNodes the least protected file can lose now: -1 when one is
@@ -56,7 +56,7 @@ type Policy struct {
 	DiskMargin *int `json:"disk_margin,omitempty"`
 
 	// Pairs says that InUse puts two shards of a stripe on some DataNodes. Files then survive the loss of
-	// one disk fewer than Replication, but only that of ServerLosses DataNodes.
+	// Replication-1 disks, but of only ServerLosses DataNodes.
 	Pairs        bool `json:"pairs,omitempty"`
 	ServerLosses int  `json:"server_losses,omitempty"`
 	// PairBytes is how many of Bytes are coded in pairs with shards-per-server 2, or would be.
@@ -83,7 +83,7 @@ type PolicySetting struct {
 	Default bool   `json:"default,omitempty"` // no directory sets it
 }
 
-// PolicyWaiting is bytes that are not in the form that their policy names, for one cause.
+// PolicyWaiting counts the bytes that, for one cause, are not yet stored as their policy demands.
 type PolicyWaiting struct {
 	Cause  string `json:"cause"`
 	State  string `json:"state"`

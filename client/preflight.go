@@ -18,13 +18,14 @@ import (
 type Preflight struct {
 	c   *Client
 	ctx context.Context
-	// askInBatch is Ask of a batch.Batcher, which as a field would be compiled again by every importer.
+	// askInBatch is the method Ask of a batch.Batcher. A field of that generic type would make every importer of this
+	// package compile the type again.
 	askInBatch func(context.Context, dfs.Planned) (rejection error, begun bool, err error)
 	pending    []dfs.Growth // quota use of the earlier changes; only the one batch in flight touches it
 
 	mu      sync.Mutex
 	removed map[dfs.Path]bool // the paths that earlier changes have deleted or renamed
-	emptied map[dfs.Path]int  // names removed from a directory
+	emptied map[dfs.Path]int  // by directory: how many of its entries they have deleted or renamed
 }
 
 // Preflight begins a series. All its requests are made with ctx.
@@ -36,7 +37,7 @@ func (c *Client) Preflight(ctx context.Context) *Preflight {
 		Limit: 1, Carry: p.send,
 		Fit: func(waiting []dfs.Planned) int { return min(len(waiting), protocol.MaxPlanned) },
 		Start: func(send func()) bool {
-			go send() // those who ask wait for it
+			go send() // it does not outlive the callers of check, who wait for its results
 			return true
 		},
 	}
@@ -73,7 +74,7 @@ func (p *Preflight) ask(name string, change dfs.Planned) error {
 		if change.Op != dfs.PlanDelete && change.Op != dfs.PlanRename {
 			return p.check(change)
 		}
-		p.mu.Lock()
+		p.mu.Lock() // held during the request, so that the next deletion or rename sees the result
 		defer p.mu.Unlock()
 		for above := path; !above.IsRoot(); above = above.Parent() {
 			if p.removed[above] {
@@ -82,7 +83,7 @@ func (p *Preflight) ask(name string, change dfs.Planned) error {
 		}
 		change.Emptied = p.emptied[path]
 		err := p.check(change)
-		if err == nil && path != change.To {
+		if err == nil && path != change.To { // a rename onto itself removes nothing
 			p.removed[path] = true
 			p.emptied[path.Parent()]++
 		}
@@ -90,8 +91,10 @@ func (p *Preflight) ask(name string, change dfs.Planned) error {
 	}))
 }
 
+// check sends one change with the next batch, and returns its rejection, or nil.
 func (p *Preflight) check(change dfs.Planned) error {
-	rejection, _, err := p.askInBatch(context.WithoutCancel(p.ctx), change) // send ends with p.ctx
+	// The wait needs no cancellation of its own: when p.ctx ends, send fails and delivers that error.
+	rejection, _, err := p.askInBatch(context.WithoutCancel(p.ctx), change)
 	return cmp.Or(err, rejection)
 }
 
@@ -107,7 +110,8 @@ func (p *Preflight) Rename(from, to string, replace bool) error {
 
 // Copy checks Client.CopyAll; replace is Placing.Replace.
 func (p *Preflight) Copy(from, to string, replace bool) error {
-	size, err := p.c.Usage(p.ctx, from) // NameNodes keep no totals of snapshots
+	// The client supplies the size, because the source may be in a snapshot, for which NameNodes keep no totals.
+	size, err := p.c.Usage(p.ctx, from)
 	if err != nil {
 		return err
 	}

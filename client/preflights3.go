@@ -52,7 +52,7 @@ func (p *Preflight) ChangeBucket(bucket string, change BucketChange) error {
 
 func (p *Preflight) askObject(bucket, version string, change dfs.Planned) error {
 	id, badVersion := dfs.ParseVersionID(version)
-	if err := cmp.Or(dfs.CheckKey(change.Key), badVersion); err != nil { // it would spoil a batch that others share
+	if err := cmp.Or(dfs.CheckKey(change.Key), badVersion); err != nil { // it would fail the other checks of its batch
 		return resultOf(err)
 	}
 	change.VersionID = id

@@ -18,14 +18,15 @@ const ToTheEnd = -1
 // Errors are those of Download, and ErrInvalid when offset is negative or lies
 // beyond the end, or length is negative and not ToTheEnd.
 func (c *Client) ReadRange(ctx context.Context, name string, w io.Writer, offset, length int64) (int64, error) {
-	if offset < 0 || length < 0 && length != ToTheEnd {
+	validLength := length >= 0 || length == ToTheEnd
+	if offset < 0 || !validLength {
 		return 0, resultOf(dfs.Errorf(dfs.Invalid, "%d bytes from byte %d on are not a range: neither may be negative", length, offset))
 	}
-	var choose chooseRange
+	var choose chooseRange // nil opens the whole file
 	if offset > 0 || length != ToTheEnd {
 		choose = func(e Entry) Range {
 			if length == ToTheEnd {
-				return Range{offset, e.Size}
+				return Range{offset, e.Size} // openVersion cuts the range off at the end of the file
 			}
 			return Range{offset, length}
 		}

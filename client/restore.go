@@ -34,56 +34,67 @@ type RestoreStep struct {
 	before, after Attributes // of the directory, in a step that resets attributes
 }
 
-// rank orders the steps, the lowest first:
-//
-// Rank -2 changes the permissions of a directory that ends up private, before anything is copied into it.
-//
-// Rank -1 removes an alias (a "~s3~" file, see Bucket). A file copied to its plain name would displace the alias,
-// and a rollback could not bring it back.
-//
-// Rank 0 replaces a path. A replacement needs every right that the other steps need, so a restore that lacks a
-// right fails at its first step.
-//
-// Rank 1 copies to a free path, or resets attributes other than permissions.
-//
-// Rank 2 removes what has no replacement.
-//
-// Rank 3 changes the permissions of a directory that does not end up private, after all removals from it.
+// The ranks of steps, in the order in which they are taken.
+const (
+	// rankMakePrivate changes the permissions of a directory that ends up private, before anything is copied into it.
+	rankMakePrivate = iota
+	// rankRemoveAlias removes an alias (a "~s3~" file, see Bucket). A file copied to its plain name would displace
+	// the alias, and a rollback could not bring it back.
+	rankRemoveAlias
+	// rankReplace replaces a path. A replacement needs every right that the other steps need, so a restore that lacks
+	// a right fails early.
+	rankReplace
+	// rankAdd copies to a free path, or resets attributes other than permissions.
+	rankAdd
+	// rankRemove removes what has no replacement.
+	rankRemove
+	// rankMakePublic changes the permissions of a directory that does not end up private, after all removals from it.
+	rankMakePublic
+)
+
 func (s *RestoreStep) rank() int {
-	plainName, isAlias := strings.CutPrefix(path.Base(s.Path), dfs.AliasPrefix)
-	switch {
-	case s.before.packed.Permissions() != s.after.packed.Permissions():
+	if s.before.packed.Permissions() != s.after.packed.Permissions() {
 		if posix.FromStored(fs.ModeDir, s.after).Private() {
-			return -2
+			return rankMakePrivate
 		}
-		return 3
-	case s.Trash && !s.Copy && isAlias && plainName != "":
-		return -1
-	case s.Trash && s.Copy:
-		return 0
-	case s.Trash:
-		return 2
+		return rankMakePublic
 	}
-	return 1
+	name := path.Base(s.Path)
+	isAlias := strings.HasPrefix(name, dfs.AliasPrefix) && name != dfs.AliasPrefix // the bare prefix is a folderFile
+	switch {
+	case !s.Trash:
+		return rankAdd
+	case s.Copy:
+		return rankReplace
+	case isAlias:
+		return rankRemoveAlias
+	}
+	return rankRemove
 }
 
-// takenAlone tells whether other steps may depend on this one: attributes apply to what comes into a
-// directory, and an alias shares its key with another name.
+// resetsAttributes tells whether the step only sets the attributes of a directory.
+func (s *RestoreStep) resetsAttributes() bool { return s.source == "" }
+
+// takenAlone tells whether the step must not run together with others, because they may depend on it: the attributes
+// of a directory apply to what comes into it, and an alias shares its key with another name.
 func (s *RestoreStep) takenAlone() bool {
-	return s.source == "" || strings.HasPrefix(path.Base(s.Path), dfs.AliasPrefix)
+	return s.resetsAttributes() || strings.HasPrefix(path.Base(s.Path), dfs.AliasPrefix)
 }
 
-// groupSteps returns the steps that are taken together, and so share log entries. The first step is
-// alone, so that a restore which lacks a right changes nothing.
+// groupSteps splits sorted steps into groups of one rank. The steps of a group are taken concurrently, and so share
+// Raft log entries. The very first step is a group of its own, so that a restore which lacks a right changes nothing.
 func groupSteps(steps []RestoreStep) (groups [][]RestoreStep) {
 	for len(steps) > 0 {
-		n := 1
-		if len(groups) > 0 && !steps[0].takenAlone() {
-			for n < min(len(steps), filesAtOnce) && !steps[n].takenAlone() && steps[n].rank() == steps[0].rank() {
-				n++
-			}
+		limit := min(len(steps), filesAtOnce)
+		if len(groups) == 0 || steps[0].takenAlone() {
+			limit = 1
 		}
-		groups, steps = append(groups, steps[:n]), steps[n:]
+		n := 1
+		for n < limit && !steps[n].takenAlone() && steps[n].rank() == steps[0].rank() {
+			n++
+		}
+		groups = append(groups, steps[:n])
+		steps = steps[n:]
 	}
 	return groups
 }
@@ -109,27 +120,14 @@ func (c *Client) PlanRestore(ctx context.Context, dir, name string) ([]RestoreSt
 	return c.planRestoreFrom(ctx, snapshot, dir)
 }
 
+// planRestoreFrom returns the steps that make dir equal to the path snapshot, and checks that they fit the quotas.
 func (c *Client) planRestoreFrom(ctx context.Context, snapshot, dir string) ([]RestoreStep, error) {
 	old, errOld := c.Lstat(ctx, snapshot)
 	target, errTarget := c.RealPath(ctx, dir)
 	if err := cmp.Or(errOld, errTarget); err != nil {
 		return nil, err
 	}
-	var steps []RestoreStep
-	var err error
-	switch now, failure := c.Lstat(ctx, target); {
-	case errors.Is(failure, ErrNotFound): // it was deleted, and comes back whole
-		steps, err = c.planWhole(ctx, old, RestoreStep{Path: target})
-	case failure != nil:
-		err = failure
-	case old.IsDir() && now.IsDir():
-		steps, err = c.planTree(ctx, snapshot, now)
-	default: // a file on at least one side: replace it if it differs
-		var d Difference
-		if d, err = c.compare(ctx, old, now); d.Type != "" || old.Type != now.Type {
-			steps, err = c.planReplacement(ctx, old, now)
-		}
-	}
+	steps, err := c.planSteps(ctx, snapshot, old, target)
 	if err != nil {
 		return nil, err
 	}
@@ -137,6 +135,25 @@ func (c *Client) planRestoreFrom(ctx context.Context, snapshot, dir string) ([]R
 		return nil, err
 	}
 	return steps, nil
+}
+
+// planSteps returns the steps that make target equal to old, the entry at the path snapshot.
+func (c *Client) planSteps(ctx context.Context, snapshot string, old Entry, target string) ([]RestoreStep, error) {
+	now, err := c.Lstat(ctx, target)
+	switch {
+	case errors.Is(err, ErrNotFound): // it was deleted, and comes back whole
+		return c.planWhole(ctx, old, RestoreStep{Path: target})
+	case err != nil:
+		return nil, err
+	case old.IsDir() && now.IsDir():
+		return c.planTree(ctx, snapshot, now)
+	}
+	// At least one side is a file or a link: replace the present one if they differ.
+	d, err := c.compare(ctx, old, now)
+	if d.Type != "" || old.Type != now.Type {
+		return c.planReplacement(ctx, old, now)
+	}
+	return nil, err
 }
 
 // planReplacement returns the one step that puts old in the place of now.
@@ -148,9 +165,11 @@ func (c *Client) planReplacement(ctx context.Context, old, now Entry) ([]Restore
 	return c.planWhole(ctx, old, RestoreStep{Path: now.Path, Trash: true, inode: now.Inode, freed: dfs.Usage(freed.Amount)})
 }
 
-// planWhole completes the one step that copies old, with all that is in it.
+// planWhole returns a plan of the given step alone, which it makes copy old with all that is in it.
 func (c *Client) planWhole(ctx context.Context, old Entry, step RestoreStep) ([]RestoreStep, error) {
-	step.Copy, step.source, step.size = true, old.Path, old.usage()
+	step.Copy = true
+	step.source = old.Path
+	step.size = old.usage()
 	if old.IsDir() {
 		for e, err := range c.Walk(ctx, old.Path, WalkOptions{}) {
 			if err != nil {
@@ -179,8 +198,9 @@ func (c *Client) planTree(ctx context.Context, snapshot string, now Entry) ([]Re
 	if err := addDirectory(""); err != nil {
 		return nil, err
 	}
-	// subtree is the key of the last directory that is copied or removed whole; at first "/", which begins no key.
-	subtree, last := "/", 0 // last is the index of the step that the difference belongs to
+	// Differences come in the order of keys, so those below a directory follow that directory directly.
+	wholeDir := "/" // the key of the last directory that is copied or removed whole; no key begins with "/"
+	current := 0    // the index of the step that the difference belongs to
 	for d, err := range c.diff(ctx, snapshot, now.Path) {
 		if err != nil {
 			return nil, err
@@ -188,29 +208,37 @@ func (c *Client) planTree(ctx context.Context, snapshot string, now Entry) ([]Re
 		if d.onlyIn(bucketRules...) {
 			continue
 		}
-		if !strings.HasPrefix(d.Key, subtree) {
-			at := path.Join(now.Path, d.Key)
-			if d.Type == EventAttributes && d.now.IsDir() {
-				if err := addDirectory(d.Key); err != nil {
-					return nil, err
-				}
-				continue
+		existsNow := d.Type != EventDelete
+		existedThen := d.Type != EventCreate
+		switch {
+		case strings.HasPrefix(d.Key, wholeDir): // it belongs to the step of wholeDir, which is still the current one
+		case d.Type == EventAttributes && d.now.IsDir(): // the directory stays
+			if err := addDirectory(d.Key); err != nil {
+				return nil, err
 			}
-			if _, seen := index[at]; !seen {
-				index[at], steps = len(steps), append(steps, RestoreStep{Path: at, source: path.Join(snapshot, d.Key)})
+			continue
+		default: // the path is copied, removed or replaced whole
+			target := path.Join(now.Path, d.Key)
+			if _, planned := index[target]; !planned {
+				index[target] = len(steps)
+				steps = append(steps, RestoreStep{Path: target, source: path.Join(snapshot, d.Key)})
 			}
-			if last = index[at]; strings.HasSuffix(d.Key, "/") {
-				subtree = d.Key
+			current = index[target]
+			if strings.HasSuffix(d.Key, "/") {
+				wholeDir = d.Key
 			}
-			if d.Type != EventDelete { // something is at the path now
-				steps[last].Trash, steps[last].inode = true, d.now.Inode
+			if existsNow {
+				steps[current].Trash = true
+				steps[current].inode = d.now.Inode
 			}
 		}
-		if d.Type != EventDelete {
-			steps[last].freed = steps[last].freed.Plus(d.now.usage())
+		step := &steps[current]
+		if existsNow {
+			step.freed = step.freed.Plus(d.now.usage())
 		}
-		if d.Type != EventCreate { // the snapshot has something at the path
-			steps[last].Copy, steps[last].size = true, steps[last].size.Plus(d.old.usage())
+		if existedThen {
+			step.Copy = true
+			step.size = step.size.Plus(d.old.usage())
 		}
 	}
 	slices.SortStableFunc(steps, func(a, b RestoreStep) int { return a.rank() - b.rank() })
@@ -237,7 +265,7 @@ func (c *Client) planDirectory(ctx context.Context, source, dir string) (steps [
 	if err := cmp.Or(errOld, errNow); err != nil {
 		return nil, err
 	}
-	if oldFolder != nil && folder != nil && oldFolder.Attributes == folder.Attributes {
+	if oldFolder != nil && folder != nil && oldFolder.Attributes == folder.Attributes { // the folder file is unchanged
 		return steps, nil
 	}
 	step := RestoreStep{Path: path.Join(dir, dfs.AliasPrefix), source: path.Join(source, dfs.AliasPrefix)}
@@ -245,9 +273,11 @@ func (c *Client) planDirectory(ctx context.Context, source, dir string) (steps [
 		step.Copy = true
 		step.size = oldFolder.usage()
 	}
-	// Before versioning the directory itself was the object, and a delete marker would hide it.
-	_, wasObject := old.Attributes.Get(dfs.AttrETag)
-	if folder != nil && (step.Copy || !wasObject) {
+	// A snapshot from before versioning has no folder file, because the directory itself was the object. The present
+	// folder file then stays: removing it would leave a delete marker, which hides the object.
+	_, dirWasObject := old.Attributes.Get(dfs.AttrETag)
+	keepFolder := oldFolder == nil && dirWasObject
+	if folder != nil && !keepFolder {
 		step.Trash = true
 		step.inode = folder.Inode
 	}
@@ -262,7 +292,10 @@ func (c *Client) planDirectory(ctx context.Context, source, dir string) (steps [
 func (c *Client) checkRestoreFits(ctx context.Context, steps []RestoreStep) error {
 	growth := make(map[string]dfs.Usage)
 	for _, step := range steps {
-		for dir := step.Path; step.Copy && dir != "/"; {
+		if !step.Copy {
+			continue
+		}
+		for dir := step.Path; dir != "/"; {
 			dir = path.Dir(dir)
 			growth[dir] = growth[dir].Plus(step.size).Plus(step.freed.Negated())
 		}
@@ -270,11 +303,14 @@ func (c *Client) checkRestoreFits(ctx context.Context, steps []RestoreStep) erro
 	for _, dir := range slices.Sorted(maps.Keys(growth)) {
 		g := growth[dir]
 		// Ask whether one made-up file of that size would fit into the directory.
-		err := c.Preflight(ctx).Put(path.Join(dir, "_"), Amount{Bytes: max(0, g.Bytes), Raw: max(0, g.Raw), Files: max(0, g.Files)}, false)
+		size := Amount{Bytes: max(0, g.Bytes), Raw: max(0, g.Raw), Files: max(0, g.Files)}
+		const permanent = false
+		err := c.Preflight(ctx).Put(path.Join(dir, "_"), size, permanent)
 		if CodeOf(err) == ErrOverQuota {
 			return resultOf(restoreTooLarge(dir, dfs.QuotaExcessOf(err)))
 		}
-		if err != nil && !dfs.Hidden(err) { // a directory further down is bound by the same quotas
+		// Skip a directory that the caller may not see. Its quota is still checked, with the directories below it.
+		if err != nil && !dfs.Hidden(err) {
 			return err
 		}
 	}
@@ -314,19 +350,22 @@ func (c *Client) RestoreFrom(ctx context.Context, source, dir string) error {
 	if err != nil {
 		return err
 	}
-	steady := context.WithoutCancel(ctx) // a canceled request could still take effect after the rollback
+	// The requests are never canceled, because a canceled request could still take effect after the rollback. ctx is
+	// checked between the groups instead.
+	uncanceled := context.WithoutCancel(ctx)
 	groups := groupSteps(steps)
 	for i, group := range groups {
 		begun := groups[:i]
 		if ctx.Err() != nil {
 			err = dfs.Errorf(dfs.Unavailable, "%w", ctx.Err())
 		} else {
-			begun, err = groups[:i+1], c.restore(steady, group)
+			begun = groups[:i+1]
+			err = c.restoreGroup(uncanceled, group)
 		}
 		if err == nil {
 			continue
 		}
-		if failed := c.rollBack(steady, dir, begun); failed != nil {
+		if failed := c.rollBack(uncanceled, dir, begun); failed != nil {
 			return resultOf(dfs.Errorf(dfs.CodeOf(err), "%s is partly restored, and what was replaced is in the trash; restore it again to finish: %w; the rollback failed: %s", dir, err, failed))
 		}
 		return resultOf(dfs.Errorf(dfs.CodeOf(err), "the restore was rolled back, and %s is unchanged: %w", dir, err))
@@ -343,21 +382,23 @@ func (c *Client) RestoreTo(ctx context.Context, source, to string) error {
 	return c.restoreLinks(ctx, source, to)
 }
 
-// restore runs a group of steps. It moves all their present files to the trash before it copies any, so that the
-// copies fit the quota.
-func (c *Client) restore(ctx context.Context, group []RestoreStep) error {
-	if err := cmp.Or(eachStep(group, func(step *RestoreStep) error { return c.trashPresent(ctx, step) })...); err != nil {
+// restoreGroup takes a group of steps. It moves all their present files to the trash before it copies any, so that
+// the copies fit the quota.
+func (c *Client) restoreGroup(ctx context.Context, group []RestoreStep) error {
+	errs := eachStep(group, func(step *RestoreStep) error { return c.trashPresent(ctx, step) })
+	if err := cmp.Or(errs...); err != nil {
 		return err
 	}
-	return cmp.Or(eachStep(group, func(step *RestoreStep) error {
+	errs = eachStep(group, func(step *RestoreStep) error {
 		switch {
-		case step.source == "":
+		case step.resetsAttributes():
 			return c.replaceAttributes(ctx, step.Path, step.after)
 		case step.Copy:
 			return c.CopyAll(ctx, step.source, step.Path, Placing{})
 		}
 		return nil
-	})...)
+	})
+	return cmp.Or(errs...)
 }
 
 // trashPresent moves what is at the path of a step to the trash, if the step says so.
@@ -373,33 +414,39 @@ func (c *Client) trashPresent(ctx context.Context, step *RestoreStep) error {
 	return err
 }
 
-// rollBack undoes groups of steps. Those of the last may have taken effect in part or not at all.
+// rollBack undoes groups of steps, the last group first. The steps of that group may have taken effect in part or not
+// at all. If another client has changed a path meanwhile, rollBack goes on with the others, and returns that conflict.
 func (c *Client) rollBack(ctx context.Context, dir string, groups [][]RestoreStep) error {
 	dir, err := c.RealPath(ctx, dir)
 	if err != nil {
 		return err
 	}
-	newest := make(map[string]string) // trash IDs by path
-	for item, err := range c.Trash(ctx, dir, false) {
+	newestTrashID := make(map[string]string) // by path; Trash yields the oldest first
+	const everybody = false
+	for item, err := range c.Trash(ctx, dir, everybody) {
 		if err != nil {
 			return err
 		}
-		newest[item.Path] = item.ID
+		newestTrashID[item.Path] = item.ID
 	}
 	undo := func(step *RestoreStep) error {
 		vacant, err := c.undo(ctx, step)
-		step.Trash = step.Trash && vacant
+		if !vacant {
+			step.Trash = false // makes bringBack skip the step, since its path is occupied
+		}
 		return err
 	}
 	bringBack := func(step *RestoreStep) error {
 		if !step.Trash {
 			return nil
 		}
-		return c.Restore(ctx, newest[step.Path], step.Path)
+		return c.Restore(ctx, newestTrashID[step.Path], step.Path)
 	}
 	var conflict error
 	for _, group := range slices.Backward(groups) {
-		for _, err := range append(eachStep(group, undo), eachStep(group, bringBack)...) {
+		errs := eachStep(group, undo)
+		errs = append(errs, eachStep(group, bringBack)...)
+		for _, err := range errs {
 			if errors.Is(err, ErrConflict) || errors.Is(err, ErrExists) { // concerns this path only
 				conflict = cmp.Or(conflict, err)
 			} else if err != nil {
@@ -412,37 +459,50 @@ func (c *Client) rollBack(ctx context.Context, dir string, groups [][]RestoreSte
 
 // undo takes back the attributes or the copy of a step, and tells whether its path is free.
 func (c *Client) undo(ctx context.Context, step *RestoreStep) (vacant bool, _ error) {
-	if step.source == "" {
+	if step.resetsAttributes() {
 		return false, c.replaceAttributes(ctx, step.Path, step.before)
 	}
-	switch now, err := c.Lstat(ctx, step.Path); {
-	case errors.Is(err, ErrNotFound): // the path is free already
-	case err != nil || now.Inode == step.inode: // with the same inode, the step has not touched the path
+	now, err := c.Lstat(ctx, step.Path)
+	switch {
+	case errors.Is(err, ErrNotFound):
+		return true, nil
+	case err != nil:
 		return false, err
+	case now.Inode == step.inode: // the step has not touched the path
+		return false, nil
 	case step.Copy:
 		err := c.removeCopy(ctx, step.source, now)
-		return err == nil, err
+		vacant = err == nil
+		return vacant, err
 	}
+	// Another client has put something at the path. Calling it free makes rollBack try it, and report ErrExists.
 	return true, nil
 }
 
-// removeCopy deletes a copy permanently, unless it has something that its source lacks.
+// removeCopy deletes a copy permanently. It fails with ErrConflict if the copy no longer equals its source.
 func (c *Client) removeCopy(ctx context.Context, source string, copied Entry) error {
 	changed := resultOf(dfs.Errorf(dfs.Conflict, "another client has written to %s", copied.Path))
 	original, err := c.Lstat(ctx, source)
 	if err != nil {
 		return err
 	}
-	// It is still the copy if it has the source's type, and differs at most in the attributes that are not copied.
-	if d, err := c.compare(ctx, original, copied); err != nil || d.Type != "" && !(difference{d, original, copied}).onlyIn(notCopied...) || original.Type != copied.Type {
-		return cmp.Or(err, changed)
+	d, err := c.compare(ctx, original, copied)
+	if err != nil {
+		return err
+	}
+	equal := d.Type == "" || difference{d, original, copied}.onlyIn(notCopied...)
+	if !equal || original.Type != copied.Type {
+		return changed
 	}
 	if !copied.IsDir() {
 		return c.Delete(ctx, copied.Path, DeleteOptions{Permanent: true, If: Condition{Version: copied.Version}})
 	}
 	for d, err := range c.diff(ctx, source, copied.Path) {
-		if err != nil || !d.onlyIn(notCopied...) {
-			return cmp.Or(err, changed)
+		if err != nil {
+			return err
+		}
+		if !d.onlyIn(notCopied...) {
+			return changed
 		}
 	}
 	return c.RemoveAll(ctx, copied.Path)
@@ -451,16 +511,23 @@ func (c *Client) removeCopy(ctx context.Context, source string, copied Entry) er
 // replaceAttributes replaces all attributes of a directory, except for the bucketRules.
 func (c *Client) replaceAttributes(ctx context.Context, name string, with Attributes) error {
 	now, err := c.Lstat(ctx, name)
-	with = restorable(with)
-	if err != nil || restorable(now.Attributes) == with {
+	if err != nil {
 		return err
 	}
-	return c.SetAttributes(ctx, name, AttributeChange{Set: with, Remove: slices.Collect(maps.Keys(maps.Collect(restorable(now.Attributes).All())))})
+	present, wanted := restorable(now.Attributes), restorable(with)
+	if present == wanted {
+		return nil
+	}
+	change := AttributeChange{Set: wanted}
+	for attribute := range present.All() {
+		change.Remove = append(change.Remove, attribute)
+	}
+	return c.SetAttributes(ctx, name, change)
 }
 
 var (
-	// bucketRules are attributes that a restore leaves as they are: a lifecycle rule that was removed
-	// would delete again.
+	// bucketRules are attributes that a restore leaves as they are. Otherwise a lifecycle rule that was removed since
+	// the snapshot would come back, and delete objects again.
 	bucketRules = []string{dfs.AttrLifecycle, dfs.AttrCORS, dfs.AttrEncryption}
 	// notCopied are the attributes in which the copy of a directory may differ from it.
 	notCopied = append([]string{dfs.AttrStorage}, bucketRules...)

@@ -19,26 +19,29 @@ import (
 // contained from in the snapshot gets the owner, mode and ACLs that it has there. Any other directory is accessible
 // only to the owner of from. Copy and CopyAll do this by themselves.
 func (c *Client) RestoreParents(ctx context.Context, from, to string) error {
-	from, dir := path.Join("/", from), path.Dir(path.Join("/", to))
-	top, inside, inSnapshot := strings.Cut(from, "/"+dfs.SnapshotDir+"/") // from is TOP/.snapshot/NAME/PATH
-	if !inSnapshot || dir == "/" {
+	from = path.Join("/", from)
+	dir := path.Dir(path.Join("/", to))
+	// In a snapshot, from is TOP/.snapshot/NAME/PATH.
+	top, nameAndPath, fromSnapshot := strings.Cut(from, "/"+dfs.SnapshotDir+"/")
+	if !fromSnapshot || dir == "/" {
 		return nil
 	}
 	if _, err := c.Lstat(ctx, dir); CodeOf(err) != ErrNotFound {
 		if dfs.Unanswered(err) { // no NameNode has responded
 			return err
 		}
-		return nil // the copy says what else is wrong with it
+		return nil // dir exists, or has another problem, which the copy will report
 	}
 	source, err := c.Lstat(ctx, from)
 	if err != nil {
 		return err
 	}
 	permissions := source.Attributes.packed.ClosedParent() // mode 700, and the owner of from
-	snapshot, inside, _ := strings.Cut(inside, "/")
-	// If dir was above the source in the snapshot, it gets the permissions that it has there.
-	if below, within := strings.CutPrefix(dir, top+"/"); within && strings.HasPrefix(inside, below+"/") {
-		old, err := c.Lstat(ctx, path.Join(SnapshotPath(top, snapshot), below))
+	snapshot, sourceBelowTop, _ := strings.Cut(nameAndPath, "/")
+	dirBelowTop, isBelowTop := strings.CutPrefix(dir, top+"/")
+	// If dir contained the source in the snapshot, it gets the permissions that it has there.
+	if isBelowTop && strings.HasPrefix(sourceBelowTop, dirBelowTop+"/") {
+		old, err := c.Lstat(ctx, path.Join(SnapshotPath(top, snapshot), dirBelowTop))
 		if err == nil {
 			permissions = old.Attributes.packed.OfParent()
 		} else if !dfs.Hidden(err) {
@@ -54,8 +57,12 @@ func (c *Client) RestoreParents(ctx context.Context, from, to string) error {
 // restoreLinks recreates hard links in dir, which is a copy of source: names that share an inode below source are
 // made to share one below dir.
 func (c *Client) restoreLinks(ctx context.Context, source, dir string) error {
-	if top, err := c.Lstat(ctx, source); err != nil || !top.IsDir() {
+	top, err := c.Lstat(ctx, source)
+	if err != nil {
 		return err
+	}
+	if !top.IsDir() {
+		return nil
 	}
 	failed := func(err error) error {
 		return resultOf(dfs.Errorf(dfs.CodeOf(err), "%s is restored, but not all its hard links: %w", dir, err))
@@ -73,7 +80,7 @@ func (c *Client) restoreLinks(ctx context.Context, source, dir string) error {
 	group.SetLimit(filesAtOnce)
 	for _, names := range files {
 		if len(names) > 1 {
-			group.Go(func() error { return c.join(ctx, names, dir) })
+			group.Go(func() error { return c.relink(ctx, names, dir) })
 		}
 	}
 	if err := group.Wait(); err != nil {
@@ -82,10 +89,10 @@ func (c *Client) restoreLinks(ctx context.Context, source, dir string) error {
 	return nil
 }
 
-// join turns the copies in dir of one hard-linked file into hard links again. names are the file's entries from a
+// relink turns the copies in dir of one hard-linked file into hard links again. names are the file's entries from a
 // walk of the snapshot. If one of the copies is still the original inode, the others are linked to that one,
 // because it may have further names outside dir.
-func (c *Client) join(ctx context.Context, names []Entry, dir string) error {
+func (c *Client) relink(ctx context.Context, names []Entry, dir string) error {
 	var copies []Entry
 	for _, old := range names {
 		now, err := c.Lstat(ctx, path.Join(dir, old.Name))
@@ -101,13 +108,16 @@ func (c *Client) join(ctx context.Context, names []Entry, dir string) error {
 		copies = append(copies, now)
 	}
 	// Link to the copy that has the original inode, or else to the first copy.
-	first := copies[max(0, slices.IndexFunc(copies, func(e Entry) bool { return e.Inode == names[0].Inode }))]
+	target := copies[0]
+	if i := slices.IndexFunc(copies, func(e Entry) bool { return e.Inode == names[0].Inode }); i >= 0 {
+		target = copies[i]
+	}
 	for _, e := range copies {
-		if e.Inode == first.Inode {
+		if e.Inode == target.Inode {
 			continue
 		}
-		if err := c.replaceByLink(ctx, first, e); err != nil {
-			return dfs.Errorf(dfs.CodeOf(err), "%s is a copy of %s: %w", e.Path, first.Path, err)
+		if err := c.replaceByLink(ctx, target, e); err != nil {
+			return dfs.Errorf(dfs.CodeOf(err), "%s is a copy of %s: %w", e.Path, target.Path, err)
 		}
 	}
 	return nil
@@ -119,8 +129,9 @@ func (c *Client) replaceByLink(ctx context.Context, file, copied Entry) error {
 	if err := ctx.Err(); err != nil {
 		return dfs.Errorf(dfs.Unavailable, "%w", err)
 	}
-	ctx = WithoutLinks(context.WithoutCancel(ctx)) // an interrupt must not leave the name free
-	link := path.Join(path.Dir(copied.Path), localfile.PartialName(copied.Path))
+	// From here on the calls are not canceled: a stop between the deletion and the rename would leave the name free.
+	ctx = WithoutLinks(context.WithoutCancel(ctx))
+	link := path.Join(path.Dir(copied.Path), localfile.PartialName(copied.Path)) // a temporary name beside the copy
 	if err := c.Link(ctx, file.Path, link, LinkOptions{Inode: file.Inode}); err != nil {
 		return err
 	}

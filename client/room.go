@@ -35,7 +35,7 @@ func (c *Client) Room(ctx context.Context, dir string) (Room, error) {
 		return err
 	})
 	freeSpace := freeSpaceOf(&reply.FreeSpace)
-	if reply.Space != nil {
+	if reply.Space != nil { // the NameNode's own figures for df replace the estimates of freeSpaceOf
 		freeSpace.UsedBytes = reply.Space.Used
 		freeSpace.FreeBytes = reply.Space.Free
 	}
@@ -64,7 +64,9 @@ func (c *Client) freeSpaceFromUsage(ctx context.Context, top dfs.Path) (dfs.Free
 	for dir := top; ; dir = dir.Parent() {
 		var usage protocol.UsageReply
 		err := c.about(ctx, protocol.GetUsage, dir.String(), namenodes.KeepLast, &usage, nil)
-		if err != nil && !dfs.Hidden(err) && CodeOf(err) != ErrInvalid && CodeOf(err) != ErrNotDirectory {
+		// A directory that is hidden, missing or in a snapshot (ErrInvalid) leaves usage zero, and limits nothing.
+		hasNoUsage := dfs.Hidden(err) || CodeOf(err) == ErrInvalid || CodeOf(err) == ErrNotDirectory
+		if err != nil && !hasNoUsage {
 			return freeSpace, err
 		}
 		if dir == top {

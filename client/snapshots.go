@@ -23,8 +23,9 @@ func SnapshotPath(dir, name string) string {
 	return strings.TrimSuffix(dir, "/") + "/" + dfs.SnapshotDir + "/" + name
 }
 
-// FindSnapshot returns where a file or a directory is read in the snapshot with a name: in its own, or
-// else in that of the nearest directory above it. It need not exist any more. Errors: ErrNotFound.
+// FindSnapshot returns the path at which a file or a directory can be read in the named snapshot. It looks for that
+// snapshot at the path itself, and then at each directory above it. The file or directory need not exist any more.
+// Errors: ErrNotFound.
 func FindSnapshot(ctx context.Context, c *Client, name, snapshot string) (string, error) {
 	if err := dfs.CheckName(snapshot); err != nil {
 		return "", resultOf(dfs.Errorf(dfs.Invalid, "%.80q cannot name a snapshot: %w", snapshot, err))
@@ -33,30 +34,34 @@ func FindSnapshot(ctx context.Context, c *Client, name, snapshot string) (string
 	if err != nil {
 		return "", err
 	}
-	_, notAKey := credential.ParseKey(c.config.Credential) // nil if the caller uses a key, whose grants may hide paths
-	var ownFailure error                                   // the first error: why the path itself has no such snapshot
+	_, keyErr := credential.ParseKey(c.config.Credential)
+	usesKey := keyErr == nil // the grants of a key may hide paths, which the error messages then mention
+	var ownFailure error     // the first error: why the path itself has no such snapshot
 	for dir := resolved; ; dir = path.Dir(dir) {
 		source := path.Join(SnapshotPath(dir, snapshot), strings.TrimPrefix(resolved, dir))
 		_, err := c.Lstat(WithoutLinks(ctx), source)
-		if err == nil || !dfs.Hidden(err) && CodeOf(err) != ErrNotDirectory { // found, or a failure other than "not there"
+		absent := dfs.Hidden(err) || CodeOf(err) == ErrNotDirectory
+		if !absent { // it is found, or the lookup has failed
 			return source, err
 		}
 		if _, err := c.Lstat(ctx, SnapshotPath(dir, snapshot)); err == nil { // the snapshot exists, but lacks the path
 			message := "the snapshot " + snapshot + " of " + dir + " has no " + resolved
-			if notAKey == nil { // a key may see only its own part of a snapshot
+			if usesKey { // a key may see only its own part of a snapshot
 				message += " that this key may see"
 			}
 			return "", resultOf(dfs.Errorf(dfs.NotFound, "%s", message))
 		}
-		if ownFailure = cmp.Or(ownFailure, err); dir == "/" {
+		ownFailure = cmp.Or(ownFailure, err)
+		if dir == "/" {
 			break
 		}
 	}
-	if notAKey != nil || resolved == "/" || CodeOf(ownFailure) != ErrNotFound {
-		return "", ownFailure
-	}
 	// To a key, the snapshots of a directory that it may not read look like none.
-	return "", resultOf(dfs.Errorf(dfs.NotFound, "%w, and no snapshot %s of a directory above %s that this key may see", ownFailure, snapshot, resolved))
+	mayBeHiddenAbove := usesKey && resolved != "/"
+	if mayBeHiddenAbove && CodeOf(ownFailure) == ErrNotFound {
+		return "", resultOf(dfs.Errorf(dfs.NotFound, "%w, and no snapshot %s of a directory above %s that this key may see", ownFailure, snapshot, resolved))
+	}
+	return "", ownFailure
 }
 
 // Snapshot describes a snapshot that contains a file or a directory.
@@ -67,9 +72,9 @@ type Snapshot struct {
 	Path  string    `json:"path"` // where the file or directory is read in it
 }
 
-// SnapshotsAbove returns the snapshots of the directories above a file or a directory that hold it,
-// as far as the caller may read it there. It need not exist any more. Those of the nearest directory
-// come first, and of each directory the oldest.
+// SnapshotsAbove returns the snapshots that contain a path and were taken of a directory above it, as far as the
+// caller may read the path in them. The path need not exist any more. The snapshots of the nearest directory come
+// first, and those of one directory are ordered from the oldest.
 func (c *Client) SnapshotsAbove(ctx context.Context, name string) ([]Snapshot, error) {
 	resolved, err := c.RealPath(ctx, name)
 	if err != nil {
@@ -87,8 +92,8 @@ func (c *Client) SnapshotsAbove(ctx context.Context, name string) ([]Snapshot, e
 	return all, nil
 }
 
-// snapshotsHolding returns the snapshots of dir that have the relative path inside, the oldest first.
-func (c *Client) snapshotsHolding(ctx context.Context, dir, inside string) ([]Snapshot, error) {
+// snapshotsHolding returns the snapshots of dir that contain relativePath, the oldest first.
+func (c *Client) snapshotsHolding(ctx context.Context, dir, relativePath string) ([]Snapshot, error) {
 	absent := func(err error) bool {
 		return dfs.Hidden(err) || slices.Contains([]dfs.Code{dfs.NotDirectory, dfs.IsSymlink, dfs.Invalid}, dfs.CodeOf(err))
 	}
@@ -100,7 +105,8 @@ func (c *Client) snapshotsHolding(ctx context.Context, dir, inside string) ([]Sn
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, Snapshot{Dir: dir, Name: e.Name, Taken: e.MTime, Path: path.Join(SnapshotPath(dir, e.Name), inside)})
+		source := path.Join(SnapshotPath(dir, e.Name), relativePath)
+		all = append(all, Snapshot{Dir: dir, Name: e.Name, Taken: e.MTime, Path: source})
 	}
 	var group errgroup.Group
 	group.SetLimit(filesAtOnce)
@@ -156,7 +162,7 @@ func (c *Client) Diff(ctx context.Context, before, after string) iter.Seq2[Diffe
 	}
 }
 
-// difference has the entries that differ: old unless it was created, now unless it was deleted.
+// difference is a Difference with the two entries. old is meaningless for EventCreate, and now for EventDelete.
 type difference struct {
 	Difference
 	old, now Entry
@@ -172,17 +178,22 @@ func (c *Client) diff(ctx context.Context, before, after string) iter.Seq2[diffe
 		old, oldErr, moreOld := nextOld()
 		now, newErr, moreNew := nextNew()
 		for moreOld || moreNew {
-			d, err := Difference{}, cmp.Or(oldErr, newErr)
+			var d Difference
+			err := cmp.Or(oldErr, newErr)
 			switch {
-			case err != nil: // yielded below, and ends the loop
-			case !moreNew || moreOld && old.Name < now.Name: // only before has the key
+			case err != nil: // yielded below
+			case !moreNew, moreOld && old.Name < now.Name: // the key is only in the old tree
 				d = Difference{EventDelete, old.Name}
-			case !moreOld || now.Name < old.Name: // only after has the key
+			case !moreOld, now.Name < old.Name: // the key is only in the new tree
 				d = Difference{EventCreate, now.Name}
 			default:
 				d, err = c.compare(ctx, old, now)
 			}
-			if (err != nil || d.Type != "") && !yield(difference{d, old, now}, err) || err != nil {
+			if err != nil {
+				yield(difference{d, old, now}, err)
+				return
+			}
+			if d.Type != "" && !yield(difference{d, old, now}, nil) {
 				return
 			}
 			if d.Type != EventCreate { // advance each walk whose entry was used
@@ -198,6 +209,7 @@ func (c *Client) diff(ctx context.Context, before, after string) iter.Seq2[diffe
 // compare returns how two entries with the same key differ, or the zero Difference if they do not.
 func (c *Client) compare(ctx context.Context, old, now Entry) (Difference, error) {
 	same := old.Size == now.Size && old.Target() == now.Target()
+	// A copy has another version than its original, but the same chunks. So different versions prove nothing.
 	if same && old.Size > 0 && old.Version != now.Version {
 		a, errOld := c.Layout(ctx, old.Path)
 		b, errNew := c.Layout(ctx, now.Path)

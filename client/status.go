@@ -18,7 +18,8 @@ const probeTimeout = 3 * time.Second // of one request to one daemon
 func (c *Client) checkDataNode(ctx context.Context, baseURL string) error {
 	return c.probe(ctx, baseURL, protocol.Health, func(response *http.Response) error {
 		var health protocol.HealthReply
-		if err := protocol.DecodeJSON(response.Body, protocol.Health.ResponseLimit.Bytes, false, &health); err != nil {
+		const strict = false
+		if err := protocol.DecodeJSON(response.Body, protocol.Health.ResponseLimit.Bytes, strict, &health); err != nil {
 			return dfs.Errorf(dfs.Unavailable, "its status response at %s is invalid: %w", baseURL, err)
 		}
 		if response.StatusCode != http.StatusOK {
@@ -50,14 +51,15 @@ func (c *Client) probe(ctx context.Context, baseURL string, route protocol.Route
 	defer cancel()
 	var role dfs.Role
 	if slices.Contains(c.session.NameNodes.Endpoints(), baseURL) {
-		role = dfs.RoleNameNode // which gets the key, once it has proved to be one
+		role = dfs.RoleNameNode // the daemon gets the caller's key, once it has proved to be a NameNode
 	}
-	x, err := c.data.Peers().Begin(ctx, peer.Request{Route: route, Role: role, To: protocol.Target{URL: baseURL}, Anybody: true})
+	request := peer.Request{Route: route, Role: role, To: protocol.Target{URL: baseURL}, Anybody: true}
+	exchange, err := c.data.Peers().Begin(ctx, request)
 	if err != nil {
 		return err
 	}
-	defer x.End()
-	response, err := x.Send()
+	defer exchange.End()
+	response, err := exchange.Send()
 	if err != nil {
 		return dfs.Errorf(dfs.Unavailable, "it does not respond at %s: %s", baseURL, peer.Reason(err))
 	}

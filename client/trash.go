@@ -30,14 +30,15 @@ type Trashed struct {
 	RestoreOnly   bool   `json:"restore_only,omitempty"`   // an admin has deleted it, so the caller cannot empty it
 }
 
-// Trash goes through what the caller has deleted at or below a path, the oldest first. With
-// everybody, an admin sees that of all keys, and another key also what admins have deleted in its
-// directories. An error is the last thing it yields.
+// Trash goes through what the caller has deleted at or below a path, the oldest first. If everybody is set, an admin
+// sees the deletions of all keys, and any other key also sees what admins have deleted in its directories. An error is
+// the last thing it yields.
 func (c *Client) Trash(ctx context.Context, below string, everybody bool) iter.Seq2[Trashed, error] {
 	return func(yield func(Trashed, error) bool) {
 		for cursor := ""; ; {
 			var page protocol.TrashReply
-			err := c.about(ctx, protocol.ListTrash, below, namenodes.KeepLast, &page, url.Values{protocol.QueryCursor: {cursor}, protocol.QueryAll: {strconv.FormatBool(everybody)}})
+			query := url.Values{protocol.QueryCursor: {cursor}, protocol.QueryAll: {strconv.FormatBool(everybody)}}
+			err := c.about(ctx, protocol.ListTrash, below, namenodes.KeepLast, &page, query)
 			if err == nil && page.Cursor != "" && page.Cursor <= cursor {
 				err = resultOf(dfs.Errorf(dfs.Internal, "the listing of the trash does not advance past %.80q", cursor))
 			}
@@ -50,7 +51,8 @@ func (c *Client) Trash(ctx context.Context, below string, everybody bool) iter.S
 					return
 				}
 			}
-			if cursor = page.Cursor; cursor == "" {
+			cursor = page.Cursor
+			if cursor == "" {
 				return
 			}
 		}

@@ -24,9 +24,9 @@ type UploadOptions struct {
 	// of the upload's chunks is stored.
 	Borrow func(bytes int64) (giveBack func())
 	// AwaitBuffer, when set, takes the place of Borrow in Upload and Create, and is asked for the memory of every
-	// chunk. It may block, and its error gives the upload up. The upload then owns only 256 KiB, and gives each
-	// buffer back within seconds, however slow its source is: the bytes of a slow source wait on DataNodes until
-	// they fill a chunk, and so are written twice. A Journal then saves no work.
+	// chunk. It may block, and its error aborts the upload. With AwaitBuffer the upload has only 256 KiB of its own,
+	// and gives each buffer back within seconds, however slow its source is. To that end it parks the bytes of a slow
+	// source on DataNodes until they fill a chunk, and so writes them twice. A Journal then saves no work.
 	AwaitBuffer func(ctx context.Context, bytes int64) (giveBack func(), err error)
 	// BeforeSending, when set, is called by Compose before it takes memory for bytes that it cannot
 	// share. It may block. Its error gives the upload up.
@@ -51,29 +51,36 @@ type UploadOptions struct {
 	Late       bool
 	If         Condition // must hold at the commit
 	Attributes Attributes
-	Inode      uint64 // the file, at the path or pinned, that gets the content and keeps identity and attributes
-	Implicit   bool   // the parents that are made can be removed by DeleteOptions.Prune
-	Consume    string // a directory that is deleted for good in the same step
-	Anchor     uint8  // the directory so many steps above the file must exist, or it is ErrNotFound: 1 is the parent
-	// Describe, when set, is asked after Check for what takes the place of Attributes: a hash of
-	// the content, for example. It may be asked again.
+	// Inode, if not 0, selects an existing file that gets the content, and keeps its identity and attributes. That
+	// file must be at the path, or be pinned by a session.
+	Inode    uint64
+	Implicit bool   // the parents that are made can be removed by DeleteOptions.Prune
+	Consume  string // a directory that is deleted for good in the same step
+	// Anchor, if not 0, requires that the directory so many levels above the file exists; 1 is the parent. Otherwise
+	// the error is ErrNotFound.
+	Anchor uint8
+	// Describe, when set, is called after Check, and its result replaces Attributes. So the attributes can depend on
+	// the content, as a hash does. It may be called more than once.
 	Describe func() (Attributes, error)
 
 	appends bool                  // set by Append: the bytes go behind the end of the file
 	object  *dfs.ObjectConditions // set by Bucket: the S3 key and the conditions of the write
 }
 
-// editing changes the options so that the upload gives an existing file new content. The file keeps its inode, chunk
-// size and replication.
-func (o *UploadOptions) editing(file Entry) {
-	o.Inode, o.ChunkSize, o.Overwrite, o.Replication = cmp.Or(o.Inode, file.Inode), cmp.Or(o.ChunkSize, file.ChunkSize), true, nil
+// replaceContentOf changes the options so that the upload gives an existing file new content. The file keeps its
+// inode, chunk size and replication.
+func (o *UploadOptions) replaceContentOf(file Entry) {
+	o.Inode = cmp.Or(o.Inode, file.Inode)
+	o.ChunkSize = cmp.Or(o.ChunkSize, file.ChunkSize)
+	o.Overwrite = true
+	o.Replication = nil
 	if file.Type == TypeFile {
 		o.Replication = upload.KeptReplication(file.Replication)
 	}
 }
 
-// inside converts the options to those of the internal package upload.
-func (o *UploadOptions) inside() upload.Options {
+// toInternal converts the options to those of the internal package upload.
+func (o *UploadOptions) toInternal() upload.Options {
 	options := upload.Options{
 		Size: o.Size, ExactSize: o.ExactSize, Replication: o.Replication, ChunkSize: o.ChunkSize, Overwrite: o.Overwrite, Buffers: o.Buffers, Borrow: o.Borrow,
 		AwaitBuffer: o.AwaitBuffer, Check: o.Check, Progress: o.Progress, Throttle: o.Throttle, Journal: o.Journal,
@@ -132,6 +139,6 @@ func (c *Client) Upload(ctx context.Context, name string, r io.Reader, options U
 
 // upload stores a file. A file that is not small first waits for a slot in the budget large; nil means no limit.
 func (c *Client) upload(ctx context.Context, path dfs.Path, r io.Reader, options UploadOptions, large *upload.Budget) (UploadResult, error) {
-	result, err := c.uploads.Store(ctx, path, r, options.inside(), large)
+	result, err := c.uploads.Store(ctx, path, r, options.toInternal(), large)
 	return UploadResult(result), err
 }

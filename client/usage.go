@@ -37,10 +37,11 @@ type Usage struct {
 func (c *Client) Usage(ctx context.Context, name string) (Usage, error) {
 	var reply protocol.UsageReply
 	err := c.about(ctx, protocol.GetUsage, name, namenodes.KeepLast, &reply, nil)
-	if CodeOf(err) == ErrInvalid {
+	if CodeOf(err) == ErrInvalid { // the NameNode keeps no totals for a directory in a snapshot
 		err = nil
-		for e, failed := range c.Walk(ctx, name, WalkOptions{}) {
-			reply.Usage, err = reply.Plus(e.usage()), failed
+		for e, walkErr := range c.Walk(ctx, name, WalkOptions{}) {
+			reply.Usage = reply.Usage.Plus(e.usage())
+			err = walkErr // an error is the last thing that Walk yields
 		}
 	}
 	return Usage{name, Amount(reply.Usage), Amount(reply.Trash), Quota(reply.Quota)}, err

@@ -46,7 +46,8 @@ func (c *Client) Watch(ctx context.Context, name string, since uint64) iter.Seq2
 	return func(yield func(Event, error) bool) {
 		for index := since; ; {
 			var page protocol.EventPage
-			if err := c.about(ctx, protocol.NextEvents, name, namenodes.KeepLast, &page, url.Values{protocol.QuerySince: {strconv.FormatUint(index, 10)}}); err != nil {
+			query := url.Values{protocol.QuerySince: {strconv.FormatUint(index, 10)}}
+			if err := c.about(ctx, protocol.NextEvents, name, namenodes.KeepLast, &page, query); err != nil {
 				yield(Event{}, err)
 				return
 			}
