@@ -20,53 +20,60 @@ import (
 )
 
 const (
-	maxHead     = dfs.BlockSize // bytes of a new file that are buffered without a gateway.Allowance
-	tidyTimeout = 5 * time.Second
+	maxHead         = dfs.BlockSize // bytes of a new file that are buffered without reserving memory (gateway.Allowance)
+	unknownSize     = -1
+	withdrawTimeout = 5 * time.Second
 )
 
-// file is an open file. It is in one of two modes.
+// file is an open file, which several handles of a session may share. Its fields upload and draft give its state:
 //
-// An upload streams a new file for as long as the client writes it in order. That needs only the grant "add". A
-// draft (client.Draft) is a write buffer over a stored file, and serves reads, writes at any offset and truncation.
-// An existing file always has a draft. When a new file needs one, what has been uploaded so far is stored first.
-// That provisional file is removed again if the client gives up.
+//   - Uploading (upload is set): a new file that the cluster does not show yet. It takes only writes in order, and
+//     needs only the grant "add". publish leads to Stored.
+//   - Stored (neither is set): the upload is published, and the file is still open. needDraft leads to Editing.
+//   - Editing (draft is set): a write buffer over a stored file serves reads, writes at any offset and truncation.
+//     publish commits the draft, and the file stays Editing unless uploadIfReplaced turns it into an upload.
+//
+// A new file starts as Uploading, and an existing file as Editing. In any state, fail ends the use of the file.
 //
 // sshfs reports no error of a close, so a conflict there would go unnoticed. The draft therefore merges with other
 // writers: the last writer of a byte wins, and appends go to the end that the file has at the commit.
 type file struct {
-	s                   *session
-	ctx                 context.Context
-	name, path          string // for the client, and in the cluster
-	writable, exclusive bool   // as it was first opened
-	appends             bool   // it was new, and opened to append by a key that may edit it
-	handles, writers    int    // how many handles share the file, and how many of them may change it
-	gone                bool   // the session has removed or replaced it
+	s                *session
+	ctx              context.Context
+	name, path       string // for the client, and in the cluster
+	handles, writers int    // how many handles share the file, and how many of them may change it
+
+	upload  *upload       // set while Uploading
+	draft   *client.Draft // set while Editing
+	failure error         // the first error that has lost changes; nothing is published after it
+
+	// The flags and the rights of the first open decide these three.
+	writable       bool // it was opened to be changed
+	noReplace      bool // an upload must fail rather than replace a file at the path
+	appendIfExists bool // an upload is appended to a file that another client has created at the path meanwhile
+
+	unlinked    bool // the session has removed or replaced the file; set by session.markUnlinked
+	emptied     bool // truncate has cut the file to 0 bytes since the last commit
+	provisional bool // stored early by needDraft; release deletes it, unless a later publish has succeeded
 
 	entry      client.Entry      // as it was opened or first stored, with the size and time that it has now
-	attributes map[string]string // that go with the next commit
-	committed  uint64            // the version whose time the cluster has chosen, and entry lacks; 0 for none
-	failure    error             // the error that has lost changes; nothing is published after it
+	attributes map[string]string // to be stored with the next commit
+	lastCommit uint64            // the version of the last commit, until describe has fetched its time; else 0
 
-	upload      *upload       // nil once the file exists
-	draft       *client.Draft // nil until it is needed
-	provisional bool          // the file was stored only so that a draft could be opened on it
-	emptied     bool          // the draft keeps nothing of the last commit
-
-	layout admission.Account // for the list of chunks that the draft holds
-
-	uncommitted int64 // bytes that were written since the last commit
-	credit      int64 // bytes that are known to fit; see admit
-	mayPut      bool  // the last check for space has found the right to put a file at the path
+	chunkList   admission.Account // the memory for the draft's list of chunks
+	uncommitted int64             // bytes that were written since the last commit; see space.go
+	credit      int64             // bytes that may be written before the next check for space; see space.go
 }
 
-// upload is a new file.
+// upload is the content of a new file on its way to the cluster.
 type upload struct {
 	head      []byte            // the first bytes, buffered until there is a writer
-	writer    *client.Writer    // nil while it is small
-	allowance gateway.Allowance // zero while it needs none
-	undo      []func()          // gives its allowance back
+	writer    *client.Writer    // nil while the file is small
+	allowance gateway.Allowance // the reserved memory; zero while the upload needs none
+	undo      []func()          // gives the allowance back
 }
 
+// end aborts the upload unless it is complete, and gives its memory back.
 func (u *upload) end() {
 	if u.writer != nil {
 		u.writer.Abort()
@@ -76,36 +83,46 @@ func (u *upload) end() {
 	}
 }
 
-// open opens the existing file, or begins a new one if the flags allow that. It tells whether the file existed. The
-// parameter free says that the directory has just been seen without this name.
-func (f *file) open(flags sftp.FileOpenFlags, free bool) (existed bool, _ error) {
-	if free && flags.Creat && flags.Trunc && !flags.Append && !f.exclusive {
-		// A plain upload needs only the right to put, which the check for space in beginUpload tests.
-		if f.beginUpload() == nil && f.mayPut {
-			return false, nil
-		}
-		f.upload, f.credit = nil, 0 // that has failed: undo it, and take the general way
-		clear(f.attributes)
+// open opens the existing file, or begins a new one if the flags allow that. It tells whether the file existed.
+// knownAbsent says that the directory has just been seen without this name.
+func (f *file) open(flags sftp.FileOpenFlags, knownAbsent bool) (existed bool, _ error) {
+	plainUpload := flags.Creat && flags.Trunc && !flags.Append && !flags.Excl
+	if knownAbsent && plainUpload && f.tryUpload() {
+		return false, nil
 	}
 	opened, chunks, err := f.openStart()
-	unreadable := errors.Is(err, client.ErrForbidden)
-	if unreadable && !flags.Trunc { // the client may mean to keep what is there
-		f.exclusive = true
-	}
-	if flags.Creat && (unreadable || errors.Is(err, client.ErrNotFound)) {
+	missing := errors.Is(err, client.ErrNotFound)
+	unreadable := errors.Is(err, client.ErrForbidden) // a key that may only add cannot see whether a file is there
+	mayLoseContent := unreadable && !flags.Trunc      // the client expects an existing file to keep its content
+	f.noReplace = flags.Excl || mayLoseContent
+	switch {
+	case flags.Creat && (missing || unreadable):
 		return false, f.create(flags)
-	} else if errors.Is(err, client.ErrNotFound) {
+	case missing:
 		return false, f.s.user.ExplainMissing(f.ctx, f.path, err)
-	} else if err != nil {
+	case err != nil:
 		return false, err
 	}
 	return true, f.edit(opened, chunks)
 }
 
+// tryUpload is a shortcut for a plain upload to an unused name, which saves the requests of openStart and create.
+// If the upload is not allowed, tryUpload undoes its changes and returns false; open then finds out why.
+func (f *file) tryUpload() bool {
+	mayPut, err := f.beginUpload()
+	if err == nil && mayPut {
+		return true
+	}
+	f.upload = nil
+	f.credit = 0
+	clear(f.attributes)
+	return false
+}
+
 // openStart opens the file, but fetches only the start of a long list of chunks. It also returns the total number
 // of chunks.
 func (f *file) openStart() (opened *client.File, chunks int, err error) {
-	partial := false // set if the client library asks which range is wanted
+	partial := false // OpenWith calls Range only for a long list
 	opened, err = f.s.user.OpenWith(f.ctx, f.path, client.OpenOptions{Range: func(client.Entry) client.Range {
 		partial = true
 		return client.Range{}
@@ -114,7 +131,7 @@ func (f *file) openStart() (opened *client.File, chunks int, err error) {
 		return nil, 0, err
 	}
 	entry := opened.Entry()
-	if partial {
+	if partial { // the entry counts only the chunks that were fetched
 		if entry, err = f.s.user.Stat(f.ctx, entry.Path); err != nil {
 			_ = opened.Close() // only read from
 			return nil, 0, err
@@ -123,46 +140,50 @@ func (f *file) openStart() (opened *client.File, chunks int, err error) {
 	return opened, entry.Chunks, nil
 }
 
-// create begins a new file. Normally nothing is stored yet. An exclusive create is stored at once, if the key may
-// edit the file, because the file may be a lock that only one client must get.
+// create begins a new file, normally without storing anything yet. With noReplace the file is stored at once, since
+// it may be a lock file that only one client must get. That needs the right to edit, for the writes that follow.
 func (f *file) create(flags sftp.FileOpenFlags) error {
-	preflight := f.s.user.Preflight(f.ctx) // sshfs tells nobody of a rejection at the close
+	// Check the rights and the directory now, because sshfs tells nobody of a rejection at the close.
+	preflight := f.s.user.Preflight(f.ctx)
 	mayEdit := preflight.Edit(f.path) == nil
 	var err error
-	if !mayEdit {
-		err = preflight.Put(f.path, client.Amount{}, false)
-	} else { // others may not see the directory
+	if mayEdit {
 		_, err = f.s.user.Stat(f.ctx, path.Dir(f.path))
+	} else { // a key that may only add need not be able to see the directory
+		err = preflight.Put(f.path, client.Amount{}, replaceToTrash)
 	}
 	if err != nil {
 		return err
 	}
-	f.appends = flags.Append && mayEdit && !f.exclusive
-	if err := f.beginUpload(); err != nil {
+	f.appendIfExists = flags.Append && mayEdit && !f.noReplace
+	if _, err := f.beginUpload(); err != nil {
 		return err
 	}
-	if f.exclusive && mayEdit {
+	if f.noReplace && mayEdit {
 		return f.needDraft()
 	}
 	return nil
 }
 
-func (f *file) beginUpload() error {
-	f.entry, f.upload, f.attributes = client.Entry{Type: client.TypeFile, MTime: time.Now()}, new(upload), firstAttributes(f.s.request)
-	return f.admit(0, 0) // checks that one more file fits
+// beginUpload enters the state Uploading, and checks that one more file fits. It returns the results of checkSpace.
+func (f *file) beginUpload() (mayPut bool, _ error) {
+	f.entry = client.Entry{Type: client.TypeFile, MTime: time.Now()}
+	f.upload = new(upload)
+	f.attributes = firstAttributes(f.s.request)
+	return f.checkSpace(0, 0) // nothing is written yet
 }
 
-// edit opens a draft over the stored file, and reserves the memory for its whole list of chunks. It takes ownership
-// of opened.
+// edit enters the state Editing: it opens a draft over the stored file, and reserves the memory for its whole list of
+// chunks. It takes ownership of opened.
 func (f *file) edit(opened *client.File, chunks int) (err error) {
-	begin, scratch := f.s.user.Edit, f.s.reading
+	newDraft, scratch := f.s.user.Edit, f.s.reading
 	if f.writable {
-		begin, scratch = f.s.user.EditShared, f.s.writing
+		newDraft, scratch = f.s.user.EditShared, f.s.writing
 	}
 	f.entry = opened.Entry()
 	f.path = f.entry.Path
-	if err = f.layout.TryTake(int64(chunks) * gateway.ChunkRecord); err == nil {
-		f.draft, err = begin(f.ctx, f.entry, opened, scratch)
+	if err = f.chunkList.TryTake(int64(chunks) * gateway.ChunkRecord); err == nil {
+		f.draft, err = newDraft(f.ctx, f.entry, opened, scratch)
 	}
 	if f.draft == nil {
 		_ = opened.Close() // only read from
@@ -170,168 +191,202 @@ func (f *file) edit(opened *client.File, chunks int) (err error) {
 	return err
 }
 
-// needDraft makes sure that the file has a draft. If the file is still an upload, it is published first.
+// needDraft brings the file into the state Editing. A draft needs a stored file, so an upload is published first.
 func (f *file) needDraft() error {
-	if f.failure != nil || f.draft != nil {
+	if f.failure != nil {
 		return f.failure
+	}
+	if f.draft != nil {
+		return nil
 	}
 	if f.upload != nil {
 		if err := f.publish(); err != nil {
 			return err
 		}
-		f.provisional = !f.appends // others may have appended to it
+		f.provisional = !f.appendIfExists // a file that may hold the appends of others must never be deleted
 	}
 	opened, chunks, err := f.openStart()
 	if err != nil {
 		return f.fail(err)
 	}
-	if opened.Entry().Version != f.entry.Version && !f.appends {
+	changedByOthers := opened.Entry().Version != f.entry.Version
+	if changedByOthers && !f.appendIfExists { // a file that was opened to append expects other writers
 		_ = opened.Close() // only read from
 		return f.fail(dfs.Errorf(dfs.Conflict, "somebody else has changed %s since it was opened; open it again", f.name))
 	}
 	return f.fail(f.edit(opened, chunks))
 }
 
-// fail keeps the first error that is not nil, and returns it.
+// fail records err as the failure of the file, unless it has one already, and returns the failure. err may be nil.
 func (f *file) fail(err error) error {
 	f.failure = cmp.Or(f.failure, err)
 	return f.failure
 }
 
+// changed tells whether the file has something to commit.
 func (f *file) changed() bool {
-	return f.failure == nil && (f.upload != nil || f.draft != nil && f.draft.Changed())
+	if f.failure != nil {
+		return false
+	}
+	return f.upload != nil || (f.draft != nil && f.draft.Changed())
 }
 
-// stat returns the file as the client has made it.
+// stat returns the entry of the file, with the changes that are not committed yet.
 func (f *file) stat() client.Entry {
 	e := f.entry
 	e.Name, e.Path = path.Base(f.path), f.path
 	all := maps.Collect(e.Attributes.All())
 	maps.Copy(all, f.attributes)
-	if attributes, err := client.NewAttributes(all); err == nil { // else the commit will tell
+	if attributes, err := client.NewAttributes(all); err == nil { // else the commit reports the error
 		e.Attributes = attributes
 	}
 	return e
 }
 
-// describe is stat for a client that asks for this very file. An editor compares the time that it sees now with the
-// time after the close, and takes a difference for somebody else's change. So a time that was shown is stored as an
-// attribute with the commit, unless the file changes again. Other files just get the time of their commit, which
-// takes no extra memory at the NameNodes.
+// describe is stat for a client that asks for this very file. It also makes the time that it returns match the stored
+// time, because an editor takes a different time after its close for somebody else's change.
 func (f *file) describe(ctx context.Context) (client.Entry, error) {
 	if f.changed() {
+		// Have the commit store the time that is shown now. Files that nobody asks about just get the time of their
+		// commit, since this attribute takes memory at the NameNodes.
 		f.attributes[dfs.AttrMTime] = dfs.FormatTime(f.entry.MTime)
-	} else if f.committed != 0 {
+	} else if f.lastCommit != 0 {
+		// Fetch the time that the cluster has chosen at the commit.
 		stored, err := f.s.user.Stat(ctx, f.path)
 		if err != nil && gateway.Status(err) >= http.StatusInternalServerError {
 			return client.Entry{}, err
 		}
-		if stored.Version == f.committed { // else it is gone or replaced, or the key may only add
+		if stored.Version == f.lastCommit { // else the file is gone or replaced, or the key may not read it
 			f.entry.MTime = stored.MTime
 		}
-		f.committed = 0
+		f.lastCommit = 0
 	}
 	return f.stat(), nil
 }
 
+// moved records that the session has renamed the file or a directory above it.
 func (f *file) moved(to string) {
-	if f.path = to; f.draft != nil {
-		_ = f.fail(f.draft.Moved(to)) // the next request for it is told
+	f.path = to
+	if f.draft != nil {
+		_ = f.fail(f.draft.Moved(to)) // the next request for the file returns the failure
 	}
 }
 
-// live tells whether the file is what the session sees at its path.
-func (f *file) live() bool { return f.writers > 0 && !f.gone && f.failure == nil }
+// live tells whether the session is writing the file, and so sees it at its path in place of what the cluster has.
+func (f *file) live() bool { return f.writers > 0 && !f.unlinked && f.failure == nil }
 
-// write writes p at the offset, or at the end of the file if appends is set.
-func (f *file) write(p []byte, offset int64, appends bool) error {
-	if appends {
+// write writes p at the offset or, with atEnd (O_APPEND), at the end of the file.
+func (f *file) write(p []byte, offset int64, atEnd bool) error {
+	if atEnd {
 		offset = f.entry.Size
 	}
 	length := int64(len(p))
-	// An upload that streams could not go behind what somebody else has appended meanwhile.
-	uploads := f.upload != nil && offset == f.entry.Size && !(f.appends && offset+length > maxHead)
-	if !uploads {
+	toUpload := f.uploadAccepts(offset, length)
+	if !toUpload {
 		if err := f.needDraft(); err != nil {
 			return err
 		}
 	}
-	size := max(f.entry.Size, offset+length)
-	if appends {
-		size = f.entry.Size + length
+	newSize := max(f.entry.Size, offset+length)
+	if atEnd { // needDraft may have changed the size, with the appends of others
+		newSize = f.entry.Size + length
 	}
-	err := f.admit(length, size) // checks the space and the quotas
+	err := f.admit(length, newSize)
 	switch {
-	case err != nil: // it does not fit
-	case uploads:
+	case err != nil: // there is no space or no quota for the write
+	case toUpload:
 		err = f.send(p)
-	case appends:
+	case atEnd:
 		_, err = f.draft.Append(p)
 	default:
 		_, err = f.draft.WriteAt(p, offset)
 	}
 	if err == nil {
-		f.resized(size)
+		f.resized(newSize)
 	}
 	return f.fail(err)
 }
 
-// resized records a change of the content: the new size, and the present time in place of one that was set.
+// uploadAccepts tells whether a write can be added to the upload. Any other write needs a draft.
+func (f *file) uploadAccepts(offset, length int64) bool {
+	if f.upload == nil || offset != f.entry.Size {
+		return false
+	}
+	if f.appendIfExists { // commitUpload can append only an upload that is still all in its head
+		return offset+length <= maxHead
+	}
+	return true
+}
+
+// resized records a change of the content: the new size, and the present time. It drops the time that setAttributes
+// or describe has left for the commit.
 func (f *file) resized(size int64) {
-	f.entry.Size, f.entry.MTime = size, time.Now()
+	f.entry.Size = size
+	f.entry.MTime = time.Now()
 	delete(f.attributes, dfs.AttrMTime)
 }
 
-// uploadOptions returns the options for a new file of size bytes, -1 for unknown. Anchor 1 requires its directory to
-// exist.
+// uploadOptions returns the options for a new file of size bytes, or of unknownSize.
 func (f *file) uploadOptions(size int64) client.UploadOptions {
-	describe := func() (client.Attributes, error) { return client.NewAttributes(f.attributes) }
-	return client.UploadOptions{Size: size, Overwrite: !f.exclusive && !f.appends, Anchor: 1, Describe: describe}
+	return client.UploadOptions{
+		Size:      size,
+		Overwrite: !f.noReplace && !f.appendIfExists,
+		Anchor:    1, // the parent directory must exist
+		Describe:  func() (client.Attributes, error) { return client.NewAttributes(f.attributes) },
+	}
 }
 
-// send adds bytes to the upload. It buffers them in the head while the file is small, and starts to stream once the
-// head exceeds both maxHead and a quarter of the allowance.
-func (f *file) send(p []byte) error {
+// send adds bytes to the upload. It buffers them in the head for as long as it can, because a file that ends there
+// has a known size and takes only one commit. After that it streams them.
+func (f *file) send(p []byte) (err error) {
 	u := f.upload
-	if u.writer == nil {
-		if u.head = append(u.head, p...); len(u.head) <= maxHead {
-			return nil
-		}
-		var err error
-		if u.allowance.Chunks == 0 { // no memory is reserved yet
-			u.allowance, err = f.s.gateway.AllowanceFor(f.ctx, f.s.user, f.s.remote, -1, gateway.UnknownSizeChunk, func(undo func()) { u.undo = append(u.undo, undo) })
-			if err != nil {
-				return err
-			}
-		}
-		// A file that ends in the head has a known size, and takes one commit. The upload copies it.
-		if int64(len(u.head)) <= u.allowance.Bytes()/4 {
-			return nil
-		}
-		options := f.uploadOptions(-1)
-		u.allowance.Shape(&options)
-		if u.writer, err = f.s.user.Create(f.ctx, f.path, options); err != nil {
+	if u.writer != nil {
+		_, err = u.writer.Write(p)
+		return err
+	}
+	u.head = append(u.head, p...)
+	if len(u.head) <= maxHead {
+		return nil
+	}
+	if u.allowance.Chunks == 0 { // no memory is reserved yet
+		later := func(undo func()) { u.undo = append(u.undo, undo) }
+		u.allowance, err = f.s.gateway.AllowanceFor(f.ctx, f.s.user, f.s.remote,
+			unknownSize, gateway.UnknownSizeChunk, later)
+		if err != nil {
 			return err
 		}
-		p, u.head = u.head, nil
 	}
-	_, err := u.writer.Write(p)
+	// The head may fill only a part of the allowance, since its bytes are copied when they are sent.
+	if int64(len(u.head)) <= u.allowance.Bytes()/4 {
+		return nil
+	}
+	options := f.uploadOptions(unknownSize)
+	u.allowance.Shape(&options)
+	if u.writer, err = f.s.user.Create(f.ctx, f.path, options); err != nil {
+		return err
+	}
+	head := u.head
+	u.head = nil
+	_, err = u.writer.Write(head)
 	return err
 }
 
+// truncate shortens or extends the file to size bytes.
 func (f *file) truncate(size int64) error {
 	if !f.writable {
 		return dfs.Errorf(dfs.Forbidden, "%s was opened for reading; open it again", f.name)
 	}
-	f.emptied = f.emptied || size == 0
-	if size == f.entry.Size { // scp ends each upload so
+	if size == 0 {
+		f.emptied = true
+	}
+	if size == f.entry.Size { // scp ends each upload with such a request, which must not need a draft
 		return f.failure
 	}
 	if err := f.needDraft(); err != nil {
 		return err
 	}
 	if size > f.entry.Size {
-		if err := f.admit(0, size); err != nil {
+		if err := f.admit(0, size); err != nil { // the file grows, and no bytes are written
 			return err
 		}
 	}
@@ -353,63 +408,86 @@ func (f *file) setAttributes(set map[string]string) error {
 			return err
 		}
 	}
-	maps.Copy(f.attributes, set)
+	maps.Copy(f.attributes, set) // also if they are stored already, so that stat shows them
 	if at, err := time.Parse(time.RFC3339, set[dfs.AttrMTime]); err == nil {
 		f.entry.MTime = at
 	}
 	return nil
 }
 
-// publish makes the changes durable and visible.
+// publish commits the changes, if there are any, which makes them durable and visible to other clients.
 func (f *file) publish() error {
-	if f.changed() && f.fail(f.commit()) == nil {
-		f.entry = f.stat()
-		f.emptied, f.uncommitted, f.credit = false, 0, 0
-		clear(f.attributes)
+	if f.failure != nil {
+		return f.failure
 	}
-	f.provisional = f.provisional && f.failure != nil
-	return f.failure
+	if f.changed() {
+		if err := f.commit(); err != nil {
+			return f.fail(err)
+		}
+		f.entry = f.stat()
+		clear(f.attributes)
+		f.emptied = false
+		f.uncommitted, f.credit = 0, 0
+	}
+	f.provisional = false
+	return nil
 }
 
-// commit merges the draft, or ends the upload. A draft that was rewritten from scratch may become an upload first.
-func (f *file) commit() (err error) {
-	if f.draft != nil && f.emptied && !f.exclusive && !f.gone {
+// commit completes the upload, or merges the draft into the stored file.
+func (f *file) commit() error {
+	holdsAllContent := f.draft != nil && f.emptied
+	mayRecreate := !f.noReplace && !f.unlinked
+	if holdsAllContent && mayRecreate {
 		if err := f.uploadIfReplaced(); err != nil {
 			return err
 		}
 	}
-	u := f.upload
-	if u == nil {
-		attributes, err := client.NewAttributes(f.attributes)
-		if err != nil {
-			return err
-		}
-		err = f.draft.Merge(attributes)
-		f.committed, f.entry.Size = f.draft.Version(), f.draft.Size()
+	if f.upload != nil {
+		return f.commitUpload()
+	}
+	attributes, err := client.NewAttributes(f.attributes)
+	if err != nil {
 		return err
 	}
+	err = f.draft.Merge(attributes)
+	f.lastCommit = f.draft.Version()
+	f.entry.Size = f.draft.Size()
+	return err
+}
+
+// commitUpload stores the upload as the file at the path, and so enters the state Stored.
+func (f *file) commitUpload() (err error) {
+	u := f.upload
+	f.upload = nil
 	defer u.end()
 	var result client.UploadResult
-	if f.upload = nil; u.writer == nil {
-		result, err = f.s.user.Upload(f.ctx, f.path, bytes.NewReader(u.head), f.uploadOptions(f.entry.Size))
-		if f.appends && errors.Is(err, client.ErrExists) {
-			result, err = f.s.user.Append(f.ctx, f.path, bytes.NewReader(u.head), client.UploadOptions{Size: f.entry.Size})
+	if u.writer == nil { // the whole file is in the head
+		size := f.entry.Size
+		result, err = f.s.user.Upload(f.ctx, f.path, bytes.NewReader(u.head), f.uploadOptions(size))
+		if f.appendIfExists && errors.Is(err, client.ErrExists) {
+			result, err = f.s.user.Append(f.ctx, f.path, bytes.NewReader(u.head), client.UploadOptions{Size: size})
 		}
 	} else {
 		err = u.writer.Close()
 		result = u.writer.Result()
 	}
-	f.entry.Version, f.committed = result.Version, result.Version
+	f.entry.Version = result.Version
+	f.lastCommit = result.Version
 	return err
 }
 
-// uploadIfReplaced handles a file that somebody else has removed or replaced while this session rewrote it from
-// scratch. The draft then has the whole content, which is turned into a new upload to the path.
+// uploadIfReplaced copies the draft into a new upload, if somebody else has removed or replaced the stored file, so
+// that the draft cannot be merged into it. The draft must hold the whole content.
 func (f *file) uploadIfReplaced() error {
-	now, err := f.s.user.Lstat(f.ctx, f.path)
-	if err == nil && now.Inode == f.entry.Inode || err != nil && !errors.Is(err, client.ErrNotFound) {
+	current, err := f.s.user.Lstat(f.ctx, f.path)
+	switch {
+	case errors.Is(err, client.ErrNotFound): // removed
+	case err != nil:
 		return err
+	case current.Inode == f.entry.Inode: // still the same file
+		return nil
 	}
+	// The new file gets the mode and the owner of the old one.
 	all := f.stat().Attributes
 	for _, name := range []string{dfs.AttrMode, dfs.AttrUID, dfs.AttrGID} {
 		if value, has := all.Get(name); has {
@@ -418,22 +496,29 @@ func (f *file) uploadIfReplaced() error {
 	}
 	draft := f.draft
 	defer draft.Close()
-	f.draft, f.upload, f.appends, f.entry.Inode = nil, new(upload), false, 0
-	content, block := io.NewSectionReader(draft, 0, draft.Size()), make([]byte, maxPacket)
+	f.draft, f.upload = nil, new(upload)
+	f.appendIfExists = false // this upload replaces what is at the path
+	f.entry.Inode = 0        // the new file will have another one
+	content := io.NewSectionReader(draft, 0, draft.Size())
+	block := make([]byte, maxPacket)
 	for {
 		n, err := content.Read(block)
 		if err != nil && err != io.EOF {
 			return err
 		}
-		if err := f.send(block[:n]); err != nil || n == 0 {
+		if err := f.send(block[:n]); err != nil {
 			return err
+		}
+		if n == 0 {
+			return nil
 		}
 	}
 }
 
 // release is called when a handle is closed. With the last handle, it discards all that was not published.
 func (f *file) release() {
-	if f.handles--; f.handles > 0 {
+	f.handles--
+	if f.handles > 0 {
 		return
 	}
 	if f.upload != nil {
@@ -442,16 +527,18 @@ func (f *file) release() {
 	if f.draft != nil {
 		f.draft.Close()
 	}
-	if f.layout.Close(); f.provisional {
+	f.chunkList.Close()
+	if f.provisional {
 		f.withdraw()
 	}
 }
 
 // withdraw removes the provisional file, unless somebody has changed it since.
 func (f *file) withdraw() {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(f.ctx), tidyTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(f.ctx), withdrawTimeout)
 	defer cancel()
-	if err := f.s.user.Delete(ctx, f.path, client.DeleteOptions{Permanent: true, If: client.Condition{Version: f.entry.Version}}); err != nil {
+	options := client.DeleteOptions{Permanent: true, If: client.Condition{Version: f.entry.Version}}
+	if err := f.s.user.Delete(ctx, f.path, options); err != nil {
 		f.s.gateway.Logger.Warn("an abandoned upload may have left a partial file", "face", protocolName, "path", f.path, "error", err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // handle is one open of a file. While a session has a file open for writing, its further handles
-// share that: else they would not see each other's writes.
+// for that path share the same file, so that they see each other's writes.
 type handle struct {
 	file   *file
 	flags  sftp.FileOpenFlags
@@ -27,8 +27,12 @@ func (s *session) Filewrite(r *sftp.Request) (io.WriterAt, error) { return s.Ope
 
 // OpenFile implements sftp.OpenFileWriter.
 func (s *session) OpenFile(r *sftp.Request) (sftp.WriterAtReaderAt, error) {
-	flags, operation := r.Pflags(), "read"
-	if flags.Write = flags.Write || flags.Append || flags.Trunc; flags.Write {
+	flags := r.Pflags()
+	if flags.Append || flags.Trunc { // both imply writing
+		flags.Write = true
+	}
+	operation := "read"
+	if flags.Write {
 		operation = "write"
 	}
 	ctx, record := s.begin(operation, r.Filepath)
@@ -40,31 +44,41 @@ func (s *session) OpenFile(r *sftp.Request) (sftp.WriterAtReaderAt, error) {
 		s.handles.Give(s.address)
 		return nil, s.record(record, err)
 	}
-	if s.file = f; changes(flags) {
+	s.file = f // for session.leave, which learns the name of the new handle
+	if changes(flags) {
 		f.writers++
 	}
 	return &handle{f, flags, record}, nil
 }
 
+// changes tells whether an open with these flags may change or create the file.
 func changes(flags sftp.FileOpenFlags) bool { return flags.Write || flags.Creat }
 
+// open returns the file for a new handle: the one that the session is writing at that path, or else a new one. It
+// carries out O_EXCL and O_TRUNC on a file that exists. The caller must release the file.
 func (s *session) open(ctx context.Context, name string, flags sftp.FileOpenFlags) (*file, error) {
-	reached, free, err := s.root.ReachFile(ctx, s.user, name) // free: the name does not exist yet
+	reached, knownAbsent, err := s.root.ReachFile(ctx, s.user, name)
 	if err != nil {
 		return nil, err
 	}
 	full := reached.String()
-	f, existed := s.written(full), true // share a file that the session is writing
+	existed := true
+	f := s.written(full)
 	if f == nil {
-		f = &file{s: s, ctx: ctx, name: name, path: full, writable: changes(flags), exclusive: flags.Excl, attributes: make(map[string]string), layout: s.layouts.Open(s.address)}
-		existed, err = f.open(flags, free)
+		f = &file{
+			s: s, ctx: ctx, name: name, path: full, writable: changes(flags),
+			attributes: make(map[string]string), chunkList: s.chunkLists.Open(s.address),
+		}
+		existed, err = f.open(flags, knownAbsent)
 	}
-	switch f.handles++; {
+	f.handles++ // also after an error, for the release below
+	switch {
 	case err != nil || !existed: // nothing more to check
 	case flags.Creat && flags.Excl:
 		err = errExists(name)
 	case flags.Write:
-		if err = s.user.Preflight(ctx).Edit(f.path); err == nil && flags.Trunc {
+		err = s.user.Preflight(ctx).Edit(f.path)
+		if err == nil && flags.Trunc {
 			err = f.truncate(0)
 		}
 	}
@@ -75,10 +89,10 @@ func (s *session) open(ctx context.Context, name string, flags sftp.FileOpenFlag
 	return f, nil
 }
 
-// allow refuses a read or a write that the handle was not opened for. It also checks the kind of the packet,
-// because the library would treat any request on a handle that is open for writing as a write.
-func (h *handle) allow(opened bool, kind byte) error {
-	if !opened || h.file.s.request.kind() != kind {
+// allow refuses a read or a write if the handle was not opened for it, or if the file has failed. It also checks the
+// kind of the packet, because the library would treat any request on a handle that is open for writing as a write.
+func (h *handle) allow(openedForIt bool, kind byte) error {
+	if !openedForIt || h.file.s.request.kind() != kind {
 		return dfs.Errorf(dfs.Forbidden, "%s was not opened for this; open it again", h.file.name)
 	}
 	return h.file.failure
@@ -92,10 +106,12 @@ func (h *handle) ReadAt(p []byte, offset int64) (n int, err error) {
 	if err == nil {
 		n, err = h.file.draft.ReadAt(p, offset)
 	}
-	if h.record.Out += int64(n); err == io.EOF {
+	h.record.Out += int64(n)
+	if err == io.EOF {
 		return n, err
 	}
-	if dfs.CodeOf(err) == dfs.NotFound { // the content is gone, and the path may well have a newer file
+	// Only the opened version is gone. "No such file" would mislead, since the path may well have a newer file.
+	if dfs.CodeOf(err) == dfs.NotFound {
 		err = dfs.Errorf(dfs.Conflict, "%w", err)
 	}
 	h.record.Err = cmp.Or(h.record.Err, err)
@@ -104,8 +120,11 @@ func (h *handle) ReadAt(p []byte, offset int64) (n int, err error) {
 
 // WriteAt implements io.WriterAt.
 func (h *handle) WriteAt(p []byte, offset int64) (int, error) {
-	if err := h.allow(h.flags.Write, kindWrite); err != nil || len(p) == 0 {
+	if err := h.allow(h.flags.Write, kindWrite); err != nil {
 		return 0, rejectionOf(err)
+	}
+	if len(p) == 0 {
+		return 0, nil
 	}
 	if err := h.file.write(p, offset, h.flags.Append); err != nil {
 		return 0, rejectionOf(err)
@@ -117,10 +136,11 @@ func (h *handle) WriteAt(p []byte, offset int64) (int, error) {
 // TransferError implements sftp.TransferError: the session is over, and the client has not closed
 // the handle.
 func (h *handle) TransferError(error) {
-	_ = h.file.fail(dfs.Errorf(dfs.Invalid, "the session has ended before %s was closed, so its changes are discarded", h.file.name)) // Close notes it
+	err := dfs.Errorf(dfs.Invalid, "the session has ended before %s was closed, so its changes are discarded", h.file.name)
+	_ = h.file.fail(err) // the library calls Close next, which then publishes nothing
 }
 
-// Close implements io.Closer.
+// Close implements io.Closer. It publishes the file if the handle was opened to change it.
 func (h *handle) Close() (err error) {
 	s := h.file.s
 	if changes(h.flags) {

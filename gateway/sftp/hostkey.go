@@ -16,8 +16,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
 
-// OfferHostKey writes the Ed25519 key of a seed into a file that is missing, so that several gateways
-// have the same. It changes no file that exists, and tells whether the file has that key.
+// OfferHostKey derives an Ed25519 key from the seed, and writes it to the file unless the file exists. Gateways with
+// the same seed so get the same host key. It tells whether the file now holds the derived key.
 func OfferHostKey(file string, seed [ed25519.SeedSize]byte) (same bool, err error) {
 	key := ed25519.NewKeyFromSeed(seed[:])
 	text, err := credential.ReadPEM(file)
@@ -50,6 +50,7 @@ func CheckHostKey(file string) error {
 	return err
 }
 
+// loadHostKey reads the host key. If the file is missing, it first writes a random key to it.
 func loadHostKey(file string) (ssh.Signer, error) {
 	text, err := credential.ReadPEM(file)
 	if errors.Is(err, fs.ErrNotExist) && file != "" {

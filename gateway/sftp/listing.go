@@ -19,7 +19,8 @@ import (
 
 const umask = 0o022
 
-// The flags that say which attributes follow, in their order. Extended ones come last, and are not looked at.
+// The flags of SFTP's ATTRS, which say what values follow, in this order. Extended attributes come last, and are
+// ignored.
 const (
 	hasSize = 1 << iota
 	hasOwner
@@ -27,9 +28,13 @@ const (
 	hasTimes
 )
 
-// decodeAttributes returns nil for values that are cut short.
+// decodeAttributes returns which attributes the flags announce, and their values from data. The values are nil if
+// data is too short.
 func decodeAttributes(flags uint32, data []byte) (sftp.FileAttrFlags, *sftp.FileStat) {
-	given := sftp.FileAttrFlags{Size: flags&hasSize != 0, UidGid: flags&hasOwner != 0, Permissions: flags&hasMode != 0, Acmodtime: flags&hasTimes != 0}
+	given := sftp.FileAttrFlags{
+		Size: flags&hasSize != 0, UidGid: flags&hasOwner != 0,
+		Permissions: flags&hasMode != 0, Acmodtime: flags&hasTimes != 0,
+	}
 	values := new(sftp.FileStat)
 	for _, field := range []struct {
 		given bool
@@ -56,15 +61,20 @@ func decodeAttributes(flags uint32, data []byte) (sftp.FileAttrFlags, *sftp.File
 // leave the umask to the server. The usual permissions are not stored, since they would take memory at the
 // NameNodes.
 func firstAttributes(request packet) map[string]string {
-	set, usual := make(map[string]string), "755"
+	set := make(map[string]string)
+	usualMode := "755"
 	_, rest := request.subject()
 	if request.kind() == kindOpen {
-		rest, usual = rest[min(4, len(rest)):], "644" // skip the flags of the open
+		usualMode = "644"
+		rest = rest[min(4, len(rest)):] // skip the flags of the open
 	}
-	if len(rest) >= 4 {
-		given, values := decodeAttributes(binary.BigEndian.Uint32(rest), rest[4:])
-		if values != nil && given.Permissions && formatMode(values.Mode&^umask) != usual {
-			set[dfs.AttrMode] = formatMode(values.Mode &^ umask)
+	if len(rest) < 4 { // no flags of ATTRS
+		return set
+	}
+	given, values := decodeAttributes(binary.BigEndian.Uint32(rest), rest[4:])
+	if values != nil && given.Permissions {
+		if mode := formatMode(values.Mode &^ umask); mode != usualMode {
+			set[dfs.AttrMode] = mode
 		}
 	}
 	return set
@@ -72,16 +82,18 @@ func firstAttributes(request packet) map[string]string {
 
 func formatMode(mode uint32) string { return strconv.FormatUint(uint64(mode&0o7777), 8) }
 
-// Filelist implements sftp.FileLister.
+// Filelist implements sftp.FileLister. It serves opendir (the method "List"), stat and fstat.
 func (s *session) Filelist(r *sftp.Request) (sftp.ListerAt, error) {
 	if r.Method == "List" {
 		return do(s, "list", r.Filepath, func(ctx context.Context) (sftp.ListerAt, error) { return s.list(ctx, r.Filepath) })
 	}
-	return s.describe(r.Filepath, true)
+	return s.describe(r.Filepath, followLink)
 }
 
 // Lstat implements sftp.LstatFileLister.
-func (s *session) Lstat(r *sftp.Request) (sftp.ListerAt, error) { return s.describe(r.Filepath, false) }
+func (s *session) Lstat(r *sftp.Request) (sftp.ListerAt, error) {
+	return s.describe(r.Filepath, keepLink)
+}
 
 func (s *session) describe(name string, follow bool) (sftp.ListerAt, error) {
 	return do(s, "stat", name, func(ctx context.Context) (sftp.ListerAt, error) {
@@ -90,7 +102,7 @@ func (s *session) describe(name string, follow bool) (sftp.ListerAt, error) {
 	})
 }
 
-// stat shows a session its own changes.
+// stat returns the entry of the request's handle, or else of name. It includes the session's uncommitted changes.
 func (s *session) stat(ctx context.Context, name string, follow bool) (client.Entry, error) {
 	if s.file != nil { // the request names a handle
 		return s.file.describe(ctx)
@@ -98,9 +110,11 @@ func (s *session) stat(ctx context.Context, name string, follow bool) (client.En
 	full, err := s.resolve(ctx, name, follow)
 	if err != nil {
 		return client.Entry{}, err
-	} else if f := s.written(full); f != nil {
+	}
+	if f := s.written(full); f != nil {
 		return f.describe(ctx)
-	} else if follow {
+	}
+	if follow {
 		return s.user.Stat(ctx, full)
 	}
 	return s.user.Lstat(ctx, full)
@@ -144,8 +158,9 @@ type listing struct {
 	failure error
 }
 
+// list opens a directory. The listing takes a slot of s.handles until it is closed.
 func (s *session) list(ctx context.Context, name string) (sftp.ListerAt, error) {
-	dir, err := s.stat(ctx, name, true)
+	dir, err := s.stat(ctx, name, followLink)
 	if err == nil && !dir.IsDir() {
 		err = dfs.Errorf(dfs.NotDirectory, "%s is not a directory", name)
 	}
@@ -177,7 +192,7 @@ func (s *session) list(ctx context.Context, name string) (sftp.ListerAt, error) 
 	return l, nil
 }
 
-// ListAt implements sftp.ListerAt. The library only ever goes on where it was.
+// ListAt implements sftp.ListerAt. It ignores the offset, since the library reads a listing only in order.
 func (l *listing) ListAt(infos []fs.FileInfo, _ int64) (int, error) {
 	for i := 0; l.failure == nil; i++ {
 		if i == len(infos) {
@@ -187,7 +202,8 @@ func (l *listing) ListAt(infos []fs.FileInfo, _ int64) (int, error) {
 		if !more {
 			return i, io.EOF
 		}
-		infos[i], l.failure = fileInfo{e.Info()}, rejectionOf(err)
+		infos[i] = fileInfo{e.Info()}
+		l.failure = rejectionOf(err)
 	}
 	return 0, l.failure // on every call, so that no client takes a partial listing for a complete one
 }

@@ -27,15 +27,16 @@ const (
 	minSessions         = 128
 	minHandles          = 1024
 
-	loginTimeout = time.Minute      // somebody may be looking for the key
-	lastTimeout  = time.Minute      // for the requests of a client that has gone
-	pulse        = 30 * time.Second // between keepalives
-	acceptPause  = 100 * time.Millisecond
+	loginTimeout      = time.Minute // a person may be looking for the password
+	drainTimeout      = time.Minute // for serving the requests that a client has left behind
+	keepaliveInterval = 30 * time.Second
+	keepaliveTimeout  = 4 * keepaliveInterval
+	acceptPause       = 100 * time.Millisecond
 
-	layoutBytes  = 128 << 20 // of memory, for the lists of chunks of open files
-	spoolBytes   = 8 << 30   // of local disk, for what is not written in order
-	readStreams  = 6         // files that are read ahead at once
-	writeStreams = 4         // existing files that are rewritten at once without the disk
+	chunkListBytes = 128 << 20 // of memory, for the lists of chunks of open files
+	spoolBytes     = 8 << 30   // of local disk, for what is not written in order
+	readStreams    = 6         // files that are read ahead at once
+	writeStreams   = 4         // existing files that are rewritten at once without the disk
 )
 
 // Config says what is served.
@@ -51,11 +52,11 @@ type Server struct {
 	hostKey ssh.Signer
 
 	logins, connections, sessions, handles *admission.Slots
-	layouts                                *admission.Budget // see layoutBytes
-	reading, writing                       *client.Scratch   // apart, so that readers drive no writer to the disk
+	chunkLists                             *admission.Budget // see chunkListBytes
+	reading, writing                       *client.Scratch   // separate, so that readers take no writer's buffers
 }
 
-// New reads or makes the host key. Errors: dfs.Invalid.
+// New returns a server. It reads the host key, and creates the key first if its file is missing. Errors: dfs.Invalid.
 func New(gw *gateway.Gateway, config Config) (*Server, error) {
 	root, err := gateway.ParseRoot(config.Root)
 	if err != nil {
@@ -69,28 +70,31 @@ func New(gw *gateway.Gateway, config Config) (*Server, error) {
 	sessions := max(minSessions, gw.TransferCount()/transfersPerSession)
 	handles := max(minHandles, gw.TransferCount())
 	return &Server{
-		gateway: gw, root: root, hostKey: key, layouts: admission.NewBudget(layoutBytes),
+		gateway: gw, root: root, hostKey: key, chunkLists: admission.NewBudget(chunkListBytes),
 		logins: admission.NewSlots("logins", sessions), connections: admission.NewSlots("connections", sessions),
 		sessions: admission.NewSlots("sessions", sessions), handles: admission.NewSlots("open files and directories", handles),
 		reading: client.NewScratch("", 0, readStreams), writing: client.NewScratch("", spoolBytes, writeStreams),
 	}, nil
 }
 
-// Serve answers until ctx ends, and closes the listener. What is open then is given up.
+// Serve accepts connections until ctx ends, and closes the listener. Files that are still open lose their changes.
 func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	var connections sync.WaitGroup
 	defer connections.Wait()
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	context.AfterFunc(ctx, func() { _ = listener.Close() }) // Accept tells
+	context.AfterFunc(ctx, func() { _ = listener.Close() }) // which makes Accept fail
 	for {
 		conn, err := listener.Accept()
 		switch {
-		case err == nil && s.logins.Take(admission.Address(conn.RemoteAddr().String())) == nil:
+		case err == nil:
+			address := admission.Address(conn.RemoteAddr().String())
+			if s.logins.Take(address) != nil { // too many are logging in
+				_ = conn.Close() // no reason can be given before the handshake
+				continue
+			}
 			admission.BoundUnsent(conn)
 			connections.Go(func() { s.serve(ctx, conn) })
-		case err == nil: // too many are logging in
-			_ = conn.Close() // nothing can be said before the handshake
 		case ctx.Err() != nil:
 			return nil
 		case errors.Is(err, net.ErrClosed):
@@ -106,75 +110,83 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 type connection struct {
 	*Server
 	user            gateway.User
-	behalf          string // for dfs.OnBehalf; the context of each call of user must have it
+	behalf          string // whom the gateway acts for; every call to the cluster needs it, by dfs.OnBehalf
 	remote, address string // with and without the port
 }
 
 // serve runs one connection. The caller has taken a slot of s.logins, which serve gives back after the handshake.
-func (s *Server) serve(serving context.Context, conn net.Conn) {
+func (s *Server) serve(serverCtx context.Context, conn net.Conn) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
-	ctx, end := context.WithCancel(serving)
+	ctx, end := context.WithCancel(serverCtx)
 	defer end()
 	context.AfterFunc(ctx, func() { _ = conn.Close() }) // it may be closed already
 	c := &connection{Server: s, user: s.gateway.Anonymous, remote: conn.RemoteAddr().String()}
 	c.address = admission.Address(c.remote)
 
 	loginTimer := time.AfterFunc(loginTimeout, end)
-	secure, channels, requests, err := ssh.NewServerConn(conn, c.config(ctx, conn))
+	sshConn, channels, requests, err := ssh.NewServerConn(conn, c.config(ctx, conn))
 	loginTimer.Stop()
-	if s.logins.Give(c.address); err != nil {
+	s.logins.Give(c.address)
+	if err != nil {
 		s.gateway.Logger.Debug("nobody has logged in", "face", protocolName, "address", c.remote, "error", err)
 		return
 	}
 	tasks.Go(func() { ssh.DiscardRequests(requests) })
-	tasks.Go(func() { watch(ctx, secure, end) })
-	full := s.connections.Take(c.address)
-	if full == nil {
+	tasks.Go(func() { watch(ctx, sshConn, end) })
+	overLimit := s.connections.Take(c.address)
+	if overLimit == nil {
 		defer s.connections.Give(c.address)
 	} else { // keep the connection just long enough to tell the client why it is refused
-		defer time.AfterFunc(time.Second, end).Stop()
+		timer := time.AfterFunc(time.Second, end)
+		defer timer.Stop()
 	}
 	for newChannel := range channels {
-		if full != nil {
-			c.turnAway(newChannel, full)
+		if overLimit != nil {
+			c.turnAway(newChannel, overLimit)
 		} else if newChannel.ChannelType() != "session" {
 			_ = newChannel.Reject(ssh.Prohibited, "this gateway serves only SFTP") // fails only when the connection is over
 		} else if err := s.sessions.Take(c.address); err != nil {
 			c.turnAway(newChannel, err)
 		} else {
-			tasks.Go(func() { c.serveChannel(serving, newChannel) })
+			// Not ctx: a session still serves the requests that it has received when its connection ends.
+			tasks.Go(func() { c.serveChannel(serverCtx, newChannel) })
 		}
 	}
 }
 
 // turnAway refuses a session because a limit is reached.
-func (c *connection) turnAway(newChannel ssh.NewChannel, full error) {
-	c.gateway.Record(&gateway.Record{Protocol: protocolName, Operation: "session", Code: codeOf(full), Err: full, Key: c.user.Name, Person: c.user.Person, Address: c.remote, Began: time.Now()})
-	_ = newChannel.Reject(ssh.ResourceShortage, dfs.MessageOf(full)) // fails only when the connection is over
+func (c *connection) turnAway(newChannel ssh.NewChannel, overLimit error) {
+	c.gateway.Record(&gateway.Record{
+		Protocol: protocolName, Operation: "session", Code: codeOf(overLimit), Err: overLimit,
+		Key: c.user.Name, Person: c.user.Person, Address: c.remote, Began: time.Now(),
+	})
+	_ = newChannel.Reject(ssh.ResourceShortage, dfs.MessageOf(overLimit)) // fails only when the connection is over
 }
 
-// watch ends a connection whose other side has vanished. One that is only idle stays: it may be a mount.
+// watch sends keepalives, and calls end if one gets no response. An idle connection stays, since it may be a mount.
 func watch(ctx context.Context, conn ssh.Conn, end func()) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pulse):
+		case <-time.After(keepaliveInterval):
 		}
-		unresponsive := time.AfterFunc(4*pulse, end)                   // two minutes for the response
+		unresponsive := time.AfterFunc(keepaliveTimeout, end)
 		_, _, _ = conn.SendRequest("keepalive@openssh.com", true, nil) // any response will do
 		unresponsive.Stop()
 	}
 }
 
+// config returns the SSH settings of the connection. Their callbacks log the client in, and record each attempt.
 func (c *connection) config(ctx context.Context, conn net.Conn) *ssh.ServerConfig {
 	admit := func(who ssh.ConnMetadata, password []byte) (*ssh.Permissions, error) {
 		record := gateway.Record{Protocol: protocolName, Operation: "login", Address: c.remote, Began: time.Now()}
 		err := c.login(ctx, conn, who.User(), string(password))
 		record.Key, record.Person = c.user.Name, c.user.Person
 		record.Code, record.Err = codeOf(err), err
-		if c.gateway.Record(&record); err != nil {
+		c.gateway.Record(&record)
+		if err != nil {
 			return nil, &ssh.BannerError{Err: err, Message: dfs.Printable(dfs.MessageOf(err)) + "\n"}
 		}
 		return nil, nil
@@ -189,6 +201,8 @@ func (c *connection) config(ctx context.Context, conn net.Conn) *ssh.ServerConfi
 	return config
 }
 
+// login checks the name and the password of a key, and sets c.user and c.behalf. In a cluster without keys, the
+// connection stays anonymous.
 func (c *connection) login(ctx context.Context, conn net.Conn, name, password string) error {
 	if c.gateway.LocalOnly() && !edge.SameMachine(c.remote, conn.LocalAddr()) {
 		return dfs.Errorf(dfs.Forbidden, "the cluster is not secured, so this gateway serves only programs on its own machine; secure it, or give the gateway --insecure")
@@ -204,7 +218,8 @@ func (c *connection) login(ctx context.Context, conn net.Conn, name, password st
 	if _, err = admin.New(user.Client).Whoami(ctx, admin.Current); err != nil {
 		return err
 	}
-	ctx, user, err = c.gateway.Vouch(ctx, user, password, c.remote, true) // lets policies see the client's address
+	const encrypted = true
+	ctx, user, err = c.gateway.Vouch(ctx, user, password, c.remote, encrypted) // lets policies see the client's address
 	if err == nil {
 		c.user, c.behalf = user, dfs.BehalfIn(ctx)
 	}
@@ -221,16 +236,19 @@ func (c *connection) serveChannel(ctx context.Context, newChannel ssh.NewChannel
 	var session sync.WaitGroup
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	begun := false
+	started := false
 	for request := range requests { // until the channel is closed
-		// The payload is the string "sftp" after its length. Only the first such request starts a session.
-		begins := !begun && request.Type == "subsystem" && string(request.Payload) == "\x00\x00\x00\x04sftp"
-		if _ = request.Reply(begins, nil); begins { // fails only when the channel is closed
-			begun = true
+		// The payload is the string "sftp" after its length.
+		asksForSFTP := request.Type == "subsystem" && string(request.Payload) == "\x00\x00\x00\x04sftp"
+		accepted := asksForSFTP && !started
+		_ = request.Reply(accepted, nil) // fails only when the channel is closed
+		if accepted {
+			started = true
 			session.Go(func() { c.serveSession(ctx, channel) })
 		}
 	}
-	// What has come is still served: sshfs sends its last close and leaves without the response.
-	defer time.AfterFunc(lastTimeout, end).Stop()
+	// Let the session serve what it has received: sshfs sends its last close and leaves without the response.
+	timer := time.AfterFunc(drainTimeout, end)
+	defer timer.Stop()
 	session.Wait()
 }

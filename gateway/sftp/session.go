@@ -22,14 +22,19 @@ import (
 )
 
 const (
-	restAfter = 5 * time.Second // without a read, a file loses what was read ahead
-	blockSize = 4096            // that statvfs counts in
+	restInterval = 5 * time.Second // a file that is not read for so long loses its read-ahead buffers
+	blockSize    = 4096            // the unit of statvfs
 )
+
+// Values of a parameter follow: whether a symbolic link in the last component of a path is followed.
+const followLink, keepLink = true, false
 
 // session is one channel that speaks SFTP. The turnstile (turnstile.go) has its methods called one at a time.
 //
 // The cluster sees what the session writes only when the file is published, at a close or an fsync. So a request
 // that names a path must also consider the session's open files, through written and writesBelow.
+//
+// A name is a path as the client sees it, below the root. A variable called full holds a path in the cluster.
 type session struct {
 	*connection
 	ctx   context.Context
@@ -37,22 +42,23 @@ type session struct {
 
 	// These two describe the request that is being served, because the library does not pass all of it on.
 	request packet
-	file    *file // whose handle it names, or that it has opened
+	file    *file // the file that an fstat or fsetstat names, or that an open has opened; else nil
 }
 
+// serveSession serves SFTP on a channel, and then closes the channel with an exit status.
 func (c *connection) serveSession(ctx context.Context, channel ssh.Channel) {
 	var exit struct{ Status uint32 }
-	if err := c.speak(ctx, channel); !errors.Is(err, io.EOF) {
+	if err := c.serveRequests(ctx, channel); !errors.Is(err, io.EOF) {
 		exit.Status = 1
 		c.gateway.Logger.Debug("a session was cut off", "face", protocolName, "address", c.remote, "error", err)
 	}
-	// They fail only when the client has gone. Without a status, scp says that it has failed.
+	// Without an exit status, scp reports a failure. These two calls fail only when the client has gone.
 	_, _ = channel.SendRequest("exit-status", false, ssh.Marshal(exit))
 	_ = channel.Close()
 }
 
-// speak serves requests until there are no more, which is io.EOF when nothing was left open.
-func (c *connection) speak(ctx context.Context, channel io.ReadWriter) error {
+// serveRequests serves requests until the channel ends or fails. It returns io.EOF for a clean end, with no file open.
+func (c *connection) serveRequests(ctx context.Context, channel io.ReadWriter) error {
 	var resting sync.WaitGroup
 	defer resting.Wait()
 	ctx, end := context.WithCancel(ctx)
@@ -64,13 +70,14 @@ func (c *connection) speak(ctx context.Context, channel io.ReadWriter) error {
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(restAfter):
+			case <-time.After(restInterval):
 				t.between(s.rest)
 			}
 		}
 	})
 	handlers := sftp.Handlers{FileGet: s, FilePut: s, FileCmd: s, FileList: s}
-	return sftp.NewRequestServer(t, handlers, sftp.WithRSMaxTxPacket(maxPacket-1024)).Serve() // sshfs takes a short read for the end
+	// Allow reads of almost a whole packet, because sshfs takes a short read for the end of the file.
+	return sftp.NewRequestServer(t, handlers, sftp.WithRSMaxTxPacket(maxPacket-1024)).Serve()
 }
 
 // rest frees the read-ahead buffers of the files that have not been read lately.
@@ -86,7 +93,8 @@ func (s *session) rest() {
 // and fsync, and nil for all others.
 func (s *session) enter(request packet) packet {
 	s.request, s.file = request, nil
-	switch subject, rest := request.subject(); request.kind() {
+	subject, rest := request.subject()
+	switch request.kind() {
 	case kindInit:
 		return version()
 	case kindClose:
@@ -94,7 +102,8 @@ func (s *session) enter(request packet) packet {
 	case kindFstat, kindFsetstat: // the library passes on only the path, not the handle
 		s.file = s.files[subject]
 	case kindExtended:
-		if handle, _ := cutString(rest); subject == fsync {
+		if subject == fsync {
+			handle, _ := cutString(rest)
 			return statusOf(request, s.sync(s.files[handle]))
 		}
 	}
@@ -124,9 +133,13 @@ func do[T any](s *session, operation, subject string, serve func(context.Context
 	return result, s.record(record, err)
 }
 
+// begin starts the trace and the record of a request.
 func (s *session) begin(operation, subject string) (context.Context, *gateway.Record) {
 	ctx, id := dfs.WithTrace(s.ctx)
-	return ctx, &gateway.Record{Protocol: protocolName, Operation: operation, ID: id, Key: s.user.Name, Person: s.user.Person, Address: s.remote, Subject: subject, Began: time.Now()}
+	return ctx, &gateway.Record{
+		Protocol: protocolName, Operation: operation, ID: id, Subject: subject,
+		Key: s.user.Name, Person: s.user.Person, Address: s.remote, Began: time.Now(),
+	}
 }
 
 // record counts and logs a finished request, and returns its error in the form that the library needs.
@@ -138,8 +151,8 @@ func (s *session) record(record *gateway.Record, err error) error {
 
 func codeOf(err error) string { return string(cmp.Or(dfs.CodeOf(err), "ok")) }
 
-// rejection is an error without its causes: the library would take an io.EOF among them for the end
-// of the file.
+// rejection is an error as the client gets it: a message and an SFTP status. It leaves out the causes, because the
+// library would take an io.EOF among them for the end of the file.
 type rejection struct {
 	message string
 	status  error
@@ -148,8 +161,9 @@ type rejection struct {
 func (r rejection) Error() string { return r.message }
 func (r rejection) Unwrap() error { return r.status }
 
+// rejectionOf converts an error to a rejection. It returns nil for nil.
 func rejectionOf(err error) error {
-	if _, done := err.(rejection); err == nil || done {
+	if _, converted := err.(rejection); err == nil || converted {
 		return err
 	}
 	r := rejection{dfs.Printable(dfs.MessageOf(err)), sftp.ErrSSHFxFailure}
@@ -164,14 +178,15 @@ func rejectionOf(err error) error {
 	return r
 }
 
+// resolve returns the path in the cluster for a name.
 func (s *session) resolve(ctx context.Context, name string, follow bool) (string, error) {
 	full, err := s.root.Reach(ctx, s.user, name, follow)
 	return full.String(), err
 }
 
 // publishWithin publishes the files that the session is writing at or below a path. sshfs does not wait for a
-// close, so the close may arrive after a rename. A request that will be refused must not get here: it would publish
-// half a file.
+// close, so the close may arrive after a rename. Callers first check that their request can succeed, so that a
+// refused request does not publish half a file.
 func (s *session) publishWithin(full string) (err error) {
 	for _, f := range s.files {
 		if _, within := cutDir(f.path, full); within && f.live() {
@@ -194,10 +209,10 @@ func (s *session) writesBelow(dir string) bool {
 // occupies tells whether the session is writing a file at or below a path.
 func (s *session) occupies(full string) bool { return s.written(full) != nil || s.writesBelow(full) }
 
-// vacant is resolve for a path at which something is to be created. It fails if the session is writing a file
+// resolveNew is resolve for a path at which something is to be created. It fails if the session is writing a file
 // there, which the cluster may not know yet.
-func (s *session) vacant(ctx context.Context, name string) (string, error) {
-	full, err := s.resolve(ctx, name, false)
+func (s *session) resolveNew(ctx context.Context, name string) (string, error) {
+	full, err := s.resolve(ctx, name, keepLink)
 	if err == nil && s.occupies(full) {
 		err = errExists(name)
 	}
@@ -224,10 +239,12 @@ func (s *session) written(full string) *file {
 	return nil
 }
 
-// forget marks the open files at a path as gone, after the session has removed or replaced that path.
-func (s *session) forget(full string) {
+// markUnlinked marks the open files at a path, after the session has removed or replaced that path.
+func (s *session) markUnlinked(full string) {
 	for _, f := range s.files {
-		f.gone = f.gone || f.path == full
+		if f.path == full {
+			f.unlinked = true
+		}
 	}
 }
 
@@ -265,14 +282,14 @@ func (s *session) command(ctx context.Context, r *sftp.Request) error {
 	return dfs.Errorf(dfs.MethodNotAllowed, "%.40q is not supported", r.Method)
 }
 
-// forbidden explains a command that has failed with "not found", which is also how the NameNodes refuse a change at
-// a path that the user may not see. It returns the rejection for such a path of the command, or nil.
+// forbidden returns the rejection for a path of the command that the user may not see, or nil if there is no such
+// path. The NameNodes refuse a change there with "not found", which would mislead the user.
 func (s *session) forbidden(ctx context.Context, r *sftp.Request) error {
 	for _, name := range []string{r.Filepath, r.Target} {
 		if name == "" {
 			continue
 		}
-		if _, err := s.stat(ctx, name, false); errors.Is(err, client.ErrForbidden) {
+		if _, err := s.stat(ctx, name, keepLink); errors.Is(err, client.ErrForbidden) {
 			return err
 		}
 	}
@@ -282,13 +299,14 @@ func (s *session) forbidden(ctx context.Context, r *sftp.Request) error {
 // PosixRename implements sftp.PosixRenameFileCmder.
 func (s *session) PosixRename(r *sftp.Request) error { return s.Filecmd(r) }
 
+// rename publishes the open files at both paths, renames, and then updates the paths of the open files.
 func (s *session) rename(ctx context.Context, r *sftp.Request) error {
 	if r.Filepath == "/" || r.Target == "/" {
 		return dfs.Errorf(dfs.Forbidden, "the root cannot be moved or replaced; name something in it")
 	}
-	from, badFrom := s.resolve(ctx, r.Filepath, false)
-	to, badTo := s.resolve(ctx, r.Target, false)
-	if err := cmp.Or(badFrom, badTo); err != nil {
+	from, fromErr := s.resolve(ctx, r.Filepath, keepLink)
+	to, toErr := s.resolve(ctx, r.Target, keepLink)
+	if err := cmp.Or(fromErr, toErr); err != nil {
 		return err
 	}
 	if err := s.checkRename(ctx, r, from, to); err != nil {
@@ -299,10 +317,13 @@ func (s *session) rename(ctx context.Context, r *sftp.Request) error {
 			return err
 		}
 	}
-	if err := s.user.RenameWith(ctx, from, to, client.Placing{Replace: r.Method == "PosixRename"}); err != nil || from == to {
+	if err := s.user.RenameWith(ctx, from, to, client.Placing{Replace: r.Method == "PosixRename"}); err != nil {
 		return err
 	}
-	s.forget(to)
+	if from == to {
+		return nil
+	}
+	s.markUnlinked(to)
 	for _, f := range s.files {
 		if rest, within := cutDir(f.path, from); within {
 			f.moved(to + rest)
@@ -314,18 +335,20 @@ func (s *session) rename(ctx context.Context, r *sftp.Request) error {
 // checkRename refuses a rename that is bound to fail, before open files are published for its sake.
 func (s *session) checkRename(ctx context.Context, r *sftp.Request, from, to string) error {
 	for _, f := range s.files {
-		if _, within := cutDir(f.path, from); within && f.writers > 0 && !f.gone && f.failure != nil {
-			return f.failure // or what is left of it would take the place of a good file
+		_, within := cutDir(f.path, from)
+		lostWrites := f.writers > 0 && !f.unlinked && f.failure != nil
+		if within && lostWrites {
+			return f.failure // an incomplete file must not take the place of a good one
 		}
 	}
 	if !s.occupies(from) && !s.occupies(to) { // nothing would be published, so the NameNodes can decide
 		return nil
 	}
-	source, err := s.stat(ctx, r.Filepath, false)
+	source, err := s.stat(ctx, r.Filepath, keepLink)
 	if err != nil {
 		return err
 	}
-	target, err := s.stat(ctx, r.Target, false)
+	target, err := s.stat(ctx, r.Target, keepLink)
 	switch {
 	case errors.Is(err, client.ErrNotFound):
 		return nil
@@ -345,17 +368,17 @@ func errNotEmpty(name string) error {
 	return dfs.Errorf(dfs.NotEmpty, "a file is being written in %s; close and remove it first", name)
 }
 
-// remove moves a file into the trash. An empty directory is not worth keeping.
+// remove moves a file into the trash or, with directory (rmdir), deletes an empty directory for good.
 func (s *session) remove(ctx context.Context, name string, directory bool) error {
 	if name == "/" {
 		return dfs.Errorf(dfs.Forbidden, "the root cannot be removed; name something in it")
 	}
-	full, err := s.resolve(ctx, name, false)
+	full, err := s.resolve(ctx, name, keepLink)
 	if err != nil {
 		return err
 	}
 	if f := s.written(full); f != nil && !directory {
-		if err := f.publish(); err != nil {
+		if err := f.publish(); err != nil { // the cluster must have the file to move it into the trash
 			return err
 		}
 	}
@@ -370,14 +393,16 @@ func (s *session) remove(ctx context.Context, name string, directory bool) error
 	case s.writesBelow(full):
 		return errNotEmpty(name)
 	}
-	if err = s.user.Delete(ctx, full, client.DeleteOptions{Permanent: directory, If: client.Condition{Version: e.Version}}); err == nil {
-		s.forget(full)
+	options := client.DeleteOptions{Permanent: directory, If: client.Condition{Version: e.Version}}
+	if err := s.user.Delete(ctx, full, options); err != nil {
+		return err
 	}
-	return err
+	s.markUnlinked(full)
+	return nil
 }
 
 func (s *session) mkdir(ctx context.Context, name string) error {
-	full, err := s.vacant(ctx, name)
+	full, err := s.resolveNew(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -388,11 +413,11 @@ func (s *session) mkdir(ctx context.Context, name string) error {
 	return s.user.MkdirWith(ctx, full, client.MkdirOptions{Attributes: attributes})
 }
 
-// link also stores what the session has written to the file, as rename does.
+// link makes a hard link. If the session is writing the file, link checks that it can succeed, and publishes the file.
 func (s *session) link(ctx context.Context, existing, name string) error {
-	from, badFrom := s.resolve(ctx, existing, false)
-	to, badTo := s.vacant(ctx, name)
-	if err := cmp.Or(badFrom, badTo); err != nil {
+	from, fromErr := s.resolve(ctx, existing, keepLink)
+	to, toErr := s.resolveNew(ctx, name)
+	if err := cmp.Or(fromErr, toErr); err != nil {
 		return err
 	}
 	if s.written(from) != nil {
@@ -410,29 +435,64 @@ func (s *session) link(ctx context.Context, existing, name string) error {
 }
 
 func (s *session) symlink(ctx context.Context, target, name string) error {
-	full, err := s.vacant(ctx, name)
+	full, err := s.resolveNew(ctx, name)
 	if err != nil {
 		return err
 	}
-	if _, err := s.user.Stat(ctx, path.Dir(full)); err != nil { // the cluster would make it
+	if _, err := s.user.Stat(ctx, path.Dir(full)); err != nil { // Symlink would create a missing parent
 		return err
 	}
 	return s.user.Symlink(ctx, target, full, client.SymlinkOptions{})
 }
 
-// setstat keeps size, owner, permissions and the time of the last change.
+// setstat sets the size, the owner, the permissions and the modification time of a handle or of a path.
 func (s *session) setstat(ctx context.Context, r *sftp.Request) error {
 	given, values := decodeAttributes(r.Flags, r.Attrs)
 	if values == nil {
 		return dfs.Errorf(dfs.Invalid, "the attributes are shorter than their flags say")
 	}
+	set := attributesToSet(given, values)
+	var full string
+	var err error
+	f := s.file // the file of the handle, or else the file that the session is writing at the path, or else nil
+	if f == nil {
+		if full, err = s.resolve(ctx, r.Filepath, followLink); err != nil {
+			return err
+		}
+		f = s.written(full)
+	}
+	if given.Size {
+		if f != nil {
+			err = f.truncate(int64(values.Size))
+		} else {
+			err = s.resize(ctx, r.Filepath, int64(values.Size))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if len(set) == 0 {
+		return nil
+	}
+	if f != nil {
+		return f.setAttributes(set)
+	}
+	e, err := s.user.Stat(ctx, full) // follows a symbolic link, which would otherwise get the attributes itself
+	if err != nil {
+		return err
+	}
+	return s.store(ctx, e, set)
+}
+
+// attributesToSet converts the values of a setstat, except the size, to attributes of the cluster.
+func attributesToSet(given sftp.FileAttrFlags, values *sftp.FileStat) map[string]string {
 	set := make(map[string]string)
 	if given.Permissions {
 		set[dfs.AttrMode] = formatMode(values.Mode)
 	}
 	if given.UidGid {
 		for name, id := range map[string]uint32{dfs.AttrUID: values.UID, dfs.AttrGID: values.GID} {
-			if id != math.MaxUint32 { // which leaves it as it is
+			if id != math.MaxUint32 { // as in chown, -1 leaves the ID unchanged
 				set[name] = strconv.FormatUint(uint64(id), 10)
 			}
 		}
@@ -440,34 +500,10 @@ func (s *session) setstat(ctx context.Context, r *sftp.Request) error {
 	if given.Acmodtime {
 		set[dfs.AttrMTime] = dfs.FormatTime(values.ModTime())
 	}
-	var full string
-	var err error
-	f := s.file
-	if f == nil {
-		if full, err = s.resolve(ctx, r.Filepath, true); err != nil {
-			return err
-		}
-		f = s.written(full)
-	}
-	if given.Size && f != nil {
-		err = f.truncate(int64(values.Size))
-	} else if given.Size {
-		err = s.resize(ctx, r.Filepath, int64(values.Size))
-	}
-	switch {
-	case err != nil || len(set) == 0:
-		return err
-	case f != nil:
-		return f.setAttributes(set)
-	}
-	e, err := s.user.Stat(ctx, full) // a link would keep them for itself
-	if err != nil {
-		return err
-	}
-	return s.store(ctx, e, set)
+	return set
 }
 
-// resize opens the file for a moment, so that the bounds of open files hold for it too.
+// resize truncates a file that is not open. It opens the file for a moment, so that the limits of open files apply.
 func (s *session) resize(ctx context.Context, name string, size int64) error {
 	f, err := s.open(ctx, name, sftp.FileOpenFlags{Write: true})
 	if err != nil {
@@ -480,6 +516,7 @@ func (s *session) resize(ctx context.Context, name string, size int64) error {
 	return f.publish()
 }
 
+// store sets attributes of an entry in the cluster.
 func (s *session) store(ctx context.Context, e client.Entry, set map[string]string) error {
 	attributes, err := client.NewAttributes(set)
 	if err != nil {
@@ -491,20 +528,23 @@ func (s *session) store(ctx context.Context, e client.Entry, set map[string]stri
 // StatVFS implements sftp.StatVFSFileCmder.
 func (s *session) StatVFS(r *sftp.Request) (*sftp.StatVFS, error) {
 	return do(s, "statvfs", r.Filepath, func(ctx context.Context) (*sftp.StatVFS, error) {
-		full, err := s.root.Resolve(ctx, s.user, r.Filepath, true)
+		full, err := s.root.Resolve(ctx, s.user, r.Filepath, followLink)
 		if err != nil {
 			return nil, err
 		}
 		used, free, err := s.user.FreeSpace(ctx, full)
-		left := uint64(free / blockSize)
-		return &sftp.StatVFS{Bsize: blockSize, Frsize: blockSize, Blocks: uint64(used/blockSize) + left, Bfree: left, Bavail: left, Namemax: dfs.MaxNameLength}, err
+		usedBlocks, freeBlocks := uint64(used/blockSize), uint64(free/blockSize)
+		return &sftp.StatVFS{
+			Bsize: blockSize, Frsize: blockSize, Namemax: dfs.MaxNameLength,
+			Blocks: usedBlocks + freeBlocks, Bfree: freeBlocks, Bavail: freeBlocks,
+		}, err
 	})
 }
 
 // RealPath implements sftp.RealPathFileLister.
 func (s *session) RealPath(name string) (string, error) {
 	return do(s, "realpath", name, func(ctx context.Context) (string, error) {
-		full, err := s.resolve(ctx, name, true)
+		full, err := s.resolve(ctx, name, followLink)
 		return s.root.Name(full), err
 	})
 }
@@ -512,7 +552,7 @@ func (s *session) RealPath(name string) (string, error) {
 // Readlink implements sftp.ReadlinkFileLister.
 func (s *session) Readlink(name string) (string, error) {
 	return do(s, "readlink", name, func(ctx context.Context) (string, error) {
-		e, err := s.stat(ctx, name, false)
+		e, err := s.stat(ctx, name, keepLink)
 		if err == nil && e.Mode().Type() != fs.ModeSymlink {
 			err = dfs.Errorf(dfs.Invalid, "%s is not a symbolic link", name)
 		}

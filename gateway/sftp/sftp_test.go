@@ -259,9 +259,9 @@ func TestHolesAreKeptAndLayoutsAreBounded(t *testing.T) {
 		s.must(second(s.Operator.Upload(t.Context(), "/many", bytes.NewReader(random(20*dfs.BlockSize)), client.UploadOptions{ChunkSize: dfs.BlockSize})))
 		f, err := c.Open("/many")
 		s.must(err)
-		held := s.server.layouts.Taken()
-		if s.must(f.Close()); held == 0 || s.server.layouts.Taken() != 0 {
-			t.Fatalf("its layout counted as %d bytes, and as %d after the close", held, s.server.layouts.Taken())
+		held := s.server.chunkLists.Taken()
+		if s.must(f.Close()); held == 0 || s.server.chunkLists.Taken() != 0 {
+			t.Fatalf("its layout counted as %d bytes, and as %d after the close", held, s.server.chunkLists.Taken())
 		}
 	})
 }

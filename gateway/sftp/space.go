@@ -19,51 +19,64 @@ import (
 const (
 	// A check gives a file as much credit as its size, within these bounds.
 	minCredit, maxCredit = 256 << 10, 16 << 20
-	// maxUnsent is about how many bytes of a file wait for its commit. The DataNodes refuse the others as they are sent.
+	// maxUnsent is about how many bytes of a file are still in the gateway at its commit. Earlier bytes need no check
+	// for free space, because the DataNodes refuse them as they are sent.
 	maxUnsent = 4 * dfs.DefaultChunkSize
 )
 
-// admit refuses a change whose commit would not fit. The change writes written bytes, and leaves the file with size
-// bytes.
-func (f *file) admit(written, size int64) error {
+// The last argument of Preflight.Put: what becomes of a file that is at the path.
+const replaceToTrash, replaceForGood = false, true
+
+// admit accounts for a change, and refuses it if its commit would not fit. The change writes the given number of
+// bytes, and leaves the file with newSize bytes.
+func (f *file) admit(written, newSize int64) error {
 	f.uncommitted += written
-	// A change costs the bytes that it writes or those by which the file grows, whichever is more.
-	if f.credit -= max(written, size-f.entry.Size); f.credit > 0 || f.gone {
+	growth := newSize - f.entry.Size
+	f.credit -= max(written, growth)
+	if f.credit > 0 || f.unlinked {
 		return nil
 	}
-	ofFile := f.amount(size, written)
-	f.credit = min(max(size, minCredit), maxCredit)
-	if f.checkWithCredit(ofFile) == nil {
-		return nil
-	}
-	return f.checkExactly(ofFile)
+	_, err := f.checkSpace(written, newSize)
+	return err
 }
 
-// amount returns what the file counts toward quotas with a size, after so many more bytes are written.
-func (f *file) amount(size, written int64) client.Amount {
-	amount := client.Amount{Bytes: size, Files: 1} // the NameNode knows the replication of a new file
+// checkSpace asks the cluster whether a change fits, and renews the file's credit. The lack of the right to put a
+// file at the path is no error, since an edit needs other rights; it only makes mayPut false.
+func (f *file) checkSpace(written, newSize int64) (mayPut bool, _ error) {
+	amount := f.amount(written, newSize)
+	f.credit = min(max(newSize, minCredit), maxCredit)
+	if mayPut, err := f.checkWithCredit(amount); err == nil {
+		return mayPut, nil
+	}
+	return f.checkExactly(amount)
+}
+
+// amount returns what the file counts toward quotas after a change.
+func (f *file) amount(written, newSize int64) client.Amount {
+	amount := client.Amount{Bytes: newSize, Files: 1} // without Raw, the NameNode assumes the replication of a new file
 	if f.draft != nil {
-		amount.Raw = max(1, min(size, f.draft.Allocated()+written)*int64(f.entry.Replication)) // with all replicas
+		allocated := min(newSize, f.draft.Allocated()+written)    // without holes
+		amount.Raw = max(1, allocated*int64(f.entry.Replication)) // with all replicas; 0 would mean "not given"
 	}
 	return amount
 }
 
-// rivals returns the other files of the session that have something to commit.
-func (f *file) rivals() map[*file]bool {
-	rivals := make(map[*file]bool)
+// otherPending returns the other files that the session is writing, if they have changes to commit or credit left.
+func (f *file) otherPending() map[*file]bool {
+	pending := make(map[*file]bool)
 	for _, other := range f.s.files {
 		if other != f && other.live() && (other.changed() || other.credit > 0) {
-			rivals[other] = true
+			pending[other] = true
 		}
 	}
-	return rivals
+	return pending
 }
 
 // checkWithCredit checks the worst case: all files of the session use up their credit, and all count toward the
 // same quota.
-func (f *file) checkWithCredit(amount client.Amount) error {
+func (f *file) checkWithCredit(amount client.Amount) (mayPut bool, _ error) {
 	extra := f.credit
-	for other := range f.rivals() {
+	for other := range f.otherPending() {
 		extra += other.entry.Size + max(0, other.credit)
 		amount.Files++
 	}
@@ -75,31 +88,39 @@ func (f *file) checkWithCredit(amount client.Amount) error {
 }
 
 // checkExactly checks only what has been written so far, and takes the credit from all files of the session.
-func (f *file) checkExactly(amount client.Amount) error {
-	preflight, unsent := f.s.user.Preflight(f.ctx), f.uncommitted
+func (f *file) checkExactly(amount client.Amount) (mayPut bool, _ error) {
+	preflight := f.s.user.Preflight(f.ctx)
+	unsent := f.uncommitted
 	f.credit = 0
-	for other := range f.rivals() {
+	for other := range f.otherPending() {
 		other.credit = 0
 		unsent += other.uncommitted
-		_ = preflight.Put(other.path, other.amount(other.entry.Size, 0), true) // it counts unless it is refused
+		// A preflight adds up its changes, so the other file counts toward the quotas, unless it is refused itself.
+		_ = preflight.Put(other.path, other.amount(0, other.entry.Size), replaceForGood)
 	}
 	return f.check(preflight, amount, unsent)
 }
 
 // check asks whether the amount fits the quotas, and whether the DataNodes have space for the unsent bytes.
-func (f *file) check(preflight *client.Preflight, amount client.Amount, unsent int64) error {
-	err := preflight.Put(f.path, amount, true)
-	f.mayPut = err == nil
-	if err != nil && !errors.Is(err, client.ErrForbidden) { // the open has checked the rights, which differ for an edit
-		return err
+func (f *file) check(preflight *client.Preflight, amount client.Amount, unsent int64) (mayPut bool, _ error) {
+	err := preflight.Put(f.path, amount, replaceForGood)
+	mayPut = err == nil
+	if err != nil && !errors.Is(err, client.ErrForbidden) {
+		return false, err
 	}
-	freeSpace, err := f.s.user.Client.Room(f.ctx, path.Dir(f.path))
-	if err != nil || unsent == 0 {
-		return err
+	space, err := f.s.user.Client.Room(f.ctx, path.Dir(f.path))
+	if err != nil {
+		return false, err
 	}
-	free := max(freeSpace.ClusterBytes, freeSpace.FreeBytes)         // the second knows the storage policy, but also the quotas
-	if freeSpace.Full || free > 0 && free < min(unsent, maxUnsent) { // 0 may also mean DataNodes that are away, for which a commit waits
-		return dfs.Errorf(dfs.NoSpace, "the DataNodes have no space for %s; delete something, or add disks", f.name)
+	if unsent == 0 {
+		return mayPut, nil
 	}
-	return nil
+	// Either figure may be too low: ClusterBytes ignores the storage policy, and FreeBytes is capped by the quotas.
+	free := max(space.ClusterBytes, space.FreeBytes)
+	// Without Full, 0 may mean that the DataNodes are away for a moment, and a commit waits for them.
+	tooLittle := free > 0 && free < min(unsent, maxUnsent)
+	if space.Full || tooLittle {
+		return false, dfs.Errorf(dfs.NoSpace, "the DataNodes have no space for %s; delete something, or add disks", f.name)
+	}
+	return mayPut, nil
 }

@@ -41,6 +41,8 @@ func (p packet) kind() byte { return p[0] }
 // comes after it. The kind takes 1 byte and the ID 4.
 func (p packet) subject() (string, []byte) { return cutString(p[5:]) }
 
+// cutString returns the string at the start of data, which has its length in 4 bytes before it, and the rest of data.
+// Both are empty if data is too short.
 func cutString(data []byte) (string, []byte) {
 	if len(data) < 4 || int64(binary.BigEndian.Uint32(data)) > int64(len(data)-4) {
 		return "", nil
@@ -57,37 +59,45 @@ func cutString(data []byte) (string, []byte) {
 // Read is for one goroutine, and Write for another.
 type turnstile struct {
 	channel io.ReadWriter
-	// enter is told of each request. When it returns a response, the library does not get to see it.
+	// enter is told of each request. If it returns a response, the library does not get to see the request.
 	enter func(request packet) (response packet)
 	// leave is told of each response before it is sent.
 	leave func(response packet)
 
-	lock          chan struct{} // has a token while a request is served
-	request, rest []byte        // with its length; what the library has not read of it
-	err           error         // of reading
-	response      []byte        // as far as the library has written it
+	// lock is held (has a token) while a request is served: Read takes it for a request, and Write releases it after
+	// the response.
+	lock     chan struct{}
+	request  []byte // the current request, with its length prefix
+	unread   []byte // the end of request, which the library has not read yet
+	readErr  error  // what has ended the reading of the channel
+	response []byte // as far as the library has written it
 }
 
-// Read implements io.Reader. After an error it keeps the lock, since the library then closes files.
+// Read implements io.Reader. After an error it keeps the lock for good, since the library then closes the open files,
+// and between must not run beside that.
 func (t *turnstile) Read(p []byte) (int, error) {
-	for len(t.rest) == 0 && t.err == nil {
-		t.lock <- struct{}{} // wait until the last one is answered
+	for len(t.unread) == 0 && t.readErr == nil {
+		// Wait until the last request is answered. Leave the lock free for between while the client is silent.
+		t.lock <- struct{}{}
 		<-t.lock
-		t.err = t.receive()
-		if t.lock <- struct{}{}; t.err != nil {
+		t.readErr = t.receive()
+		t.lock <- struct{}{}
+		if t.readErr != nil {
 			break
 		}
 		if response := t.enter(t.request[4:]); response == nil {
-			t.rest = t.request
-		} else { // that the client has gone is found out by reading
-			_, _ = t.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(response))), response...))
+			t.unread = t.request
+		} else {
+			prefix := binary.BigEndian.AppendUint32(nil, uint32(len(response)))
+			_, _ = t.Write(append(prefix, response...)) // if the client has gone, the next receive fails
 		}
 	}
-	n := copy(p, t.rest)
-	t.rest = t.rest[n:]
-	return n, t.err
+	n := copy(p, t.unread)
+	t.unread = t.unread[n:]
+	return n, t.readErr
 }
 
+// receive reads the next packet from the channel into t.request.
 func (t *turnstile) receive() error {
 	var head [4]byte
 	if _, err := io.ReadFull(t.channel, head[:]); err != nil {
@@ -97,12 +107,13 @@ func (t *turnstile) receive() error {
 	if length < 5 || length > maxPacket { // at least a kind and an ID
 		return dfs.Errorf(dfs.Invalid, "a packet of %d bytes is not possible; send 5 to %d", length, maxPacket)
 	}
-	t.request = slices.Grow(append(t.request[:0], head[:]...), int(length))[:4+length]
+	t.request = append(t.request[:0], head[:]...)
+	t.request = slices.Grow(t.request, int(length))[:4+length]
 	_, err := io.ReadFull(t.channel, t.request[4:])
 	return err
 }
 
-// Write implements io.Writer.
+// Write implements io.Writer. It collects a whole response, sends it, and releases the lock.
 func (t *turnstile) Write(p []byte) (int, error) {
 	t.response = append(t.response, p...)
 	if len(t.response) < 4 || len(t.response)-4 < int(binary.BigEndian.Uint32(t.response)) {
@@ -131,7 +142,10 @@ func (t *turnstile) between(do func()) {
 // version returns the response to init. The library's own response would not announce fsync.
 func version() packet {
 	response := packet{kindVersion, 0, 0, 0, 3} // version 3, in four bytes
-	for _, extension := range []struct{ Name, Version string }{{"posix-rename@openssh.com", "1"}, {"statvfs@openssh.com", "2"}, {"hardlink@openssh.com", "1"}, {fsync, "1"}} {
+	extensions := []struct{ Name, Version string }{
+		{"posix-rename@openssh.com", "1"}, {"statvfs@openssh.com", "2"}, {"hardlink@openssh.com", "1"}, {fsync, "1"},
+	}
+	for _, extension := range extensions {
 		response = append(response, ssh.Marshal(extension)...)
 	}
 	return response
@@ -144,8 +158,9 @@ func statusOf(request packet, err error) packet {
 		Message, Language string
 	}
 	if err != nil {
-		refused, code := rejectionOf(err), sftp.ErrSSHFxFailure
-		errors.As(refused, &code) // as the library finds it
+		refused := rejectionOf(err)
+		code := sftp.ErrSSHFxFailure
+		errors.As(refused, &code) // takes the status out of the rejection, as the library does
 		status.Code, status.Message = uint32(code), refused.Error()
 	}
 	return slices.Concat(packet{kindStatus}, request[1:5], ssh.Marshal(status)) // with the request's ID
