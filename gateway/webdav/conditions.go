@@ -19,7 +19,7 @@ import (
 // state is what an If header can ask about a resource.
 type state struct {
 	resource
-	locks []client.HeldLock // that cover it
+	locks []client.HeldLock // the locks that cover the resource
 }
 
 // checkIf evaluates the If header of RFC 4918, and collects the tokens that it submits. The header has lists of
@@ -29,46 +29,55 @@ func (c *request) checkIf() error {
 	if err != nil || len(lists) == 0 {
 		return err
 	}
-	holds, lasts, states := false, false, make(map[string]state)
+	holds := false                   // some list holds now
+	enforceable := false             // some list holds now, and will still hold if the change is committed
+	states := make(map[string]state) // by URL
 	for _, l := range lists {
-		s, known := states[l.url]
-		if !known {
+		s, cached := states[l.url]
+		if !cached {
 			if s, err = c.stateOf(l.url); err != nil {
 				return err
 			}
 			states[l.url] = s
 		}
 		if c.evaluate(l.terms, s) {
-			holds, lasts = true, lasts || c.lasts(l.terms, s)
+			holds = true
+			if c.canEnforce(l.terms, s) {
+				enforceable = true
+			}
 		}
 	}
+	readOnly := slices.Contains([]string{http.MethodGet, http.MethodHead, "PROPFIND"}, c.Request.Method)
 	switch {
 	case !holds:
 		return refuse(http.StatusPreconditionFailed, "the If header does not hold: a lock has ended or the file has changed; look at it, then try again")
-	case !lasts && !slices.Contains([]string{http.MethodGet, http.MethodHead, "PROPFIND"}, c.Request.Method):
+	case !enforceable && !readOnly:
 		return refuse(http.StatusNotImplemented, "a change cannot depend on the ETag of another URL, such as its destination; lock that, and send the lock's token too")
 	}
 	return nil
 }
 
-// lasts tells whether a list that holds now can be relied on at the commit. The commit checks lock tokens, but the
-// version of the request's own resource only. So a list about another URL must either test no ETag, or name a lock
-// that the user holds on that URL.
-func (c *request) lasts(terms []term, s state) bool {
-	locked := func(t term) bool {
-		return slices.ContainsFunc(s.locks, func(l client.HeldLock) bool { return tokenOf(l) == t.token && c.owns(l) })
+// canEnforce tells whether a list that holds now can be relied on at the commit. The commit checks all
+// lock tokens, but only one version: that of the request's own resource. So a list about another URL must either test
+// no ETag, or name a lock that the user holds on that URL.
+func (c *request) canEnforce(terms []term, s state) bool {
+	if s.path == c.path || !slices.ContainsFunc(terms, term.testsETag) {
+		return true
 	}
-	return s.path == c.path || slices.ContainsFunc(terms, locked) || !slices.ContainsFunc(terms, func(t term) bool { return t.etag != "" })
+	return slices.ContainsFunc(terms, func(t term) bool {
+		return slices.ContainsFunc(s.locks, func(l client.HeldLock) bool { return tokenOf(l) == t.token && c.owns(l) })
+	})
 }
 
 // stateOf looks up the URL of a list; "" means the resource of the request.
 func (c *request) stateOf(url string) (s state, err error) {
-	if s.resource = c.resource; url != "" {
-		name, err := c.local(url)
-		if err != nil { // what is elsewhere has no state here
+	s.resource = c.resource
+	if url != "" {
+		name, err := c.localPath(url)
+		if err != nil { // a URL of another server, or a malformed one, has neither an ETag nor locks
 			return state{}, nil
 		}
-		if s.resource, err = c.find(name, true); err != nil {
+		if s.resource, err = c.find(name, followLink); err != nil {
 			return s, err
 		}
 	}
@@ -77,20 +86,23 @@ func (c *request) stateOf(url string) (s state, err error) {
 	return s, err
 }
 
-// evaluate tells whether all terms of a list hold. It does not stop at a false term, because a lock token counts as
-// submitted even in a list that does not hold. It adds those tokens, and the version that an ETag has matched, to
-// c.condition.
+// evaluate tells whether all terms of a list hold. It also adds to c.condition the list's lock tokens, and the version
+// on which a test of the request's own ETag has relied. It does not stop at a false term, because a lock token counts
+// as submitted even in a list that does not hold.
 func (c *request) evaluate(terms []term, s state) bool {
-	holds, tagged := true, false
+	holds := true
 	for _, t := range terms {
 		matches := s.exists && t.etag == gateway.ETag(s.entry)
 		if i := slices.IndexFunc(s.locks, func(l client.HeldLock) bool { return tokenOf(l) == t.token }); i >= 0 {
 			matches = true
 			c.submit(s.locks[i])
 		}
-		holds, tagged = holds && matches != t.not, tagged || t.etag != ""
+		if want := !t.not; matches != want {
+			holds = false
+		}
 	}
-	if holds && tagged && s.path == c.path {
+	testsOwnETag := s.path == c.path && slices.ContainsFunc(terms, term.testsETag)
+	if holds && testsOwnETag {
 		c.condition.Version = s.entry.Version
 	}
 	return holds
@@ -100,10 +112,12 @@ func (c *request) evaluate(terms []term, s state) bool {
 // read a token, so knowing it proves nothing.
 func (c *request) submit(l client.HeldLock) {
 	if c.owns(l) && !slices.Contains(c.submitted, l) {
-		c.submitted, c.condition.Tokens = append(c.submitted, l), append(c.condition.Tokens, l.Token)
+		c.submitted = append(c.submitted, l)
+		c.condition.Tokens = append(c.condition.Tokens, l.Token)
 	}
 }
 
+// owns tells whether the user may use a lock. An anonymous user has no key to compare, so the NameNodes decide.
 func (c *request) owns(l client.HeldLock) bool { return l.Key == c.user.Name || c.user.Name == "" }
 
 // checkUnchanged evaluates If-Match or else If-Unmodified-Since (RFC 9110, section 13.2.2). With either header, it
@@ -117,30 +131,33 @@ func (c *request) checkUnchanged() error {
 	} else {
 		return nil
 	}
-	if c.condition.Version = c.entry.Version; !holds {
+	c.condition.Version = c.entry.Version
+	if !holds {
 		return refuse(http.StatusPreconditionFailed, "%.200q is not the version that was asked for; look at it, then try again", c.Request.URL.Path)
 	}
 	return nil
 }
 
-// known tells whether If-None-Match matches the existing resource.
-func (c *request) known() bool {
+// matchesIfNoneMatch tells whether the header If-None-Match names the existing resource.
+func (c *request) matchesIfNoneMatch() bool {
 	return c.exists && slices.ContainsFunc(c.tags("If-None-Match"), func(tag string) bool {
 		return tag == "*" || strings.TrimPrefix(tag, "W/") == gateway.ETag(c.entry)
 	})
 }
 
-// checkChange evaluates the conditions of HTTP for a request that changes something.
+// checkChange evaluates the conditional headers of HTTP for a request that changes something. With any of them, it
+// makes the change depend on the version that it has seen.
 func (c *request) checkChange() error {
-	if c.known() {
+	if c.matchesIfNoneMatch() {
 		return refuse(http.StatusPreconditionFailed, "%.200q exists; choose another name, or leave If-None-Match out", c.Request.URL.Path)
 	}
-	if c.header("If-None-Match") != "" { // the next version might be one that it names
+	if c.header("If-None-Match") != "" { // a newer version might match the header
 		c.condition.Version = c.entry.Version
 	}
 	return c.checkUnchanged()
 }
 
+// tags returns the entity tags in a header, or nil if the header is absent.
 func (c *request) tags(header string) (tags []string) {
 	for _, line := range c.Request.Header.Values(header) {
 		for tag := range strings.SplitSeq(line, ",") {
@@ -156,7 +173,8 @@ func (c *request) modified() time.Time { return c.entry.MTime.Truncate(time.Seco
 // explainChange gives the rejection of a change the status that WebDAV wants. The resource of the request was
 // looked up before, so "not found" now means that the parent directory of something new is missing, which is 409.
 func (c *request) explainChange(err error) error {
-	switch conditional := c.condition.Version != 0 || len(c.condition.Tokens) > 0; {
+	conditional := c.condition.Version != 0 || len(c.condition.Tokens) > 0
+	switch {
 	case errors.Is(err, client.ErrExists), conditional && errors.Is(err, client.ErrConflict):
 		return rejection{err, http.StatusPreconditionFailed}
 	case missing(err):

@@ -8,7 +8,7 @@
 //   - write.go: PUT, MKCOL, DELETE, COPY, MOVE
 //   - propfind.go, proppatch.go, locks.go, and xml.go for their bodies
 //
-// It does not build on golang.org/x/net/webdav, of which no method could have stayed. That handler
+// It does not build on golang.org/x/net/webdav, since every method would have to be replaced. That handler
 // publishes a PUT whose body broke off, deletes the target of a COPY or MOVE in a step of its own,
 // knows neither shared locks nor entity tags in the If header, takes a lock around each change, and
 // for PROPFIND reads a whole directory into memory and opens each entry. Its parsers are not

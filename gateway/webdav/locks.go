@@ -30,15 +30,19 @@ func tokenOf(l client.HeldLock) string {
 // locksAt returns the locks that cover a path or lie below it, as far as the user may see them.
 func (c *request) locksAt(path dfs.Path) ([]client.HeldLock, error) {
 	locks, err := c.user.Locks(c.Context, path.String())
-	if missing(err) || errors.Is(err, fs.ErrPermission) && c.user.Name != "" {
+	hidden := errors.Is(err, fs.ErrPermission) && c.user.Name != "" // an anonymous user gets the error, and may log in
+	if missing(err) || hidden {
 		return nil, nil
 	}
 	return locks, err
 }
 
-// covering keeps the locks that cover a path.
+// covering returns the locks that cover a path: its own, and the deep locks of its ancestors. It filters in place.
 func covering(locks []client.HeldLock, path string) []client.HeldLock {
-	return slices.DeleteFunc(locks, func(l client.HeldLock) bool { return l.Path != path && !(l.Deep && below(path, l.Path)) })
+	return slices.DeleteFunc(locks, func(l client.HeldLock) bool {
+		covers := l.Path == path || (l.Deep && below(path, l.Path))
+		return !covers
+	})
 }
 
 func below(path, dir string) bool { return strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/") }
@@ -49,24 +53,28 @@ func (c *request) lock() error {
 	info, given, err := c.document("lockinfo")
 	if err := cmp.Or(err, c.checkChange()); err != nil {
 		return err
-	} else if !given {
+	}
+	if !given {
 		return c.refresh()
 	}
 	l, err := c.wantedLock(info)
 	if err != nil {
 		return err
 	}
-	lease, err := c.user.Lock(c.Context, l.Path, client.LockOptions{Owner: l.Owner, Deep: l.Deep, Shared: l.Shared, TTL: time.Duration(l.Seconds) * time.Second})
+	lease, err := c.user.Lock(c.Context, l.Path, client.LockOptions{
+		Owner: l.Owner, Deep: l.Deep, Shared: l.Shared, TTL: time.Duration(l.Seconds) * time.Second,
+	})
 	if err != nil {
 		return err
 	}
 	l.Token = lease.Token
 	status := http.StatusOK
 	if !c.exists { // RFC 4918, section 7.3
-		_, err := c.user.Upload(c.Context, l.Path, strings.NewReader(""), client.UploadOptions{Anchor: 1, If: client.Condition{Tokens: []uint64{l.Token}}})
+		options := client.UploadOptions{Anchor: parentMustExist, If: client.Condition{Tokens: []uint64{l.Token}}}
+		_, err := c.user.Upload(c.Context, l.Path, strings.NewReader(""), options)
 		if err == nil {
 			status = http.StatusCreated
-		} else if !errors.Is(err, client.ErrExists) {
+		} else if !errors.Is(err, client.ErrExists) { // a file that has appeared meanwhile is simply locked
 			c.release(l)
 			return c.explainChange(err)
 		}
@@ -76,18 +84,21 @@ func (c *request) lock() error {
 	return nil
 }
 
+// wantedLock returns the lock that the element lockinfo and the headers Timeout and Depth ask for, without a token.
 func (c *request) wantedLock(info node) (l client.HeldLock, err error) {
 	scope, _ := info.child("lockscope")
 	kind, _ := info.child("locktype")
 	_, write := kind.child("write")
 	_, exclusive := scope.child("exclusive")
-	if _, l.Shared = scope.child("shared"); !write || l.Shared == exclusive { // it needs exactly one of the two scopes
+	_, l.Shared = scope.child("shared")
+	if !write || l.Shared == exclusive { // it needs exactly one of the two scopes
 		return l, dfs.Errorf(dfs.Invalid, "lockinfo must have the locktype write, and the lockscope exclusive or shared")
 	}
 	if owner, ok := info.child("owner"); ok {
 		l.Owner = owner.String()
 	}
-	l.Path, l.Seconds = c.path.String(), maxLockSeconds
+	l.Path = c.path.String()
+	l.Seconds = maxLockSeconds
 	first, _, _ := strings.Cut(c.header("Timeout"), ",")
 	if seconds, err := strconv.Atoi(strings.TrimPrefix(strings.TrimSpace(first), "Second-")); err == nil {
 		l.Seconds = max(1, min(seconds, maxLockSeconds))
@@ -113,7 +124,7 @@ func (c *request) replyLock(status int, l client.HeldLock) {
 	c.replyXML(status, "prop", tag("lockdiscovery", c.discovery([]client.HeldLock{l}, c.entry)))
 }
 
-// discovery describes the locks that cover an entry.
+// discovery returns the content of the property lockdiscovery, for locks that cover the entry e.
 func (c *request) discovery(locks []client.HeldLock, e client.Entry) string {
 	var b strings.Builder
 	for _, l := range locks {
@@ -124,9 +135,13 @@ func (c *request) discovery(locks []client.HeldLock, e client.Entry) string {
 		if l.Deep {
 			depth = "infinity"
 		}
-		root := href(c.protocol.root.Name(l.Path), e.IsDir() || below(cmp.Or(e.Path, c.path.String()), l.Path))
-		b.WriteString(tag("activelock", tag("locktype", "<D:write/>")+tag("lockscope", scope)+tag("depth", depth)+ownerOf(l)+
-			tag("timeout", "Second-"+strconv.Itoa(l.Seconds))+tag("locktoken", tag("href", tokenOf(l)))+tag("lockroot", tag("href", root))))
+		lockedPath := cmp.Or(e.Path, c.path.String()) // e is zero if LOCK has just created the file
+		rootIsDir := e.IsDir() || below(lockedPath, l.Path)
+		root := href(c.protocol.root.Name(l.Path), rootIsDir)
+		b.WriteString(tag("activelock",
+			tag("locktype", "<D:write/>")+tag("lockscope", scope)+tag("depth", depth)+ownerOf(l)+
+				tag("timeout", "Second-"+strconv.Itoa(l.Seconds))+
+				tag("locktoken", tag("href", tokenOf(l)))+tag("lockroot", tag("href", root))))
 	}
 	return b.String()
 }

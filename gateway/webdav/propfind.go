@@ -38,18 +38,23 @@ func liveNames() []string {
 	return []string{"resourcetype", "displayname", "getcontentlength", "getcontenttype", "getetag", "getlastmodified", "creationdate", "supportedlock", "lockdiscovery"}
 }
 
+// attributeOf returns the name of the attribute that stores a dead property.
 func attributeOf(name xml.Name) string { return deadPrefix + "{" + name.Space + "}" + name.Local }
 
 // protected tells whether a property is not the client's to set.
 func protected(name xml.Name) bool {
-	return name.Space == dav && name.Local != "displayname" && (name.Local == quotaUsed || name.Local == quotaFree || slices.Contains(liveNames(), name.Local))
+	if name.Space != dav || name.Local == "displayname" { // a displayname that is set overrides the computed one
+		return false
+	}
+	return name.Local == quotaUsed || name.Local == quotaFree || slices.Contains(liveNames(), name.Local)
 }
 
-// query is a PROPFIND, with what was fetched for it once and not for each entry.
+// query is a PROPFIND, with the data that is fetched once for all its entries.
 type query struct {
 	*request
-	names          []xml.Name // the properties that are asked for by name
-	all, onlyNames bool       // allprop or propname; propname
+	names     []xml.Name // the properties that are asked for by name
+	all       bool       // all properties are asked for as well: by allprop, propname or an empty body
+	onlyNames bool       // propname: the values are left out
 
 	lockable bool                         // the user may lock the resource of the request
 	locks    map[string][]client.HeldLock // by their path
@@ -72,56 +77,60 @@ func (c *request) propfind() error {
 	if err := cmp.Or(q.fetchLocks(), q.fetchLockable(), q.fetchQuota()); err != nil {
 		return err
 	}
-	w := c.respond(http.StatusMultiStatus, xmlType)
+	withMembers := depth == "1" && c.entry.IsDir()
+	return q.writeMultistatus(withMembers)
+}
+
+// writeMultistatus streams the response: the resource of the request, and then its members if they are wanted.
+func (q *query) writeMultistatus(withMembers bool) error {
+	w := q.respond(http.StatusMultiStatus, xmlType)
 	fmt.Fprintln(w, begin("multistatus"))
-	var batch []member
-	flush := func() error {
-		err := q.write(w, batch)
-		batch = batch[:0]
-		return err
-	}
-	visit := func(name string, e client.Entry) error {
-		if batch = append(batch, member{name: name, entry: e}); len(batch) < batchSize {
-			return nil
+	batch := []member{{name: q.name(), entry: q.entry}}
+	if withMembers {
+		err := q.members(func(name string, e client.Entry) error {
+			batch = append(batch, member{name: name, entry: e})
+			if len(batch) < batchSize {
+				return nil
+			}
+			err := q.writeBatch(w, batch)
+			batch = batch[:0]
+			return err
+		})
+		if err != nil {
+			return err
 		}
-		return flush()
 	}
-	err := visit(c.name(), c.entry)
-	if err == nil && depth == "1" && c.entry.IsDir() {
-		err = c.members(visit)
-	}
-	if err == nil {
-		err = flush()
-	}
-	if err != nil {
+	if err := q.writeBatch(w, batch); err != nil {
 		return err
 	}
 	fmt.Fprintln(w, "</D:multistatus>")
 	return w.Flush()
 }
 
+// parse reads from the body which properties are asked for.
 func (q *query) parse() error {
 	root, given, err := q.document("propfind")
 	if err != nil {
 		return err
 	}
-	_, all := root.child("allprop")
+	_, allprop := root.child("allprop")
 	_, q.onlyNames = root.child("propname")
-	wanted, named := root.child("prop")
-	if q.all = !given || all || q.onlyNames; q.all {
+	q.all = !given || allprop || q.onlyNames
+	wanted, byName := root.child("prop")
+	if q.all {
 		wanted, _ = root.child("include")
 	}
 	for _, property := range wanted.elements() {
-		if !slices.Contains(q.names, property.name) {
-			q.names = append(q.names, property.name)
-		}
+		q.names = appendNew(q.names, property.name)
 	}
-	if q.all == named || len(q.names) > maxProperties { // both forms, or neither
+	exactlyOneForm := q.all != byName
+	if !exactlyOneForm || len(q.names) > maxProperties {
 		return dfs.Errorf(dfs.Invalid, "propfind must hold allprop, propname, or prop with %d properties at most", maxProperties)
 	}
 	return nil
 }
 
+// asks tells whether a property of the namespace DAV: is asked for by name.
 func (q *query) asks(local string) bool { return slices.Contains(q.names, inDAV(local)) }
 
 func (q *query) fetchLocks() error {
@@ -137,7 +146,8 @@ func (q *query) fetchLocks() error {
 }
 
 func (q *query) fetchQuota() error {
-	if !q.entry.IsDir() || !q.asks(quotaUsed) && !q.asks(quotaFree) {
+	wanted := q.asks(quotaUsed) || q.asks(quotaFree) // allprop does not include them
+	if !wanted || !q.entry.IsDir() {
 		return nil
 	}
 	used, free, err := q.user.FreeSpace(q.Context, q.path)
@@ -155,8 +165,8 @@ type member struct {
 	lockable bool // the user may lock it
 }
 
-// write writes the response elements for a batch of entries.
-func (q *query) write(w io.Writer, batch []member) error {
+// writeBatch writes the response elements for a batch of entries.
+func (q *query) writeBatch(w io.Writer, batch []member) error {
 	if err := q.checkMembers(batch); err != nil {
 		return err
 	}
@@ -187,9 +197,9 @@ func (q *query) fetchLockable() (err error) {
 	return err
 }
 
-// checkMembers finds out which entries of a batch the user may lock. The checks run concurrently, and so share
-// requests. They would still double the time of a listing, so an entry in a directory that the user may write is
-// assumed to be writable. A policy that denies one such file shows only in a PROPFIND of that file.
+// checkMembers sets lockable in each entry of a batch. Checking every entry would double the time of a listing, so an
+// entry in a directory that the user may write is assumed to be writable. A policy that denies one such file shows
+// only in a PROPFIND of that file. The other entries are checked concurrently, and so share requests.
 func (q *query) checkMembers(batch []member) error {
 	if !q.wantsLockKinds() {
 		return nil
@@ -198,7 +208,9 @@ func (q *query) checkMembers(batch []member) error {
 	preflight := q.user.Preflight(q.Context)
 	for i := range batch {
 		m := &batch[i]
-		if m.entry.Path == q.entry.Path || q.lockable && path.Dir(m.entry.Path) == q.entry.Path {
+		isRequested := m.entry.Path == q.entry.Path
+		inWritableDir := q.lockable && path.Dir(m.entry.Path) == q.entry.Path // a symbolic link may lead elsewhere
+		if isRequested || inWritableDir {
 			m.lockable = q.lockable
 			continue
 		}
@@ -212,8 +224,8 @@ func (q *query) checkMembers(batch []member) error {
 
 // response returns the response element for one entry.
 func (q *query) response(m member) string {
-	name, e := m.name, m.entry
-	dead, names := deadProperties(e), q.names
+	dead := deadProperties(m.entry)
+	names := q.names // those that were asked for by name stay at the start
 	if q.all {
 		names = slices.Clone(names)
 		for _, local := range liveNames() {
@@ -235,7 +247,10 @@ func (q *query) response(m member) string {
 		}
 	}
 	statuses := propstat(http.StatusOK, found, nil) + propstat(http.StatusNotFound, absent, nil)
-	return tag("response", tag("href", href(name, e.IsDir()))+cmp.Or(statuses, tag("status", "HTTP/1.1 200 OK")))
+	if statuses == "" { // no property was asked for, but a response needs a status
+		statuses = tag("status", "HTTP/1.1 200 OK")
+	}
+	return tag("response", tag("href", href(m.name, m.entry.IsDir()))+statuses)
 }
 
 func appendNew(names []xml.Name, name xml.Name) []xml.Name {
@@ -252,14 +267,18 @@ func deadProperties(e client.Entry) (properties []node) {
 		if !strings.HasPrefix(name, deadPrefix) {
 			continue
 		}
-		if n, err := parseXML(value); err == nil && attributeOf(n.name) == name && !protected(n.name) {
+		n, err := parseXML(value)
+		if err != nil {
+			continue
+		}
+		if attributeOf(n.name) == name && !protected(n.name) {
 			properties = append(properties, n)
 		}
 	}
 	return properties
 }
 
-// property returns the element, "" when the entry has none.
+// property returns the XML element of a property, dead or else live, or "" if the entry does not have it.
 func (q *query) property(m member, dead []node, wanted xml.Name) string {
 	if i := slices.IndexFunc(dead, func(n node) bool { return n.name == wanted }); i >= 0 {
 		return dead[i].String()
@@ -291,7 +310,7 @@ func (q *query) live(m member, local string) (string, bool) {
 		return strings.ReplaceAll(escape(gateway.ETag(e)), "&#34;", `"`), !e.IsDir()
 	case "getlastmodified":
 		return httpTime(e.MTime), true
-	case "creationdate": // is not kept, and Explorer shows 1601 without one
+	case "creationdate": // the cluster keeps no such time, but Explorer would show the year 1601 without one
 		return e.MTime.UTC().Format(time.RFC3339), true
 	case "supportedlock":
 		if m.lockable {
@@ -302,13 +321,17 @@ func (q *query) live(m member, local string) (string, bool) {
 		return q.discovery(q.locksOf(e.Path), e), true
 	}
 	value, ok := q.quota[local]
-	return value, ok && e.Path == q.entry.Path
+	return value, ok && e.Path == q.entry.Path // members have no quota properties
 }
 
 // locksOf returns the locks that cover a path: its own, and the deep locks of its ancestors.
 func (q *query) locksOf(full string) (locks []client.HeldLock) {
-	for at := full; len(q.locks) > 0; at = path.Dir(at) {
-		if locks = append(locks, q.locks[at]...); at == path.Dir(at) {
+	if len(q.locks) == 0 {
+		return nil
+	}
+	for at := full; ; at = path.Dir(at) {
+		locks = append(locks, q.locks[at]...)
+		if at == path.Dir(at) { // the root
 			break
 		}
 	}

@@ -14,8 +14,8 @@ import (
 
 // patch is a PROPPATCH. Of several instructions for one property, the last counts.
 type patch struct {
-	names []xml.Name
-	set   map[string]string // attributes; the other names are removed
+	names []xml.Name        // all properties that it sets or removes
+	set   map[string]string // the attributes to set; a property of names that has none here is removed
 }
 
 func (c *request) proppatch() error {
@@ -38,7 +38,8 @@ func (c *request) proppatch() error {
 	var statuses string
 	// A PROPPATCH is all or nothing: one protected property fails the others too.
 	if refused != nil {
-		statuses = propstat(http.StatusForbidden, refused, dfs.Errorf(dfs.Forbidden, "the server keeps this property; leave it out")) + propstat(http.StatusFailedDependency, others, nil)
+		reason := dfs.Errorf(dfs.Forbidden, "the server keeps this property; leave it out")
+		statuses = propstat(http.StatusForbidden, refused, reason) + propstat(http.StatusFailedDependency, others, nil)
 	} else if err := c.apply(p); errors.Is(err, client.ErrTooLarge) {
 		statuses = propstat(http.StatusInsufficientStorage, others, err)
 	} else if err != nil {
@@ -46,7 +47,8 @@ func (c *request) proppatch() error {
 	} else {
 		statuses = propstat(http.StatusOK, others, nil)
 	}
-	c.replyXML(http.StatusMultiStatus, "multistatus", tag("response", tag("href", href(c.name(), c.entry.IsDir()))+statuses))
+	url := href(c.name(), c.entry.IsDir())
+	c.replyXML(http.StatusMultiStatus, "multistatus", tag("response", tag("href", url)+statuses))
 	return nil
 }
 
@@ -60,8 +62,9 @@ func parsePatch(root node) (patch, error) {
 		properties, _ := instruction.child("prop")
 		for _, property := range properties.elements() {
 			p.names = appendNew(p.names, property.name)
-			if delete(p.set, attributeOf(property.name)); sets {
-				p.keep(withLanguage(property, properties, instruction, root))
+			delete(p.set, attributeOf(property.name)) // overrides an earlier instruction
+			if sets {
+				p.setProperty(withLanguage(property, properties, instruction, root))
 			}
 		}
 	}
@@ -71,22 +74,29 @@ func parsePatch(root node) (patch, error) {
 	return p, nil
 }
 
-func (p *patch) keep(property node) {
+// setProperty adds the attribute of a property to p.set. The property Win32LastModifiedTime also sets the time of
+// modification: that is how Explorer gives a copy the time of its original.
+func (p *patch) setProperty(property node) {
 	p.set[attributeOf(property.name)] = property.String()
-	// This is how Explorer gives a copy the time of its original.
-	if property.name == (xml.Name{Space: "urn:schemas-microsoft-com:", Local: "Win32LastModifiedTime"}) && len(property.children) == 1 {
+	win32Time := xml.Name{Space: "urn:schemas-microsoft-com:", Local: "Win32LastModifiedTime"}
+	if property.name == win32Time && len(property.children) == 1 {
 		if at, err := http.ParseTime(strings.TrimSpace(property.children[0].text)); err == nil {
 			p.set[dfs.AttrMTime] = dfs.FormatTime(at)
 		}
 	}
 }
 
-// withLanguage gives a property the xml:lang that it inherits; the nearest element comes first.
-func withLanguage(property node, around ...node) node {
+// withLanguage returns the property with the xml:lang that it inherits from its ancestors, which are given from the
+// inside out. It skips a language that is too long.
+func withLanguage(property node, ancestors ...node) node {
 	isLanguage := func(a xml.Attr) bool { return a.Name == xml.Name{Space: xmlSpace, Local: "lang"} }
-	for _, n := range around {
-		if i := slices.IndexFunc(n.attributes, isLanguage); i >= 0 && !slices.ContainsFunc(property.attributes, isLanguage) && len(n.attributes[i].Value) <= maxName {
+	if slices.ContainsFunc(property.attributes, isLanguage) {
+		return property
+	}
+	for _, n := range ancestors {
+		if i := slices.IndexFunc(n.attributes, isLanguage); i >= 0 && len(n.attributes[i].Value) <= maxName {
 			property.attributes = append(slices.Clip(property.attributes), n.attributes[i])
+			break
 		}
 	}
 	return property

@@ -16,6 +16,9 @@ const (
 	plainText = "text/plain; charset=utf-8"
 )
 
+// Values of a parameter follow: whether a symbolic link in the last component of a path is followed.
+const followLink, keepLink = true, false
+
 // Config says what is served.
 type Config struct {
 	Root string // the directory that is shown as "/"; "" for the whole cluster
@@ -43,8 +46,8 @@ type request struct {
 	user     gateway.User
 	resource
 
-	condition client.Condition  // that the NameNodes check with the change; see conditions.go
-	submitted []client.HeldLock // that the If header names and the user holds
+	condition client.Condition  // what the NameNodes check with the change; see conditions.go
+	submitted []client.HeldLock // the locks that the If header names and the user holds
 }
 
 // resource is what a URL stands for.
@@ -83,7 +86,7 @@ func method(name string) (serve func(*request) error, ofLink bool) {
 }
 
 // Serve implements gateway.Protocol.
-func (f *Protocol) Serve(x *gateway.Exchange) (err error) {
+func (p *Protocol) Serve(x *gateway.Exchange) (err error) {
 	x.Header().Set("X-Request-Id", x.ID)
 	if x.Request.Method == http.MethodOptions { // Explorer asks before it logs in
 		x.Operation = http.MethodOptions
@@ -101,13 +104,14 @@ func (f *Protocol) Serve(x *gateway.Exchange) (err error) {
 		return err
 	}
 	// Unlocked makes the NameNodes refuse a change that a lock covers, unless the request submits its token.
-	c := &request{Exchange: x, protocol: f, condition: client.Condition{Unlocked: true}}
-	if c.user, err = f.login(x); err != nil {
+	c := &request{Exchange: x, protocol: p, condition: client.Condition{Unlocked: true}}
+	if c.user, err = p.login(x); err != nil {
 		return err
 	}
 	// Vouch lets policies see the client's address, and whether it uses TLS.
 	_, password, _ := x.Request.BasicAuth()
-	if x.Context, c.user, err = f.gateway.Vouch(x.Context, c.user, password, x.Request.RemoteAddr, x.Request.TLS != nil); err != nil {
+	x.Context, c.user, err = p.gateway.Vouch(x.Context, c.user, password, x.Request.RemoteAddr, x.Request.TLS != nil)
+	if err != nil {
 		return err
 	}
 	x.Admit(c.user)
@@ -120,15 +124,16 @@ func (f *Protocol) Serve(x *gateway.Exchange) (err error) {
 	return serve(c)
 }
 
-func (f *Protocol) login(x *gateway.Exchange) (gateway.User, error) {
+// login returns the user of the request's Basic authentication, whose password is a key, or else the anonymous user.
+func (p *Protocol) login(x *gateway.Exchange) (gateway.User, error) {
 	name, password, given := x.Request.BasicAuth()
 	switch {
-	case !given || f.gateway.Keyless():
-		return f.gateway.Anonymous, nil
+	case !given || p.gateway.Keyless():
+		return p.gateway.Anonymous, nil
 	case !x.Private():
 		return gateway.User{}, dfs.Errorf(dfs.Unauthenticated, "the password has travelled without encryption, so renew the key")
 	}
-	user, err := f.gateway.Login(x.Context, password)
+	user, err := p.gateway.Login(x.Context, password)
 	if err == nil && user.Name != name {
 		err = dfs.Errorf(dfs.Unauthenticated, "the user must be the name of the key, which is %s", user.Name)
 	}
@@ -145,11 +150,14 @@ func (c *request) find(name string, follow bool) (r resource, err error) {
 	} else {
 		r.entry, err = c.user.Lstat(c.Context, r.path.String())
 	}
-	if r.exists = err == nil; r.exists {
-		r.path, err = dfs.ParsePath(r.entry.Path) // locks are on the path that links lead to
-	} else if missing(err) {
-		err = nil
+	if missing(err) {
+		return r, nil
 	}
+	if err != nil {
+		return r, err
+	}
+	r.exists = true
+	r.path, err = dfs.ParsePath(r.entry.Path) // locks are on the path that links lead to
 	return r, err
 }
 
@@ -165,12 +173,15 @@ func (c *request) requireExists() error {
 	return nil
 }
 
-// requireVisible is requireExists that also asks an anonymous caller to log in, in a directory that the caller sees
-// only because it leads to something public. Clients send their password only when they are asked, and would
-// otherwise never see the rest of the directory.
+// requireVisible is requireExists that also refuses an anonymous caller a directory that it sees only because the
+// directory leads to something public. The refusal makes the client log in: clients send their password only when they
+// are asked, and would otherwise never see the rest of the directory.
 func (c *request) requireVisible() error {
-	if c.entry.IsDir() && c.user.Name == "" && !c.protocol.gateway.Keyless() {
-		if _, err := c.user.Usage(c.Context, c.path.String()); err != nil && !errors.Is(err, client.ErrInvalid) { // as in a snapshot
+	couldLogIn := c.user.Name == "" && !c.protocol.gateway.Keyless()
+	if c.entry.IsDir() && couldLogIn {
+		// Usage serves as a test of the right to read the whole directory. ErrInvalid, as in a snapshot, is no refusal.
+		_, err := c.user.Usage(c.Context, c.path.String())
+		if err != nil && !errors.Is(err, client.ErrInvalid) {
 			return err
 		}
 	}
@@ -179,20 +190,26 @@ func (c *request) requireVisible() error {
 
 func (c *request) header(name string) string { return c.Request.Header.Get(name) }
 
-// local returns the path of a URL in a header.
-func (c *request) local(text string) (string, error) {
+// localPath returns the path of a URL in a header. It refuses a URL of another server.
+func (c *request) localPath(text string) (string, error) {
 	u, err := url.Parse(text)
-	if err != nil || !strings.HasPrefix(u.Path, "/") && (u.Path != "" || u.Host == "") {
+	if err != nil || !isAbsolute(u) {
 		return "", dfs.Errorf(dfs.Invalid, "%.200q is neither a URL nor a path that begins with a slash", text)
 	}
-	// A proxy in front may have another port, or tell of another name. It need not be trusted for
-	// that: the client could have named the path without a host.
+	// Behind a proxy, the client knows this server by another port, or by the name in X-Forwarded-Host. A forged
+	// header gains nothing, since the client could have named the path without a host.
 	for _, host := range []string{c.Request.Host, c.header("X-Forwarded-Host")} {
 		if u.Host == "" || strings.EqualFold(u.Hostname(), (&url.URL{Host: host}).Hostname()) {
 			return u.Path, nil
 		}
 	}
 	return "", refuse(http.StatusBadGateway, "%.200q is on another server; name a path on this one", text)
+}
+
+// isAbsolute tells whether a URL has a path from the root, or is just a host, which stands for the root.
+func isAbsolute(u *url.URL) bool {
+	onlyHost := u.Host != "" && u.Path == ""
+	return onlyHost || strings.HasPrefix(u.Path, "/")
 }
 
 // href returns the URL of a path of the protocol. Nothing in it needs to be escaped in XML or HTML.
@@ -216,7 +233,7 @@ func refuse(status int, format string, args ...any) error {
 }
 
 // Refuse implements gateway.Protocol.
-func (f *Protocol) Refuse(x *gateway.Exchange, err error) {
+func (p *Protocol) Refuse(x *gateway.Exchange, err error) {
 	status, message := gateway.Status(err), dfs.MessageOf(err)
 	if r, ok := errors.AsType[rejection](err); ok {
 		status = r.status
@@ -226,8 +243,9 @@ func (f *Protocol) Refuse(x *gateway.Exchange, err error) {
 		x.Header().Set("Allow", allowed)
 	case status == http.StatusUnauthorized && x.Private():
 		x.Header().Set("WWW-Authenticate", `Basic realm="dfs", charset="UTF-8"`)
-	case status == http.StatusUnauthorized: // to ask would make the client send the key for all to read
-		status, message = http.StatusForbidden, message+"; this gateway takes passwords only over https, so give it --tls-cert and --tls-key, or --insecure"
+	case status == http.StatusUnauthorized: // asking for the password would make the client send it unencrypted
+		status = http.StatusForbidden
+		message += "; this gateway takes passwords only over https, so give it --tls-cert and --tls-key, or --insecure"
 	}
 	x.Header().Set("X-Request-Id", x.ID)
 	x.Reply(status, plainText, []byte(dfs.Printable(message)+"\n"))

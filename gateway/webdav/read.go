@@ -18,16 +18,17 @@ import (
 )
 
 const (
-	// inert keeps a page from running scripts or loading anything: it would do so with the
-	// password that the browser remembers.
-	inert = "default-src 'none'; style-src 'unsafe-inline'; img-src 'self'; media-src 'self'; frame-ancestors 'none'"
+	// noScripts is a Content-Security-Policy. It keeps a page from running scripts, which could use the password that
+	// the browser remembers, and from loading anything but images and media of this server.
+	noScripts = "default-src 'none'; style-src 'unsafe-inline'; img-src 'self'; media-src 'self'; frame-ancestors 'none'"
 
-	listingBytes = 512 << 10 // of a page of entries, about
-	bufferBytes  = 32 << 10  // of a long response
+	listingBytes = 512 << 10 // the memory that one page of a listing takes, roughly
+	bufferBytes  = 32 << 10  // the buffer of a long response
 )
 
+// get serves GET and HEAD.
 func (c *request) get() error {
-	if !c.exists && c.Request.Method == http.MethodGet {
+	if !c.exists && c.Request.Method == http.MethodGet { // HEAD gets a plain "not found", as clients probe before a PUT
 		return c.user.ExplainMissing(c.Context, c.path.String(), c.requireExists())
 	}
 	if err := c.requireVisible(); err != nil {
@@ -37,14 +38,17 @@ func (c *request) get() error {
 	if c.entry.IsDir() {
 		return c.browse()
 	}
-	// Reserve memory for the part of the file's list of chunks that the range needs.
-	share := float64(c.needed().Length) / float64(max(c.entry.Size, 1))
-	if err := c.Account.Take(c.Context, int64(share*float64(c.entry.Chunks))*gateway.ChunkRecord); err != nil { // held while it waits for an allowance, too
+	// Reserve memory for the part of the file's list of chunks that the range needs. The request holds that list also
+	// while it waits for the memory to send the content.
+	fraction := float64(c.neededRange().Length) / float64(max(c.entry.Size, 1))
+	chunks := int64(fraction * float64(c.entry.Chunks))
+	if err := c.Account.Take(c.Context, chunks*gateway.ChunkRecord); err != nil {
 		return err
 	}
+	// The file may have changed since it was looked up. The range and the conditions apply to the opened version.
 	file, err := c.user.OpenWith(c.Context, c.path.String(), client.OpenOptions{Range: func(e client.Entry) client.Range {
 		c.entry = e
-		return c.needed()
+		return c.neededRange()
 	}})
 	if err != nil {
 		return err
@@ -63,14 +67,20 @@ func (c *request) get() error {
 	return c.send(file)
 }
 
-// notModified tells whether the client has the file already: by If-None-Match (known), or else by If-Modified-Since.
+// notModified tells whether the client has the file already: by If-None-Match, or else by If-Modified-Since.
 func (c *request) notModified() bool {
+	if c.matchesIfNoneMatch() {
+		return true
+	}
+	if c.header("If-None-Match") != "" {
+		return false
+	}
 	since, err := http.ParseTime(c.header("If-Modified-Since"))
-	return c.known() || c.header("If-None-Match") == "" && err == nil && !c.modified().After(since)
+	return err == nil && !c.modified().After(since)
 }
 
-// needed returns the bytes of the file that the response will have.
-func (c *request) needed() client.Range {
+// neededRange returns the range of the file that the response will carry. It is empty if the response has no content.
+func (c *request) neededRange() client.Range {
 	if c.Request.Method == http.MethodHead || c.notModified() || c.checkUnchanged() != nil {
 		return client.Range{}
 	}
@@ -78,11 +88,14 @@ func (c *request) needed() client.Range {
 	return client.Range{Offset: offset, Length: length}
 }
 
-// rangeOf returns the bytes of a file that the request asks for.
+// rangeOf returns the range of a file that the request asks for, and the status of the response: 200, 206 or 416.
 func (c *request) rangeOf(e client.Entry) (offset, length int64, status int) {
 	wanted := c.header("Range")
-	if only := c.header("If-Range"); only != "" && only != gateway.ETag(e) && only != httpTime(e.MTime) {
-		wanted = "" // the file has changed, so all of it is sent
+	if validator := c.header("If-Range"); validator != "" {
+		unchanged := validator == gateway.ETag(e) || validator == httpTime(e.MTime)
+		if !unchanged {
+			wanted = "" // send the whole file
+		}
 	}
 	return parseRange(wanted, e.Size)
 }
@@ -99,7 +112,7 @@ func (c *request) send(file *client.File) error {
 		h.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", offset, offset+length-1, file.Size()))
 	}
 	h.Set("Accept-Ranges", "bytes")
-	h.Set("Content-Security-Policy", "sandbox; "+inert)
+	h.Set("Content-Security-Policy", "sandbox; "+noScripts)
 	h.Set("Content-Type", typeOf(c.entry))
 	h.Set("Content-Length", strconv.FormatInt(length, 10))
 	if c.Request.Method == http.MethodHead {
@@ -109,7 +122,8 @@ func (c *request) send(file *client.File) error {
 	return c.Send(status, file, offset, length)
 }
 
-// parseRange answers anything but one range of bytes with the whole file, as RFC 9110 allows.
+// parseRange applies a Range header to a file of size bytes. Anything but a single range of bytes selects the whole
+// file, as RFC 9110 allows.
 func parseRange(header string, size int64) (offset, length int64, status int) {
 	unit, positions, _ := strings.Cut(header, "=")
 	wanted, ok := dfs.ParseByteRange(unit + "=" + strings.TrimSpace(positions))
@@ -133,8 +147,8 @@ func typeOf(e client.Entry) string {
 // name returns the path of the request as the protocol shows it.
 func (c *request) name() string { return path.Clean("/" + c.Request.URL.Path) }
 
-// members goes through the directory of the request. WebDAV knows no symbolic links, so each is
-// shown as what it leads to, or not at all.
+// members calls visit for each entry in the directory of the request. WebDAV knows no symbolic links, so a link is
+// shown as its target. It is left out if the target is missing or refused to the user.
 func (c *request) members(visit func(name string, e client.Entry) error) error {
 	if err := c.Account.Take(c.Context, listingBytes); err != nil {
 		return err
@@ -146,11 +160,13 @@ func (c *request) members(visit func(name string, e client.Entry) error) error {
 		}
 		name := path.Join(dir, e.Name)
 		if e.Type == client.TypeSymlink {
-			target, err := c.find(name, true)
-			keyEnded := c.user.Name != "" && dfs.CodeOf(err) == dfs.Unauthenticated
-			if keyEnded || err != nil && gateway.Status(err) >= http.StatusInternalServerError {
+			target, err := c.find(name, followLink)
+			keyExpired := c.user.Name != "" && dfs.CodeOf(err) == dfs.Unauthenticated // or it was revoked
+			clusterFailed := err != nil && gateway.Status(err) >= http.StatusInternalServerError
+			if keyExpired || clusterFailed {
 				return err
-			} else if !target.exists {
+			}
+			if !target.exists {
 				continue
 			}
 			e = target.entry
@@ -169,6 +185,7 @@ func (c *request) respond(status int, contentType string) *bufio.Writer {
 	return bufio.NewWriterSize(withStatus{c.Exchange, status}, bufferBytes)
 }
 
+// withStatus sends the status with the first write.
 type withStatus struct {
 	x      *gateway.Exchange
 	status int
@@ -181,7 +198,7 @@ func (w withStatus) Write(p []byte) (int, error) {
 
 // browse shows a directory to a browser.
 func (c *request) browse() error {
-	c.Header().Set("Content-Security-Policy", inert)
+	c.Header().Set("Content-Security-Policy", noScripts)
 	w := c.respond(http.StatusOK, "text/html; charset=utf-8")
 	if c.Request.Method == http.MethodHead {
 		return nil

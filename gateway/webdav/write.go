@@ -18,6 +18,9 @@ import (
 
 const maxFile = dfs.MaxChunksPerFile * dfs.MaxChunkSize // bytes
 
+// parentMustExist is a value of client.UploadOptions.Anchor: WebDAV must not create missing directories.
+const parentMustExist = 1
+
 // mtimeHeader is how the clients of ownCloud and Nextcloud, and rclone, give a PUT its time.
 const mtimeHeader = "X-OC-Mtime"
 
@@ -28,25 +31,29 @@ func (c *request) put() error {
 	case c.header("Content-Range") != "":
 		return dfs.Errorf(dfs.Invalid, "a part of a file cannot be put; send all of it, without Content-Range")
 	}
-	size, err := c.announced()
+	size, err := c.announcedSize()
 	if err := cmp.Or(err, c.checkChange()); err != nil {
 		return err
 	}
-	least := size/dfs.MaxChunksPerFile + 1 // the smallest chunk size with which the file fits
+	minChunkSize := size/dfs.MaxChunksPerFile + 1 // with smaller chunks, the file would have too many
 	if size < 0 {
-		least = gateway.UnknownSizeChunk
+		minChunkSize = gateway.UnknownSizeChunk
 	}
-	allowance, err := c.AllowanceFor(c.user, size, least)
+	allowance, err := c.AllowanceFor(c.user, size, minChunkSize)
 	if err != nil {
 		return err
 	}
-	// The file is addressed by its path. With its inode, the commit would follow a pinned file to wherever it is
-	// moved meanwhile. Anchor 1 requires the parent directory to exist.
-	options := client.UploadOptions{Size: size, ExactSize: true, Overwrite: c.exists || c.header("If-None-Match") == "", Anchor: 1, If: c.condition}
-	if options.Attributes, err = lasting(c.entry.Attributes, c.header(mtimeHeader)); err != nil {
+	// If-None-Match was checked against an absent file, so a file that appears meanwhile must not be replaced.
+	mustBeNew := !c.exists && c.header("If-None-Match") != ""
+	// Inode is left unset: with it, the commit would follow a pinned file to wherever it is moved meanwhile.
+	options := client.UploadOptions{
+		Size: size, ExactSize: true, Overwrite: !mustBeNew, Anchor: parentMustExist, If: c.condition,
+	}
+	if options.Attributes, err = attributesAfterPut(c.entry.Attributes, c.header(mtimeHeader)); err != nil {
 		return err
 	}
-	if c.exists && c.entry.Replication != dfs.DefaultReplication { // the default makes do with fewer DataNodes
+	// Keep the replication of the old file. The default stays unset, since the upload then accepts fewer DataNodes.
+	if c.exists && c.entry.Replication != dfs.DefaultReplication {
 		options.Replication = &c.entry.Replication
 	}
 	options.Check = func() error {
@@ -65,13 +72,13 @@ func (c *request) put() error {
 	if c.header(mtimeHeader) != "" {
 		c.Header().Set(mtimeHeader, "accepted")
 	}
-	c.placed(c.resource)
+	c.replyStored(c.resource)
 	return nil
 }
 
-// lasting returns the attributes that a file keeps when it gets another content, with the
-// time of mtimeHeader unless that is "".
-func lasting(attributes client.Attributes, mtime string) (client.Attributes, error) {
+// attributesAfterPut returns the attributes of a file without those that describe its old content. It adds the time
+// mtime, which is the value of mtimeHeader, unless that is "".
+func attributesAfterPut(attributes client.Attributes, mtime string) (client.Attributes, error) {
 	all := maps.Collect(attributes.All())
 	packed, err := dfs.NewAttributes(all)
 	if err != nil {
@@ -92,7 +99,7 @@ func lasting(attributes client.Attributes, mtime string) (client.Attributes, err
 	return client.NewAttributes(all)
 }
 
-// announcedBody fails as soon as more has come than the allowance was chosen for.
+// announcedBody is a body that fails as soon as it exceeds its announced size, for which the memory was reserved.
 type announcedBody struct {
 	body       io.Reader
 	size, read int64 // bytes; size is -1 when none was announced
@@ -100,18 +107,19 @@ type announcedBody struct {
 
 func (b *announcedBody) Read(p []byte) (int, error) {
 	n, err := b.body.Read(p)
-	if b.read += int64(n); b.size >= 0 && b.read > b.size {
+	b.read += int64(n)
+	if b.size >= 0 && b.read > b.size {
 		return 0, dfs.Errorf(dfs.Invalid, "%d bytes were announced and more have come, so nothing is stored; send the file again", b.size)
 	}
 	return n, err
 }
 
-// announced returns the size of the body, or -1. Finder sends it chunked, and says the size in a
-// header of its own; a proxy that drops such a body must not empty the file.
-func (c *request) announced() (int64, error) {
+// announcedSize returns the size of the body, or -1 if it is unknown. Finder sends a chunked body, and gives its size
+// in a header of its own. That header counts, so that a proxy that drops such a body does not empty the file.
+func (c *request) announcedSize() (int64, error) {
 	size := c.Request.ContentLength
-	if said, err := strconv.ParseUint(c.header("X-Expected-Entity-Length"), 10, 63); err == nil {
-		size = int64(said)
+	if expected, err := strconv.ParseUint(c.header("X-Expected-Entity-Length"), 10, 63); err == nil {
+		size = int64(expected)
 	}
 	if size >= maxFile {
 		return 0, dfs.Errorf(dfs.TooLarge, "a file must have less than %d bytes; split it", int64(maxFile))
@@ -119,10 +127,9 @@ func (c *request) announced() (int64, error) {
 	return size, nil
 }
 
-// placed responds to a request that has stored something: with 204 if the resource existed before, and else with
-// 201.
-func (c *request) placed(seen resource) {
-	if seen.exists {
+// replyStored responds to a request that has stored a resource: with 204 if it existed before, and else with 201.
+func (c *request) replyStored(before resource) {
+	if before.exists {
 		c.WriteHeader(http.StatusNoContent)
 	} else {
 		c.WriteHeader(http.StatusCreated)
@@ -173,7 +180,7 @@ func (c *request) delete() error {
 		return err
 	}
 	err := c.user.Delete(c.Context, c.path.String(), client.DeleteOptions{Recursive: true, If: c.condition})
-	if missing(err) {
+	if missing(err) { // the resource itself has vanished: 404, where explainChange would say 409
 		return err
 	} else if err != nil {
 		return c.explainChange(err)
@@ -186,18 +193,22 @@ func (c *request) delete() error {
 // destination looks up the destination of a COPY or MOVE, and returns how to place the result there.
 func (c *request) destination() (to resource, how client.Placing, err error) {
 	overwrite := strings.ToUpper(cmp.Or(c.header("Overwrite"), "T"))
-	if c.header("Destination") == "" || overwrite != "T" && overwrite != "F" {
+	validOverwrite := overwrite == "T" || overwrite == "F"
+	if c.header("Destination") == "" || !validOverwrite {
 		return to, how, dfs.Errorf(dfs.Invalid, "%s needs a Destination header, and Overwrite must be T or F", c.Request.Method)
 	}
-	name, err := c.local(c.header("Destination"))
+	name, err := c.localPath(c.header("Destination"))
 	if err != nil {
 		return to, how, err
 	}
-	c.Subject += " -> " + name
-	if to, err = c.find(name, false); err == nil && (to.path.Within(c.path) || c.path.Within(to.path)) {
-		err = dfs.Errorf(dfs.Forbidden, "source and destination are the same, or one contains the other; choose another destination")
+	c.Subject += " -> " + name // for the audit log
+	if to, err = c.find(name, keepLink); err != nil {
+		return to, how, err
 	}
-	return to, client.Placing{ReplaceAll: overwrite == "T", If: c.condition}, err
+	if to.path.Within(c.path) || c.path.Within(to.path) {
+		return to, how, dfs.Errorf(dfs.Forbidden, "source and destination are the same, or one contains the other; choose another destination")
+	}
+	return to, client.Placing{ReplaceAll: overwrite == "T", If: c.condition}, nil
 }
 
 func (c *request) move() error {
@@ -212,7 +223,7 @@ func (c *request) move() error {
 		return c.explainChange(err)
 	}
 	c.releaseRemoved()
-	c.placed(to)
+	c.replyStored(to)
 	return nil
 }
 
@@ -238,7 +249,7 @@ func (c *request) copy() error {
 	if err != nil {
 		return c.explainChange(err)
 	}
-	c.placed(to)
+	c.replyStored(to)
 	return nil
 }
 

@@ -68,11 +68,12 @@ func (c *request) document(local string) (root node, given bool, err error) {
 // one bad property would spoil the listing of its directory for everybody.
 func parseXML(text string) (node, error) {
 	p := parser{Decoder: xml.NewDecoder(strings.NewReader(text))}
-	var top node
+	var top node // stands for the document
 	err := p.fill(&top, 0)
-	if roots := top.elements(); err == io.EOF && len(roots) == 1 {
-		return roots[0], nil
-	} else if err == io.EOF {
+	if err == io.EOF { // top has no end tag, so a well-formed document ends this way
+		if roots := top.elements(); len(roots) == 1 {
+			return roots[0], nil
+		}
 		err = errors.New("there must be one outermost element")
 	}
 	return node{}, dfs.Errorf(dfs.Invalid, "the body must be well-formed XML in UTF-8: %.200s", err.Error())
@@ -83,7 +84,7 @@ type parser struct {
 	nodes int // counted against maxNodes
 }
 
-// fill reads the children of an element, and its end.
+// fill reads the children of n, up to and including its end tag. depth is the number of elements that are open.
 func (p *parser) fill(n *node, depth int) error {
 	for {
 		token, err := p.Token()
@@ -97,22 +98,25 @@ func (p *parser) fill(n *node, depth int) error {
 		case xml.CharData:
 			child.text = string(t)
 		case xml.StartElement:
-			if p.nodes += len(t.Attr); depth == maxNesting || p.nodes >= maxNodes {
+			p.nodes += len(t.Attr)
+			if depth == maxNesting || p.nodes >= maxNodes {
 				return fmt.Errorf("it may have %d parts, %d deep", maxNodes, maxNesting)
 			}
-			if child, err = elementOf(t); err == nil {
-				err = p.fill(&child, depth+1)
+			if child, err = elementOf(t); err != nil {
+				return err
 			}
-		default:
+			if err := p.fill(&child, depth+1); err != nil {
+				return err
+			}
+		default: // a comment, a directive or a processing instruction
 			continue
 		}
-		if p.nodes++; err != nil {
-			return err
-		}
+		p.nodes++
 		n.children = append(n.children, child)
 	}
 }
 
+// elementOf validates a start tag, and returns its element without children.
 func elementOf(start xml.StartElement) (node, error) {
 	n := node{name: start.Name}
 	if !validName(n.name) || n.name.Space == xmlSpace {
@@ -132,14 +136,17 @@ func elementOf(start xml.StartElement) (node, error) {
 	return n, nil
 }
 
-// validName adds to what package xml has checked of a name with its prefix.
+// validName tells whether node.write can write a name. Package xml has checked the name only together with its prefix,
+// so the local part alone may be invalid, as in "p:1".
 func validName(name xml.Name) bool {
 	first, _ := utf8.DecodeRuneInString(name.Local)
-	return (first == '_' || unicode.IsLetter(first)) && !strings.Contains(name.Local, ":") && name.Local != "xmlns" &&
-		max(len(name.Local), len(name.Space)) <= maxName && name.Space != "http://www.w3.org/2000/xmlns/"
+	wellFormed := (first == '_' || unicode.IsLetter(first)) && !strings.Contains(name.Local, ":")
+	reserved := name.Local == "xmlns" || name.Space == "http://www.w3.org/2000/xmlns/"
+	tooLong := max(len(name.Local), len(name.Space)) > maxName
+	return wellFormed && !reserved && !tooLong
 }
 
-// String writes a node for a place that has no default namespace.
+// String returns the node as XML, for use in an element that has no default namespace.
 func (n node) String() string {
 	var b strings.Builder
 	n.write(&b, "")
@@ -152,7 +159,8 @@ func (n node) write(b *strings.Builder, space string) {
 		b.WriteString(escape(n.text))
 		return
 	}
-	if b.WriteString("<" + n.name.Local); n.name.Space != space {
+	b.WriteString("<" + n.name.Local)
+	if n.name.Space != space {
 		b.WriteString(` xmlns="` + escape(n.name.Space) + `"`)
 	}
 	for i, a := range n.attributes {
@@ -161,7 +169,7 @@ func (n node) write(b *strings.Builder, space string) {
 			b.WriteString(" ")
 		case xmlSpace:
 			b.WriteString(" xml:")
-		default:
+		default: // declare a prefix for this attribute alone: n0, n1 and so on
 			fmt.Fprintf(b, ` xmlns:n%d="%s" n%[1]d:`, i, escape(a.Name.Space))
 		}
 		b.WriteString(a.Name.Local + `="` + escape(a.Value) + `"`)
@@ -179,10 +187,10 @@ func escape(text string) string {
 	return b.String()
 }
 
-// tag writes an element of the namespace DAV:, with a prefix because Explorer wants one.
+// tag returns an element of the namespace DAV: around the XML inner. It has a prefix because Explorer wants one.
 func tag(local, inner string) string { return "<D:" + local + ">" + inner + "</D:" + local + ">" }
 
-// empty writes the name of a property.
+// empty returns an element without content, which is how a response names a property.
 func empty(name xml.Name) string {
 	if name.Space == dav {
 		return "<D:" + name.Local + "/>"
@@ -197,12 +205,13 @@ func (c *request) replyXML(status int, local, inner string) {
 	c.Reply(status, xmlType, []byte(begin(local)+inner+"</D:"+local+">\n"))
 }
 
-// propstat says one status of some properties. Reason may be nil.
+// propstat returns the element that gives some properties one status, or "" if there are none. reason may be nil.
 func propstat(status int, properties []string, reason error) string {
 	if len(properties) == 0 {
 		return ""
 	}
-	inner := tag("prop", strings.Join(properties, "")) + tag("status", fmt.Sprintf("HTTP/1.1 %d %s", status, http.StatusText(status)))
+	statusLine := fmt.Sprintf("HTTP/1.1 %d %s", status, http.StatusText(status))
+	inner := tag("prop", strings.Join(properties, "")) + tag("status", statusLine)
 	if reason != nil {
 		inner += tag("responsedescription", escape(dfs.MessageOf(reason)))
 	}
