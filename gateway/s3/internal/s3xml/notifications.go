@@ -18,8 +18,8 @@ type Notifications struct {
 	All     []notification `xml:",any"`
 }
 
-// notification is a QueueConfiguration, a TopicConfiguration or a CloudFunctionConfiguration. Each
-// names a webhook here.
+// notification is a QueueConfiguration, a TopicConfiguration or a CloudFunctionConfiguration. All three
+// mean the same here: the ARN in the field of that kind names a webhook.
 type notification struct {
 	XMLName                     xml.Name
 	ID                          string   `xml:"Id"`
@@ -43,26 +43,34 @@ type filterRule struct{ Name, Value string }
 func (n *notification) rule(number int) (iam.Rule, error) {
 	kind := strings.TrimSuffix(n.XMLName.Local, "Configuration")
 	rule := iam.Rule{ID: cmp.Or(n.ID, fmt.Sprintf("rule-%d", number)), Kind: kind, Events: n.Events}
-	if rule.ARN = map[string]string{"Queue": n.Queue, "Topic": n.Topic, "CloudFunction": n.CloudFunction}[kind]; kind == "EventBridge" {
+	switch kind {
+	case "Queue":
+		rule.ARN = n.Queue
+	case "Topic":
+		rule.ARN = n.Topic
+	case "CloudFunction":
+		rule.ARN = n.CloudFunction
+	case "EventBridge":
 		return rule, s3err.NotImplemented("EventBridge")
 	}
 	filter := cmp.Or(n.Filter, new(keyFilter))
-	if rule.ARN == "" || n.Other != nil || filter.Other != nil || filter.Key.Other != nil {
+	hasUnknown := n.Other != nil || filter.Other != nil || filter.Key.Other != nil
+	if rule.ARN == "" || hasUnknown {
 		return rule, s3err.ErrMalformedXML
 	}
-	filters := map[string]*string{"prefix": &rule.Prefix, "suffix": &rule.Suffix}
-	for _, filter := range filter.Key.Rules {
-		name := strings.ToLower(filter.Name)
-		if filters[name] == nil {
-			return rule, s3err.InvalidArgument("A filter has at most one prefix and one suffix.", "FilterRule.Name", filter.Name)
+	unset := map[string]*string{"prefix": &rule.Prefix, "suffix": &rule.Suffix}
+	for _, given := range filter.Key.Rules {
+		name := strings.ToLower(given.Name)
+		if unset[name] == nil {
+			return rule, s3err.InvalidArgument("A filter has at most one prefix and one suffix.", "FilterRule.Name", given.Name)
 		}
-		*filters[name] = filter.Value
-		delete(filters, name) // so that a second one is refused
+		*unset[name] = given.Value
+		delete(unset, name) // so that a second one is refused
 	}
 	return rule, nil
 }
 
-// Setting returns the value of iam.SettingNotifications.
+// Setting validates the rules, and returns them as the value of iam.SettingNotifications: JSON, or "" for no rules.
 func (d Notifications) Setting() (_ string, err error) {
 	rules := make([]iam.Rule, len(d.All))
 	for i := range rules {
@@ -74,7 +82,7 @@ func (d Notifications) Setting() (_ string, err error) {
 	if err != nil || len(rules) == 0 {
 		return "", err
 	}
-	_, err = iam.ParseRules(string(text))
+	_, err = iam.ParseRules(string(text)) // only to validate
 	return string(text), err
 }
 
@@ -82,10 +90,14 @@ func (d Notifications) Setting() (_ string, err error) {
 func FormatNotifications(rules []iam.Rule) (d Notifications) {
 	for _, rule := range rules {
 		arn := map[string]string{rule.Kind: rule.ARN} // only the field of the rule's kind gets the ARN
-		n := notification{XMLName: xml.Name{Local: rule.Kind + "Configuration"}, ID: rule.ID, Events: rule.Events, Queue: arn["Queue"], Topic: arn["Topic"], CloudFunction: arn["CloudFunction"]}
+		n := notification{
+			XMLName: xml.Name{Local: rule.Kind + "Configuration"}, ID: rule.ID, Events: rule.Events,
+			Queue: arn["Queue"], Topic: arn["Topic"], CloudFunction: arn["CloudFunction"],
+		}
 		if rule.Prefix+rule.Suffix != "" {
+			both := []filterRule{{"prefix", rule.Prefix}, {"suffix", rule.Suffix}}
 			n.Filter = new(keyFilter)
-			n.Filter.Key.Rules = slices.DeleteFunc([]filterRule{{"prefix", rule.Prefix}, {"suffix", rule.Suffix}}, func(r filterRule) bool { return r.Value == "" })
+			n.Filter.Key.Rules = slices.DeleteFunc(both, func(r filterRule) bool { return r.Value == "" })
 		}
 		d.All = append(d.All, n)
 	}

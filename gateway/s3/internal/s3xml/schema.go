@@ -13,7 +13,7 @@ import (
 )
 
 // encoding/xml drops what a Go type has no place for: text beside elements, elements within text,
-// attributes, and all but the last of a repeated element. In a rule that changes the meaning:
+// attributes, and all but the last of a repeated element. That can change the meaning of a rule:
 // <Filter>logs/</Filter> would select every object. So a document is checked against its type first.
 
 // schema says what an element may contain.
@@ -22,7 +22,7 @@ type schema struct {
 	other    *schema            // of children with any other name; nil if there must be none
 	repeats  bool               // it may occur several times in its parent
 	number   bool               // its text is an integer, so it must not be empty
-	ignored  bool               // it is Unknown, and the caller decides
+	ignored  bool               // it goes into a field of type Unknown, so its content is not checked
 }
 
 var schemas sync.Map // of *schema, by reflect.Type
@@ -48,7 +48,7 @@ func buildSchema(t reflect.Type, begun map[reflect.Type]*schema) *schema {
 		element := *buildSchema(t.Elem(), begun)
 		element.repeats = true
 		return &element
-	case t.Kind() != reflect.Struct, reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]()):
+	case holdsText(t):
 		zero := reflect.Zero(t)
 		return &schema{number: zero.CanInt() || zero.CanUint()}
 	case begun[t] != nil:
@@ -60,7 +60,7 @@ func buildSchema(t reflect.Type, begun map[reflect.Type]*schema) *schema {
 		name, options, _ := strings.Cut(field.Tag.Get("xml"), ",")
 		switch {
 		case field.Anonymous, !field.IsExported(), field.Name == "XMLName": // no element of its own
-		case options == "chardata":
+		case options == "chardata": // the whole struct is an element that holds text
 			return &schema{}
 		case options == "any":
 			s.other = buildSchema(field.Type, begun)
@@ -71,6 +71,11 @@ func buildSchema(t reflect.Type, begun map[reflect.Type]*schema) *schema {
 		}
 	}
 	return s
+}
+
+// holdsText tells whether the element for a type holds text, and no other elements.
+func holdsText(t reflect.Type) bool {
+	return t.Kind() != reflect.Struct || reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
 // add registers a child under a name that may be nested, like "TagSet>Tag".
@@ -98,10 +103,10 @@ type openElement struct {
 // checker follows the tokens of one document.
 type checker struct {
 	root *schema
-	open []openElement
+	open []openElement // from the root inwards
 }
 
-// fault describes the innermost open element, at a place like "LifecycleConfiguration/Rule[2]/Filter".
+// fault returns MalformedXML for the innermost open element, with a place like "LifecycleConfiguration/Rule[2]/Filter".
 func (c *checker) fault(format string, args ...any) error {
 	var place []string
 	for _, e := range c.open {
@@ -116,6 +121,7 @@ func (c *checker) fault(format string, args ...any) error {
 	return rejection
 }
 
+// start checks that an element and its attributes are allowed where it begins, and adds it to c.open.
 func (c *checker) start(token xml.StartElement) error {
 	e := openElement{schema: c.root, name: token.Name.Local}
 	if len(c.open) > 0 {
@@ -123,20 +129,23 @@ func (c *checker) start(token xml.StartElement) error {
 		if e.schema = parent.child(e.name); e.schema == nil {
 			return c.fault("cannot contain the element %.40s", e.name)
 		}
-		if e.position = parent.record(e.name); e.position > 1 && !e.repeats {
+		e.position = parent.record(e.name)
+		if e.position > 1 && !e.repeats {
 			return c.fault("has %.40s twice", e.name)
 		}
 	}
 	c.open = append(c.open, e)
 	for _, a := range token.Attr {
-		declares := a.Name.Space != "" || strings.EqualFold(a.Name.Local, "xmlns") || a.Name.Local == "type" // of a Grantee
-		if !declares && !e.ignored {
+		aboutNamespace := a.Name.Space != "" || strings.EqualFold(a.Name.Local, "xmlns")
+		harmless := aboutNamespace || a.Name.Local == "type" // a Grantee has a type
+		if !harmless && !e.ignored {
 			return c.fault("has the attribute %.40s; write it as an element", a.Name.Local)
 		}
 	}
 	return nil
 }
 
+// child returns the schema of a child element, or nil if no child may have that name.
 func (s *schema) child(name string) *schema {
 	if s.ignored {
 		return s

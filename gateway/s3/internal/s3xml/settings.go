@@ -1,7 +1,6 @@
 package s3xml
 
 import (
-	"cmp"
 	"encoding/xml"
 	"fmt"
 	"net/http"
@@ -94,16 +93,23 @@ func (r *LockRule) Parse() (out client.DefaultRetention, _ error) {
 		return out, nil
 	}
 	given := &r.DefaultRetention
-	// It needs a known mode, exactly one of Days and Years, and no unknown element.
-	if out.Mode = LockModes[given.Mode]; out.Mode == "" || (given.Days == nil) == (given.Years == nil) || len(r.Other)+len(given.Other) > 0 {
+	out.Mode = LockModes[given.Mode]
+	exactlyOnePeriod := (given.Days == nil) != (given.Years == nil)
+	hasUnknown := len(r.Other) > 0 || len(given.Other) > 0
+	if out.Mode == "" || !exactlyOnePeriod || hasUnknown {
 		return out, s3err.ErrMalformedXML
 	}
-	period, most := &out.Days, dfs.MaxRetentionDays
-	if given.Years != nil {
-		period, most = &out.Years, most/365
+	var period, limit int // both in days, or both in years
+	if given.Days != nil {
+		out.Days = *given.Days
+		period, limit = out.Days, dfs.MaxRetentionDays
+	} else {
+		out.Years = *given.Years
+		period, limit = out.Years, dfs.MaxRetentionDays/365
 	}
-	if *period = *cmp.Or(given.Days, given.Years); *period < 1 || *period > most {
-		return out, s3err.New(http.StatusBadRequest, "InvalidRetentionPeriod", fmt.Sprintf("The default retention period must be an integer from 1 to %d.", most))
+	if period < 1 || period > limit {
+		message := fmt.Sprintf("The default retention period must be an integer from 1 to %d.", limit)
+		return out, s3err.New(http.StatusBadRequest, "InvalidRetentionPeriod", message)
 	}
 	return out, nil
 }

@@ -16,7 +16,7 @@ type Tagging struct {
 	Tags    []s3meta.Tag `xml:"TagSet>Tag"`
 }
 
-// ParseTagHeader is s3doc.EncodeTags for x-amz-tagging.
+// ParseTagHeader validates the header x-amz-tagging, and returns its tags as the value of dfs.AttrTags.
 func ParseTagHeader(text string) (string, error) {
 	if text == "" {
 		return "", nil
@@ -27,13 +27,16 @@ func ParseTagHeader(text string) (string, error) {
 			continue
 		}
 		key, value, _ := strings.Cut(pair, "=")
-		key, bad := url.QueryUnescape(key)
-		value, worse := url.QueryUnescape(value)
-		if bad != nil || worse != nil || key == "" || slices.ContainsFunc(tags, func(t s3meta.Tag) bool { return t.Key == key }) {
+		key, keyErr := url.QueryUnescape(key)
+		value, valueErr := url.QueryUnescape(value)
+		invalid := keyErr != nil || valueErr != nil || key == ""
+		repeated := slices.ContainsFunc(tags, func(t s3meta.Tag) bool { return t.Key == key })
+		if invalid || repeated {
 			return "", s3err.InvalidArgument("The header 'x-amz-tagging' shall be encoded as UTF-8 then URLEncoded URL query parameters without tag name duplicates.", "x-amz-tagging", text)
 		}
-		if tags = append(tags, s3meta.Tag{Key: key, Value: value}); len(tags) > s3doc.MaxObjectTags {
-			break
+		tags = append(tags, s3meta.Tag{Key: key, Value: value})
+		if len(tags) > s3doc.MaxObjectTags {
+			break // EncodeTags refuses so many
 		}
 	}
 	return s3doc.EncodeTags(tags, s3doc.MaxObjectTags)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"reflect"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -46,7 +47,8 @@ func Decode(text []byte, into any) error {
 		switch token := token.(type) {
 		case xml.StartElement:
 			elements++
-			if depth >= maxDepth || elements > maxElements || depth == 0 && elements > 1 {
+			secondRoot := depth == 0 && elements > 1
+			if secondRoot || depth >= maxDepth || elements > maxElements {
 				return s3err.ErrMalformedXML
 			}
 			err = c.start(token)
@@ -73,7 +75,7 @@ func Decode(text []byte, into any) error {
 	return nil
 }
 
-// malformed names the line and the cause of a syntax error.
+// malformed returns the error MalformedXML. For a syntax error, its message has the line and the cause.
 func malformed(err error) error {
 	rejection := s3err.ErrMalformedXML
 	if syntax, ok := errors.AsType[*xml.SyntaxError](err); ok {
@@ -86,21 +88,23 @@ func malformed(err error) error {
 // Without such a field, Decode refuses them.
 type Unknown []struct{ XMLName xml.Name }
 
-// First names the first of them, for a message.
+// First returns the name of the first unknown element, shortened for a message. u must not be empty.
 func (u Unknown) First() string { return fmt.Sprintf("%.40s", u[0].XMLName.Local) }
 
-// Marshal returns a document whose root has the namespace of S3.
+// Marshal returns a struct as an XML document. Its root element gets the namespace of S3, unless it has its own.
 func Marshal(document any) ([]byte, error) {
 	text, err := xml.Marshal(document)
 	if err != nil {
 		return nil, err
 	}
-	end := bytes.IndexAny(text, " >")
-	w := append(append(make(Writer, 0, len(text)+128), xml.Header...), text[:end]...)
-	if !bytes.HasPrefix(text[end:], []byte(" xmlns=")) {
+	nameEnd := bytes.IndexAny(text, " >") // in the start tag of the root
+	w := make(Writer, 0, len(text)+128)
+	w = append(w, xml.Header...)
+	w = append(w, text[:nameEnd]...)
+	if !bytes.HasPrefix(text[nameEnd:], []byte(" xmlns=")) {
 		w = append(w, xmlNamespace...)
 	}
-	return append(w, text[end:]...), nil
+	return append(w, text[nameEnd:]...), nil
 }
 
 // Timestamp is a time as S3's documents have it.
@@ -128,7 +132,7 @@ func (w *Writer) End(name string)   { *w = append(append(append(*w, "</"...), na
 // Text writes an element with escaped text.
 func (w *Writer) Text(name, value string) {
 	w.Begin(name)
-	done := 0
+	written := 0 // bytes of value
 	for i, r := range value {
 		var escaped string
 		switch {
@@ -142,19 +146,21 @@ func (w *Writer) Text(name, value string) {
 			escaped = "&quot;"
 		case r < ' ':
 			escaped = "&#x" + strconv.FormatInt(int64(r), 16) + ";"
-		// A byte that is not valid UTF-8 becomes the replacement character.
-		case r == utf8.RuneError && value[i:min(i+3, len(value))] != string(utf8.RuneError):
+		case r == utf8.RuneError && !strings.HasPrefix(value[i:], string(utf8.RuneError)):
+			// This is a byte that is not valid UTF-8, and not a real replacement character in the value.
 			escaped = string(utf8.RuneError)
 		default:
 			continue
 		}
-		*w, done = append(append(*w, value[done:i]...), escaped...), i+1
+		*w = append(*w, value[written:i]...)
+		*w = append(*w, escaped...)
+		written = i + 1 // each case above replaces a single byte
 	}
-	*w = append(*w, value[done:]...)
+	*w = append(*w, value[written:]...)
 	w.End(name)
 }
 
-// Optional leaves the element out when it is empty.
+// Optional is Text, but writes nothing for an empty value.
 func (w *Writer) Optional(name, value string) {
 	if value != "" {
 		w.Text(name, value)
@@ -185,7 +191,7 @@ func (w *Writer) Account(name, id string) {
 
 func (w *Writer) Checksum(s s3meta.Checksum) { w.Optional("Checksum"+string(s.Algorithm), s.Value) }
 
-// Some returns nil for the zero value, which the XML then leaves out.
+// Some returns a pointer to value, or nil for the zero value, so that encoding/xml leaves the element out.
 func Some[T comparable](value T) *T {
 	if value == *new(T) {
 		return nil
