@@ -14,7 +14,7 @@ import (
 type Error struct {
 	Status        int
 	Code, Message string
-	cause         error // tells the log whose fault it is
+	cause         error // its dfs.Code tells the log whether the caller or the cluster is at fault
 }
 
 func (e *Error) Error() string { return e.Code + ": " + e.Message }
@@ -33,14 +33,15 @@ func invalid(format string, args ...any) *Error {
 // ErrUnsigned refuses a request that needs a signature.
 var ErrUnsigned = newError(http.StatusForbidden, "MissingAuthenticationToken", "This action needs a request that is signed with Signature Version 4, for the service sts.")
 
-type name struct {
+// errorKind is the HTTP status and the error code of an Error.
+type errorKind struct {
 	status int
 	code   string
 }
 
-// ofSignatures are the names of STS for what package signature says in those of S3. Any other
-// rejection of a signature is IncompleteSignature.
-var ofSignatures = map[string]name{
+// kindByS3Code translates the S3 error codes that package signature returns. Any other code becomes
+// IncompleteSignature.
+var kindByS3Code = map[string]errorKind{
 	"InvalidAccessKeyId":    {http.StatusForbidden, "InvalidClientTokenId"},
 	"InvalidToken":          {http.StatusForbidden, "InvalidClientTokenId"},
 	"ExpiredToken":          {http.StatusForbidden, "ExpiredToken"},
@@ -49,8 +50,8 @@ var ofSignatures = map[string]name{
 	"RequestTimeTooSkewed":  {http.StatusBadRequest, "RequestExpired"},
 }
 
-// ofCluster are the names of STS for the rejections of the NameNodes.
-var ofCluster = map[dfs.Code]name{
+// kindByClusterCode translates the rejections of the NameNodes.
+var kindByClusterCode = map[dfs.Code]errorKind{
 	dfs.Invalid:         {http.StatusBadRequest, "ValidationError"},
 	dfs.TooLarge:        {http.StatusBadRequest, "ValidationError"},
 	dfs.Unauthenticated: {http.StatusForbidden, "InvalidClientTokenId"},
@@ -63,26 +64,26 @@ var ofCluster = map[dfs.Code]name{
 
 // From puts any error of an action into the words of STS.
 func From(action Action, err error) *Error {
-	if plain, ok := errors.AsType[*Error](err); ok {
-		return plain
+	if converted, ok := errors.AsType[*Error](err); ok {
+		return converted
 	}
 	if rejection, ok := errors.AsType[s3err.Error](err); ok {
-		n, known := ofSignatures[rejection.Code]
+		kind, known := kindByS3Code[rejection.Code]
 		if !known {
-			n = name{http.StatusBadRequest, "IncompleteSignature"}
+			kind = errorKind{http.StatusBadRequest, "IncompleteSignature"}
 		}
-		return newError(n.status, n.code, "%s", rejection.Message)
+		return newError(kind.status, kind.code, "%s", rejection.Message)
 	}
 	code := dfs.CodeOf(err)
-	n, known := ofCluster[code]
+	kind, known := kindByClusterCode[code]
 	switch {
 	case code == dfs.Unauthenticated && action == AssumeRoleWithWebIdentity:
-		n = name{http.StatusBadRequest, "InvalidIdentityToken"}
-	case known:
+		kind = errorKind{http.StatusBadRequest, "InvalidIdentityToken"}
+	case known: // keep the kind from the table
 	case gateway.Status(err) == http.StatusServiceUnavailable:
-		n = name{http.StatusServiceUnavailable, "ServiceUnavailable"}
+		kind = errorKind{http.StatusServiceUnavailable, "ServiceUnavailable"}
 	default:
-		n = name{http.StatusInternalServerError, "InternalFailure"}
+		kind = errorKind{http.StatusInternalServerError, "InternalFailure"}
 	}
-	return &Error{n.status, n.code, dfs.MessageOf(err), err}
+	return &Error{kind.status, kind.code, dfs.MessageOf(err), err}
 }

@@ -35,7 +35,7 @@ const (
 // Request is a validated request. Parameters that were not given are zero.
 type Request struct {
 	Action      Action
-	RoleARN     string // selects nothing
+	RoleARN     string // accepted, but it has no effect on the rights of the credential
 	SessionName string
 	Policy      string
 	Duration    time.Duration
@@ -57,8 +57,8 @@ var lists = []string{"PolicyArns", "Tags", "TransitiveTagKeys", "ProvidedContext
 
 var sessionName = regexp.MustCompile(`^[\w+=,.@-]+$`)
 
-// Parse reads the parameters of the query and of the body, which is a form. With an error, only
-// Action may be set.
+// Parse reads the parameters of the query and of the body, which is a form. With an error, the result is zero
+// except for Action, which is set if it is valid.
 func Parse(query url.Values, body string) (Request, error) {
 	given, err := merge(query, body)
 	if err != nil {
@@ -83,7 +83,7 @@ func Parse(query url.Values, body string) (Request, error) {
 	return r, nil
 }
 
-// merge returns the one value of each parameter.
+// merge joins the parameters of the query and of the body. It refuses a parameter with two different values.
 func merge(query url.Values, body string) (map[string]string, error) {
 	form, err := url.ParseQuery(body)
 	if err != nil {
@@ -103,6 +103,7 @@ func merge(query url.Values, body string) (map[string]string, error) {
 	return given, nil
 }
 
+// set validates one parameter and stores it in r. A parameter that the action takes but Request lacks is ignored.
 func (r *Request) set(name, value string) error {
 	switch {
 	// Nothing to set: the action itself, a part of the signature, or an empty list.

@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// ContentType is that of all documents.
+// ContentType is the content type of all responses.
 const ContentType = "text/xml"
 
 func newDocument(root string) s3xml.Writer {
@@ -29,7 +29,7 @@ func response(action Action, requestID string, result func(*s3xml.Writer)) []byt
 	return w
 }
 
-// arnOf returns what policies call a key, and each of its credentials.
+// arnOf returns the ARN by which policies name a key. The key's temporary credentials have the same ARN.
 func arnOf(key string) string { return "arn:aws:iam:::user/" + key }
 
 func userID(key, session string) string {
