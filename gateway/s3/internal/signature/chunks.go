@@ -21,8 +21,8 @@ const (
 
 var errMalformedTrailer = s3err.New(http.StatusBadRequest, "MalformedTrailerError", "The request contained trailing data that was not well-formed or did not conform to our published schema.")
 
-// ChunkReader decodes aws-chunked. It passes bytes on before the signature of their chunk is
-// verified, so they count only once it has returned io.EOF.
+// ChunkReader decodes aws-chunked. It returns bytes before the signature of their chunk is verified, so the caller may
+// trust them only after Read has returned io.EOF.
 type ChunkReader struct {
 	raw     *bufio.Reader
 	kind    string       // x-amz-content-sha256
@@ -36,6 +36,7 @@ type ChunkReader struct {
 	end       error  // what has ended the reading; io.EOF for success
 }
 
+// NewChunkReader decodes the body r. trailer is the name of the trailing header that the request announces, or "".
 func NewChunkReader(r io.Reader, p Payload, trailer string) *ChunkReader {
 	return &ChunkReader{raw: bufio.NewReader(r), kind: p.Hash, signer: p.signer, hash: sha256.New(), trailer: trailer}
 }
@@ -51,7 +52,8 @@ func (r *ChunkReader) Read(p []byte) (n int, _ error) {
 	if r.signer != nil {
 		r.hash.Write(p[:n])
 	}
-	if r.left -= int64(n); err != nil {
+	r.left -= int64(n)
+	if err != nil {
 		r.end = cutShort(err)
 	} else if r.left == 0 {
 		r.end = r.endChunk()
@@ -68,6 +70,7 @@ func cutShort(err error) error {
 	return err
 }
 
+// line reads a line, and returns it without its CRLF.
 func (r *ChunkReader) line() (string, error) {
 	line, err := r.raw.ReadSlice('\n')
 	text, whole := strings.CutSuffix(string(line), "\r\n")
@@ -77,14 +80,16 @@ func (r *ChunkReader) line() (string, error) {
 	return text, nil
 }
 
-// beginChunk reads what stands before the data. After the last chunk it returns io.EOF.
+// beginChunk reads the line with a chunk's size and signature. For the last chunk, which is empty, it also reads the
+// trailer, and returns io.EOF.
 func (r *ChunkReader) beginChunk() error {
 	digits, err := r.line()
 	if err != nil {
 		return err
 	}
 	if r.kind != unsignedChunks {
-		if digits, r.signature, _ = strings.Cut(digits, ";chunk-signature="); len(r.signature) != signatureLength {
+		digits, r.signature, _ = strings.Cut(digits, ";chunk-signature=")
+		if len(r.signature) != signatureLength {
 			return s3err.ErrIncompleteBody
 		}
 	}
@@ -99,6 +104,7 @@ func (r *ChunkReader) beginChunk() error {
 	return nil
 }
 
+// endChunk reads the CRLF after a chunk's data, and verifies the chunk.
 func (r *ChunkReader) endChunk() error {
 	if rest, err := r.line(); err != nil || rest != "" {
 		return cutShort(err)
@@ -114,43 +120,64 @@ func (r *ChunkReader) verifyChunk() error {
 	return r.signer.verifyChunk(r.hash.Sum(nil), r.signature)
 }
 
-// readTrailer reads all that follows the last chunk. Clients differ in their line ends and empty lines there.
+// readTrailer reads all that follows the last chunk: the trailing header, if one was announced, and its signature.
+// It sets r.Value, and verifies the last chunk and the trailer.
 func (r *ChunkReader) readTrailer() error {
-	rest, err := io.ReadAll(io.LimitReader(r.raw, maxTrailer+1))
-	switch text := string(rest); {
-	case err != nil:
+	lines, err := r.trailerLines()
+	if err != nil {
 		return err
-	case len(text) > maxTrailer:
-		return errMalformedTrailer
-	// It must end in an empty line, and have no carriage return without a line feed.
-	case text != "\r\n" && !strings.HasSuffix(text, "\n\r\n"), strings.Count(text, "\r") != strings.Count(text, "\r\n"):
-		return s3err.ErrIncompleteBody
 	}
-	lines := strings.FieldsFunc(string(rest), func(r rune) bool { return r == '\r' || r == '\n' })
 	var signature string
-	if r.kind == signedChunksTrailer {
+	if r.kind == signedChunksTrailer { // the last line is the signature
 		if len(lines) == 0 {
 			return s3err.ErrIncompleteBody
 		}
-		last, named := strings.CutPrefix(lines[len(lines)-1], "x-amz-trailer-signature:")
-		if signature, lines = strings.TrimSpace(last), lines[:len(lines)-1]; !named || len(signature) != signatureLength {
+		value, found := strings.CutPrefix(lines[len(lines)-1], "x-amz-trailer-signature:")
+		signature = strings.TrimSpace(value)
+		if !found || len(signature) != signatureLength {
 			return s3err.ErrIncompleteBody
 		}
+		lines = lines[:len(lines)-1]
 	}
-	var signed string
+	var canonical string // the trailing header as it is signed
 	switch {
-	case len(lines) == 0 && r.trailer == "": // no trailer was announced, and none has come
-	case len(lines) != 1 || r.trailer == "" || r.kind == signedChunks:
+	case r.trailer == "" && len(lines) == 0: // no trailer was announced, and none has come
+	case r.trailer == "", r.kind == signedChunks: // no trailer is allowed
+		return errMalformedTrailer
+	case len(lines) != 1:
 		return errMalformedTrailer
 	default:
 		name, value, _ := strings.Cut(lines[0], ":")
-		if r.Value = strings.TrimSpace(value); !strings.EqualFold(name, r.trailer) {
+		r.Value = strings.TrimSpace(value)
+		if !strings.EqualFold(name, r.trailer) {
 			return errMalformedTrailer
 		}
-		signed = strings.ToLower(name) + ":" + r.Value + "\n"
+		canonical = strings.ToLower(name) + ":" + r.Value + "\n"
 	}
-	if err := r.verifyChunk(); err != nil || r.signer == nil || r.kind != signedChunksTrailer {
+	if err := r.verifyChunk(); err != nil { // the last chunk, which is empty
 		return err
 	}
-	return r.signer.verifyTrailer(signed, signature)
+	if r.signer == nil || r.kind != signedChunksTrailer {
+		return nil
+	}
+	return r.signer.verifyTrailer(canonical, signature)
+}
+
+// trailerLines reads the rest of the body, and returns the lines that are not empty. Clients differ there in their
+// line ends and in the number of empty lines.
+func (r *ChunkReader) trailerLines() ([]string, error) {
+	rest, err := io.ReadAll(io.LimitReader(r.raw, maxTrailer+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(rest) > maxTrailer {
+		return nil, errMalformedTrailer
+	}
+	text := string(rest)
+	endsInEmptyLine := text == "\r\n" || strings.HasSuffix(text, "\n\r\n")
+	hasLoneCR := strings.Count(text, "\r") != strings.Count(text, "\r\n")
+	if !endsInEmptyLine || hasLoneCR {
+		return nil, s3err.ErrIncompleteBody
+	}
+	return strings.FieldsFunc(text, func(c rune) bool { return c == '\r' || c == '\n' }), nil
 }

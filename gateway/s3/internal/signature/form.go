@@ -1,7 +1,6 @@
 package signature
 
 import (
-	"cmp"
 	"errors"
 	"io"
 	"mime"
@@ -30,10 +29,11 @@ var (
 	errLongForm      = s3err.New(http.StatusBadRequest, "MaxPostPreDataLengthExceededError", "Your POST request fields preceding the upload file were too large.").With("MaxPostPreDataLengthBytes", maxFormFields)
 )
 
-// formError names why a form cannot be read.
+// formError converts an error of reading a form to the error for the client. It returns nil for nil.
 func formError(err error) error {
-	switch _, plain := errors.AsType[s3err.Error](err); {
-	case err == nil, plain, dfs.CodeOf(err) == dfs.OverLimit:
+	_, isS3Error := errors.AsType[s3err.Error](err)
+	switch {
+	case err == nil, isS3Error, dfs.CodeOf(err) == dfs.OverLimit:
 		return err
 	case dfs.CodeOf(err) == dfs.TooLarge:
 		return errLongForm
@@ -49,7 +49,8 @@ func ReadForm(body io.Reader, contentType string) (*Form, error) {
 	}
 	f := &Form{Fields: make(map[string]string), Most: s3meta.MaxPut}
 	parts := multipart.NewReader(body, parameters["boundary"])
-	for left := maxFormFields; ; {
+	left := maxFormFields // bytes that further fields may have
+	for {
 		part, err := parts.NextRawPart()
 		if err == io.EOF {
 			return nil, s3err.InvalidArgument("POST requires exactly one file upload per request.", "file", "0")
@@ -59,16 +60,15 @@ func ReadForm(body io.Reader, contentType string) (*Form, error) {
 		name := strings.ToLower(part.FormName())
 		if name == "file" {
 			if key, ok := f.Fields["key"]; ok {
-				sent := part.FileName()
-				sent = sent[strings.LastIndexByte(sent, '\\')+1:]              // some browsers send the whole path
-				f.Fields["key"] = strings.Replace(key, "${filename}", sent, 4) // bounds its length
+				f.Fields["key"] = expandFilename(key, part.FileName())
 			}
 			f.File = formFile{part}
 			return f, nil
 		}
 		value, err := io.ReadAll(io.LimitReader(part, int64(left)+1))
 		earlier, twice := f.Fields[name]
-		switch left -= len(name) + len(value); {
+		left -= len(name) + len(value)
+		switch {
 		case err != nil:
 			return nil, formError(err)
 		case !s3meta.IsToken(name):
@@ -85,7 +85,15 @@ func ReadForm(body io.Reader, contentType string) (*Form, error) {
 	}
 }
 
-// formFile ends with io.EOF only at a boundary.
+// expandFilename puts the name of the uploaded file in place of ${filename} in a key.
+func expandFilename(key, filename string) string {
+	const maxReplacements = 4                                  // bounds the length of the key
+	base := filename[strings.LastIndexByte(filename, '\\')+1:] // some browsers send the whole Windows path
+	return strings.Replace(key, "${filename}", base, maxReplacements)
+}
+
+// formFile reads the file of a form, and converts errors with formError. A body that breaks off before the boundary
+// is such an error, and never io.EOF.
 type formFile struct{ part io.Reader }
 
 func (f formFile) Read(p []byte) (int, error) {
@@ -96,14 +104,16 @@ func (f formFile) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// require returns the values of fields.
+// require returns the values of the named fields, in order. It fails if a field is missing, or if "key" is empty.
 func (f *Form) require(names ...string) ([]string, error) {
 	values := make([]string, len(names))
 	for i, name := range names {
-		var ok bool
-		if values[i], ok = f.Fields[strings.ToLower(name)]; !ok || name == "key" && values[i] == "" {
+		value, ok := f.Fields[strings.ToLower(name)]
+		emptyKey := name == "key" && value == ""
+		if !ok || emptyKey {
 			return nil, s3err.InvalidArgument("Bucket POST must contain a field named '"+name+"'.  If it is specified, please check the order of the fields.", name, "")
 		}
+		values[i] = value
 	}
 	return values, nil
 }
@@ -124,7 +134,7 @@ func (r *Request) VerifyForm(f *Form) (err error) {
 		if name == "acl" {
 			name = "x-amz-acl"
 		}
-		if value != "" || strings.HasPrefix(name, s3meta.UserPrefix) {
+		if value != "" || strings.HasPrefix(name, s3meta.UserPrefix) { // an empty field counts only as user metadata
 			r.Header.Set(name, value)
 		}
 	}
@@ -150,10 +160,14 @@ func (r *Request) VerifyForm(f *Form) (err error) {
 
 func (r *Request) verifyFormV2(f *Form) error {
 	v, err := f.require("AWSAccessKeyId", "policy", "Signature")
-	if err != nil || r.gateway.Keyless() {
+	if err != nil {
 		return err
 	}
-	return r.verifyV2(v[0], v[2], v[1])
+	if r.gateway.Keyless() {
+		return nil
+	}
+	accessKey, policy, signature := v[0], v[1], v[2]
+	return r.verifyV2(accessKey, signature, policy)
 }
 
 func (r *Request) verifyFormV4(f *Form) error {
@@ -164,19 +178,25 @@ func (r *Request) verifyFormV4(f *Form) error {
 	policy, algorithm, credential, stamp, signature := v[0], v[1], v[2], v[3], v[4]
 	var s signatureV4
 	mistake := s.parseCredential(credential, r.service())
-	switch _, err := time.Parse(stampLayout, stamp); {
+	if mistake == "" {
+		mistake = r.regionMistake(s.region)
+	}
+	_, stampErr := time.Parse(stampLayout, stamp)
+	switch {
 	case algorithm != scheme:
 		return s3err.InvalidArgument("Only AWS4-HMAC-SHA256 is supported", "X-Amz-Algorithm", algorithm)
-	case err != nil:
+	case stampErr != nil:
 		return s3err.InvalidArgument("X-Amz-Date must be formated via ISO8601 Long format", "X-Amz-Date", stamp)
-	case mistake != "" || r.regionMistake(s.region) != "":
-		return s3err.InvalidArgument(cmp.Or(mistake, r.regionMistake(s.region)), "x-amz-credential", credential)
+	case mistake != "":
+		return s3err.InvalidArgument(mistake, "x-amz-credential", credential)
 	case r.gateway.Keyless():
 		return nil
 	}
-	signed, err := r.identify(s.accessKey, func(secret string) bool { return signs(r.signingKey(secret, s.scope), policy, signature) })
-	if err != nil || signed {
-		return err
+	signed, err := r.identify(s.accessKey, func(secret string) bool {
+		return signs(r.signingKey(secret, s.scope), policy, signature)
+	})
+	if err == nil && !signed {
+		return mismatch(s.accessKey, policy, signature)
 	}
-	return mismatch(s.accessKey, policy, signature)
+	return err
 }

@@ -2,7 +2,6 @@ package signature
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -28,7 +27,7 @@ type formPolicy struct {
 type formCondition struct {
 	field, value string // the field in lower case
 	prefix       bool   // starts-with; else eq
-	text         string // for the error
+	text         string // the condition as an error quotes it
 }
 
 var (
@@ -44,6 +43,7 @@ func conditionFailed(text string) s3err.Error {
 	return s3err.AccessDenied("Invalid according to Policy: Policy Condition failed: " + text)
 }
 
+// parseFormPolicy parses the field "policy", which is JSON in base64, with or without padding.
 func parseFormPolicy(encoded string) (*formPolicy, error) {
 	text, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(strings.TrimSpace(encoded), "="))
 	var document map[string]json.RawMessage
@@ -98,22 +98,23 @@ func parseFormPolicy(encoded string) (*formPolicy, error) {
 	return p, nil
 }
 
-// addPair takes a condition like {"acl": "private"}.
+// addPair adds a condition like {"acl": "private"}.
 func (p *formPolicy) addPair(pair map[string]any) error {
 	if len(pair) != 1 {
 		return invalidPolicy("Invalid Simple-Condition: Simple-Conditions must have exactly one property specified.")
 	}
 	for name, value := range pair {
-		text, ok := value.(string)
+		wanted, ok := value.(string)
 		if !ok {
 			return invalidPolicy("Invalid Simple-Condition: value must be a string.")
 		}
-		p.conditions = append(p.conditions, formCondition{field: strings.ToLower(name), value: text, text: fmt.Sprintf(`["eq", "$%s", "%s"]`, name, text)})
+		text := fmt.Sprintf(`["eq", "$%s", "%s"]`, name, wanted)
+		p.conditions = append(p.conditions, formCondition{field: strings.ToLower(name), value: wanted, text: text})
 	}
 	return nil
 }
 
-// addList takes a condition like ["starts-with", "$key", "user/"].
+// addList adds a condition like ["starts-with", "$key", "user/"], whose JSON is text.
 func (p *formPolicy) addList(list []any, text string) error {
 	if len(list) == 0 {
 		return invalidPolicy("Invalid Condition: missing operation identifier.")
@@ -134,9 +135,9 @@ func (p *formPolicy) addList(list []any, text string) error {
 	case len(words) != 3:
 		return invalidPolicy("Invalid " + words[0] + ": wrong number of arguments.")
 	case operator == "content-length-range":
-		least, bad := strconv.ParseUint(words[1], 10, 63)
-		most, worse := strconv.ParseUint(words[2], 10, 63)
-		if cmp.Or(bad, worse) != nil {
+		least, leastErr := strconv.ParseUint(words[1], 10, 63)
+		most, mostErr := strconv.ParseUint(words[2], 10, 63)
+		if leastErr != nil || mostErr != nil {
 			return errPolicyJSON
 		}
 		p.least, p.most = max(p.least, int64(least)), min(p.most, int64(most))
@@ -146,7 +147,9 @@ func (p *formPolicy) addList(list []any, text string) error {
 	if !ok {
 		return conditionFailed(text)
 	}
-	p.conditions = append(p.conditions, formCondition{strings.ToLower(field), words[2], operator == "starts-with", text})
+	p.conditions = append(p.conditions, formCondition{
+		field: strings.ToLower(field), value: words[2], prefix: operator == "starts-with", text: text,
+	})
 	return nil
 }
 
@@ -161,12 +164,14 @@ func (p *formPolicy) apply(f *Form, bucket string, now time.Time) error {
 	// The policy and the signature's own fields need no condition.
 	covered := map[string]bool{"policy": true, "signature": true, "awsaccesskeyid": true, "x-amz-signature": true}
 	for _, condition := range p.conditions {
-		if covered[condition.field] = true; !condition.holds(fields[condition.field]) {
+		covered[condition.field] = true
+		if !condition.holds(fields[condition.field]) {
 			return conditionFailed(condition.text)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		harmless := strings.HasPrefix(name, "x-ignore-") || strings.HasPrefix(name, "x-amz-checksum-") // the signer cannot know a checksum
+		// A checksum needs no condition either, since the signer of the policy cannot know it.
+		harmless := strings.HasPrefix(name, "x-ignore-") || strings.HasPrefix(name, "x-amz-checksum-")
 		if !covered[name] && !harmless {
 			return s3err.AccessDenied("Invalid according to Policy: Extra input fields: " + name)
 		}
@@ -179,8 +184,13 @@ func (c formCondition) holds(value string) bool {
 	switch {
 	case !c.prefix:
 		return value == c.value
-	case c.field == "content-type": // a browser takes the last of a list
-		return !slices.ContainsFunc(strings.Split(value, ","), func(one string) bool { return !strings.HasPrefix(strings.TrimSpace(one), c.value) })
+	case c.field == "content-type": // every type of a list must match, because a browser uses the last one
+		for mediaType := range strings.SplitSeq(value, ",") {
+			if !strings.HasPrefix(strings.TrimSpace(mediaType), c.value) {
+				return false
+			}
+		}
+		return true
 	}
 	return strings.HasPrefix(value, c.value)
 }

@@ -61,10 +61,11 @@ func (r *Request) verifyQueryV2() error {
 	if r.gateway.Keyless() {
 		return nil
 	}
-	return r.verifyV2(accessKey, strings.ReplaceAll(signature, " ", "+"), r.stringsToSignV2(expires)...) // not every client escapes a plus
+	signature = strings.ReplaceAll(signature, " ", "+") // a plus that the client did not escape was decoded as a space
+	return r.verifyV2(accessKey, signature, r.stringsToSignV2(expires)...)
 }
 
-// verifyV2 sets the identity if the signature is that of one of the texts.
+// verifyV2 checks that the signature is that of one of the texts, and then sets r.AccessKey and r.Signer.
 func (r *Request) verifyV2(accessKey, signature string, texts ...string) error {
 	signed, err := r.identify(accessKey, func(secret string) bool {
 		return slices.ContainsFunc(texts, func(text string) bool {
@@ -73,16 +74,41 @@ func (r *Request) verifyV2(accessKey, signature string, texts ...string) error {
 			return hmac.Equal([]byte(signature), base64.StdEncoding.AppendEncode(nil, mac.Sum(nil)))
 		})
 	})
-	if err != nil || signed {
-		return err
+	if err == nil && !signed {
+		return mismatch(accessKey, texts[0], signature)
 	}
-	return mismatch(accessKey, texts[0], signature)
+	return err
 }
 
 // stringsToSignV2 returns the variants of the string to sign that clients compute for this request, the standard
 // one first. Every variant includes the subresource.
 func (r *Request) stringsToSignV2(date string) []string {
-	head := r.HTTP.Method + "\n" + r.Header.Get("Content-Md5") + "\n" + r.Header.Get("Content-Type") + "\n" + date + "\n"
+	path, _, _ := strings.Cut(r.HTTP.RequestURI, "?") // as it was sent
+	if !strings.HasPrefix(path, "/") {                // the request line has a whole URL
+		path = r.HTTP.URL.EscapedPath()
+	}
+	resource := cmp.Or(path, "/")
+	if r.HostStyle {
+		resource = "/" + r.Bucket + resource
+	}
+	beforeQuery := r.signedHeadersV2(date) + resource
+	query := r.signedQueryV2()
+
+	texts := []string{beforeQuery + query}
+	if r.OnBucket && !strings.HasSuffix(path, "/") { // some clients sign the path of a bucket with a final slash
+		texts = append(texts, beforeQuery+"/"+query)
+	}
+	// botocore 1.29, as in Debian 12, signs the parameter that selects the operation as a part of the path.
+	if r.Subresource != "" {
+		texts = append(texts, beforeQuery+"?"+r.Subresource+query)
+	} else if r.Query.Get("list-type") == "2" {
+		texts = append(texts, beforeQuery+"?list-type=2"+query)
+	}
+	return texts
+}
+
+// signedHeadersV2 returns the lines of the string to sign that have the method and the headers.
+func (r *Request) signedHeadersV2(date string) string {
 	var amz []field
 	for name, values := range r.Header {
 		if strings.HasPrefix(name, "X-Amz-") {
@@ -91,43 +117,34 @@ func (r *Request) stringsToSignV2(date string) []string {
 	}
 	slices.SortFunc(amz, func(a, b field) int { return strings.Compare(a.name, b.name) })
 	var text strings.Builder
-	text.WriteString(head)
+	text.WriteString(r.HTTP.Method + "\n" + r.Header.Get("Content-Md5") + "\n" +
+		r.Header.Get("Content-Type") + "\n" + date + "\n")
 	for _, h := range amz {
 		text.WriteString(h.name + ":" + escapeLines.Replace(h.value) + "\n")
 	}
-	if r.HostStyle {
-		text.WriteString("/" + r.Bucket)
-	}
-	path, _, _ := strings.Cut(r.HTTP.RequestURI, "?") // as it was sent
-	if !strings.HasPrefix(path, "/") {
-		path = r.HTTP.URL.EscapedPath()
-	}
-	text.WriteString(cmp.Or(path, "/"))
+	return text.String()
+}
+
+// signedQueryV2 returns the signed part of the query with its "?", or "" if no parameter is signed.
+func (r *Request) signedQueryV2() string {
 	var parameters []string
 	for _, name := range slices.Sorted(maps.Keys(r.Query)) {
-		switch value := r.Query.Get(name); {
-		case (name == "" || name != r.Subresource) && !slices.Contains(SignedByV2, name): // not signed
-		case value == "":
+		isSubresource := r.Subresource != "" && name == r.Subresource
+		if !isSubresource && !slices.Contains(SignedByV2, name) {
+			continue
+		}
+		if value := r.Query.Get(name); value == "" {
 			parameters = append(parameters, name)
-		default:
+		} else {
 			parameters = append(parameters, name+"="+value)
 		}
 	}
-	query := ""
-	if len(parameters) > 0 {
-		query = "?" + strings.Join(parameters, "&")
+	if len(parameters) == 0 {
+		return ""
 	}
-	texts := []string{text.String() + query}
-	if r.OnBucket && !strings.HasSuffix(path, "/") {
-		texts = append(texts, text.String()+"/"+query)
-	}
-	if r.Subresource != "" { // botocore 1.29, as in Debian 12, takes this into the path
-		texts = append(texts, text.String()+"?"+r.Subresource+query)
-	} else if r.Query.Get("list-type") == "2" {
-		texts = append(texts, text.String()+"?list-type=2"+query)
-	}
-	return texts
+	return "?" + strings.Join(parameters, "&")
 }
 
-// escapeLines keeps a parameter with a line feed from standing in for two headers.
+// escapeLines escapes line feeds, which a header that came from a query parameter can contain. Such a value would
+// otherwise give the same string to sign as two headers.
 var escapeLines = strings.NewReplacer("\n", "%0A")

@@ -48,15 +48,17 @@ func (s *signatureV4) parseCredential(text, service string) (mistake string) {
 		}
 		s.accessKey, parts[i] = rest, part
 	}
-	s.day, s.region, s.scope = parts[0], parts[1], text[len(s.accessKey)+1:]
+	day, region, signedService, terminal := parts[0], parts[1], parts[2], parts[3]
+	s.day, s.region = day, region
+	s.scope = text[len(s.accessKey)+1:]
 	_, badDay := time.Parse(dayLayout, s.day)
 	switch {
-	case badDay != nil && strings.Contains(s.accessKey, "/"):
+	case badDay != nil && strings.Contains(s.accessKey, "/"): // probably too many parts, and not a wrong day
 		return malformedCredential
-	case parts[2] != service:
-		return fmt.Sprintf(`incorrect service %q. This endpoint belongs to %q.`, parts[2], service)
-	case parts[3] != "aws4_request":
-		return fmt.Sprintf(`incorrect terminal %q. This endpoint uses "aws4_request".`, parts[3])
+	case signedService != service:
+		return fmt.Sprintf(`incorrect service %q. This endpoint belongs to %q.`, signedService, service)
+	case terminal != "aws4_request":
+		return fmt.Sprintf(`incorrect terminal %q. This endpoint uses "aws4_request".`, terminal)
 	case badDay != nil:
 		return fmt.Sprintf(`incorrect date format %q. This date in the credential must be in the format "yyyyMMdd".`, s.day)
 	}
@@ -67,11 +69,12 @@ const malformedCredential = `the Credential is mal-formed; expecting "<YOUR-AKID
 
 // regionMistake returns what is wrong with the region of a signature, or "".
 func (r *Request) regionMistake(region string) string {
-	anyWillDo := r.region == "" || r.gateway.Keyless() || r.stsBody != ""
+	unchecked := r.region == "" || r.gateway.Keyless() || r.isSTS()
 	if len(region) > maxRegion {
 		return fmt.Sprintf("a region has at most %d characters", maxRegion)
 	}
-	if anyWillDo || region == r.region || region == DefaultRegion && r.AnyRegion {
+	defaultAllowed := region == DefaultRegion && r.AnyRegion
+	if unchecked || region == r.region || defaultAllowed {
 		return ""
 	}
 	return fmt.Sprintf("the region %q is wrong; expecting %q", region, r.region)
@@ -104,13 +107,12 @@ func parseAuthorization(text, service string) (s signatureV4, _ error) {
 			s.value = value
 		}
 	}
-	// Find the first component that is empty.
-	switch "" {
-	case credential:
+	switch {
+	case credential == "":
 		return s, malformedHeader("missing Credential.")
-	case s.headers:
+	case s.headers == "":
 		return s, malformedHeader("missing SignedHeaders.")
-	case s.value:
+	case s.value == "":
 		return s, malformedHeader("missing Signature.")
 	}
 	if mistake := s.parseCredential(credential, service); mistake != "" {
@@ -119,6 +121,7 @@ func parseAuthorization(text, service string) (s signatureV4, _ error) {
 	return s, nil
 }
 
+// verifyHeaderV4 verifies an Authorization header. For a body with signed chunks, it also sets r.Payload.signer.
 func (r *Request) verifyHeaderV4(authorization string) error {
 	s, err := parseAuthorization(authorization, r.service())
 	if err != nil {
@@ -129,13 +132,13 @@ func (r *Request) verifyHeaderV4(authorization string) error {
 		return err
 	}
 	if mistake := r.regionMistake(s.region); mistake != "" {
-		region := r.region
-		return malformedHeader(mistake).With("Region", region).WithHeader("X-Amz-Bucket-Region", region)
+		return malformedHeader(mistake).With("Region", r.region).WithHeader("X-Amz-Bucket-Region", r.region)
 	}
-	if s.stamp = at.UTC().Format(stampLayout); s.stamp[:len(dayLayout)] != s.day {
+	s.stamp = at.UTC().Format(stampLayout)
+	if s.stamp[:len(dayLayout)] != s.day {
 		return malformedHeader("Invalid credential date. Date is not the same as X-Amz-Date.")
 	}
-	hash := cmp.Or(r.stsBody, r.Header.Get("X-Amz-Content-Sha256"))
+	hash := cmp.Or(r.stsBodyHash, r.Header.Get("X-Amz-Content-Sha256"))
 	if hash == "" {
 		if r.HTTP.ContentLength != 0 {
 			return s3err.InvalidRequest("Missing required header for this request: x-amz-content-sha256")
@@ -146,7 +149,7 @@ func (r *Request) verifyHeaderV4(authorization string) error {
 		return err
 	}
 	key, err := r.verifyV4(&s, hash)
-	if err == nil && strings.HasPrefix(hash, signedChunks) {
+	if err == nil && strings.HasPrefix(hash, signedChunks) { // with or without a trailer
 		r.Payload.signer = &chunkSigner{key: key, context: s.stamp + "\n" + s.scope + "\n", previous: s.value}
 	}
 	return err
@@ -160,11 +163,12 @@ func badQuery(message string) s3err.Error {
 	return s3err.New(http.StatusBadRequest, "AuthorizationQueryParametersError", message)
 }
 
+// verifyQueryV4 verifies a presigned URL.
 func (r *Request) verifyQueryV4() error {
 	get := r.Query.Get
 	s := signatureV4{stamp: get("X-Amz-Date"), headers: get("X-Amz-SignedHeaders"), value: get("X-Amz-Signature")}
 	switch algorithm := get("X-Amz-Algorithm"); {
-	case algorithm == "AWS4-ECDSA-P256-SHA256":
+	case algorithm == "AWS4-ECDSA-P256-SHA256": // Version 4A: the next message names it, but it is not implemented
 		return badQuery(`X-Amz-Algorithm only supports "AWS4-HMAC-SHA256"`)
 	case algorithm != scheme && algorithm != "":
 		return badQuery(`X-Amz-Algorithm only supports "AWS4-HMAC-SHA256 and AWS4-ECDSA-P256-SHA256"`)
@@ -172,7 +176,10 @@ func (r *Request) verifyQueryV4() error {
 		return badQuery("Query-string authentication version 4 requires the X-Amz-Algorithm, X-Amz-Credential, X-Amz-Signature, X-Amz-Date, X-Amz-SignedHeaders, and X-Amz-Expires parameters.")
 	}
 	mistake := s.parseCredential(get("X-Amz-Credential"), r.service())
-	if mistake = cmp.Or(mistake, r.regionMistake(s.region)); mistake != "" {
+	if mistake == "" {
+		mistake = r.regionMistake(s.region)
+	}
+	if mistake != "" {
 		return badQuery("Error parsing the X-Amz-Credential parameter; " + mistake)
 	}
 	// From adoptParameters on, the URL's x-amz- parameters count as headers.
@@ -183,21 +190,24 @@ func (r *Request) verifyQueryV4() error {
 	if r.gateway.Keyless() {
 		return nil
 	}
-	hashes := []string{unsignedPayload} // some presigners sign the hash that they are given, others never do
+	// Some presigners sign the hash of the payload if they are given one. Others always sign UNSIGNED-PAYLOAD.
+	hashes := []string{unsignedPayload}
 	if hash := r.Header.Get("X-Amz-Content-Sha256"); hash != "" && hash != unsignedPayload {
 		hashes = append(hashes, hash)
 	}
-	if r.stsBody != "" {
-		hashes = []string{r.stsBody}
+	if r.isSTS() {
+		hashes = []string{r.stsBodyHash}
 	}
 	_, err := r.verifyV4(&s, hashes...)
 	return err
 }
 
+// checkLifetime refuses a presigned URL outside its time of validity. expires is the value of X-Amz-Expires.
 func (s *signatureV4) checkLifetime(expires string) error {
 	at, badDate := time.Parse(stampLayout, s.stamp)
 	seconds, badNumber := strconv.ParseInt(expires, 10, 64)
-	switch end := at.Add(time.Duration(seconds) * time.Second); {
+	end := at.Add(time.Duration(seconds) * time.Second)
+	switch {
 	case badDate != nil:
 		return badQuery(`X-Amz-Date must be in the ISO8601 Long Format "yyyyMMdd'T'HHmmss'Z'"`)
 	case s.stamp[:len(dayLayout)] != s.day:
@@ -216,17 +226,21 @@ func (s *signatureV4) checkLifetime(expires string) error {
 	return nil
 }
 
-// verifyV4 sets the identity if the request is signed with one of the hashes of its payload, and
-// returns the signing key.
+// verifyV4 checks the signature, which may cover any one of the given hashes of the payload. If it is right, verifyV4
+// sets r.AccessKey and r.Signer, and returns the signing key.
 func (r *Request) verifyV4(s *signatureV4, hashes ...string) (key []byte, _ error) {
-	forms := r.signedForms(hashes)
-	unsigned := checkAllSigned(r.HTTP.Header, s.headers) // an error if a header lacks the signature that it needs
-	texts := make([]string, 0, 4)                        // each is made when it is first needed
+	variants := r.signedVariants(hashes)
+	headersErr := checkAllSigned(r.HTTP.Header, s.headers) // returned after identify, whose errors come first
+	texts := make([]string, 0, 4)                          // the string to sign of each variant, made on first use
 	signed, err := r.identify(s.accessKey, func(secret string) bool {
 		key = r.signingKey(secret, s.scope)
-		for i := 0; unsigned == nil && i < len(forms); i++ {
+		if headersErr != nil {
+			return false
+		}
+		for i, variant := range variants {
 			if i == len(texts) {
-				texts = append(texts, s.stringToSign(r.canonicalRequest(make([]byte, 0, 1<<10), forms[i], s.headers)))
+				canonical := r.appendCanonicalRequest(make([]byte, 0, 1<<10), variant, s.headers)
+				texts = append(texts, s.stringToSign(canonical))
 			}
 			if signs(key, texts[i], s.value) {
 				return true
@@ -234,17 +248,22 @@ func (r *Request) verifyV4(s *signatureV4, hashes ...string) (key []byte, _ erro
 		}
 		return false
 	})
-	if err := cmp.Or(err, unsigned); err != nil || signed {
+	if err := cmp.Or(err, headersErr); err != nil {
 		return key, err
 	}
-	canonical := r.canonicalRequest(nil, forms[0], s.headers)
-	return nil, mismatch(s.accessKey, s.stringToSign(canonical), s.value).With("CanonicalRequest", string(canonical)).With("CanonicalRequestBytes", fmt.Sprintf("% x", canonical))
+	if signed {
+		return key, nil
+	}
+	canonical := r.appendCanonicalRequest(nil, variants[0], s.headers)
+	return nil, mismatch(s.accessKey, s.stringToSign(canonical), s.value).
+		With("CanonicalRequest", string(canonical)).With("CanonicalRequestBytes", fmt.Sprintf("% x", canonical))
 }
 
-// signedForm is one way in which a client may have written a request. All mean the same.
-type signedForm struct{ host, path, hash string }
+// signedVariant is one way in which a client may have written a request when it signed it. All mean the same.
+type signedVariant struct{ host, path, hash string }
 
-func (r *Request) signedForms(hashes []string) []signedForm {
+// signedVariants returns all variants of the request, the standard one first.
+func (r *Request) signedVariants(hashes []string) []signedVariant {
 	// Some clients sign the path as they have escaped it.
 	paths := slices.Compact([]string{EscapePath(cmp.Or(r.HTTP.URL.Path, "/")), r.HTTP.URL.EscapedPath()})
 	// Many proxies leave the port out of X-Forwarded-Host, and pass the client's Host on.
@@ -252,15 +271,15 @@ func (r *Request) signedForms(hashes []string) []signedForm {
 	if strings.HasPrefix(r.ReceivedHost, r.HTTP.Host+":") {
 		hosts = append(hosts, r.ReceivedHost)
 	}
-	forms := make([]signedForm, 0, 2)
+	variants := make([]signedVariant, 0, 2)
 	for _, host := range hosts {
 		for _, path := range paths {
 			for _, hash := range hashes {
-				forms = append(forms, signedForm{host, path, hash})
+				variants = append(variants, signedVariant{host, path, hash})
 			}
 		}
 	}
-	return forms
+	return variants
 }
 
 // needsNoSignature tells whether an x-amz- header is checked in another way, or means nothing here. A
@@ -274,7 +293,8 @@ func needsNoSignature(name string) bool {
 func checkAllSigned(header http.Header, signed string) error {
 	names := slices.AppendSeq(make([]string, 0, 16), strings.SplitSeq(strings.ToLower(signed), ";"))
 	listed := len(names)
-	if slices.Sort(names); len(slices.Compact(names)) < listed { // a long header, named again and again, would use up memory
+	slices.Sort(names)
+	if len(slices.Compact(names)) < listed { // repeating a long header in the canonical request would use up memory
 		return malformedHeader("SignedHeaders names a header twice.")
 	}
 	isSigned := func(name string) bool {
@@ -289,14 +309,17 @@ func checkAllSigned(header http.Header, signed string) error {
 			unsigned = append(unsigned, strings.ToLower(name))
 		}
 	}
-	if slices.Sort(unsigned); len(unsigned) > 0 {
+	if len(unsigned) > 0 {
+		slices.Sort(unsigned)
 		return s3err.AccessDenied("There were headers present in the request which were not signed").With("HeadersNotSigned", strings.Join(unsigned, ", "))
 	}
 	return nil
 }
 
-func (r *Request) canonicalRequest(b []byte, form signedForm, signed string) []byte {
-	b = append(append(append(append(b, r.HTTP.Method...), '\n'), form.path...), '\n')
+// appendCanonicalRequest appends the canonical request to b. signed is the list SignedHeaders.
+func (r *Request) appendCanonicalRequest(b []byte, variant signedVariant, signed string) []byte {
+	b = appendLine(b, r.HTTP.Method)
+	b = appendLine(b, variant.path)
 	parameters := make([]field, 0, 8)
 	for name, values := range r.Query {
 		for _, value := range values {
@@ -310,12 +333,13 @@ func (r *Request) canonicalRequest(b []byte, form signedForm, signed string) []b
 		if i > 0 {
 			b = append(b, '&')
 		}
-		b = append(append(append(b, p.name...), '='), p.value...)
+		b = append(append(b, p.name...), '=')
+		b = append(b, p.value...)
 	}
 	b = append(b, '\n')
 	for name := range strings.SplitSeq(signed, ";") {
 		b = append(append(b, name...), ':')
-		for i, value := range signedValues(r.HTTP, form.host, name) {
+		for i, value := range signedValues(r.HTTP, variant.host, name) {
 			if i > 0 {
 				b = append(b, ',')
 			}
@@ -326,11 +350,16 @@ func (r *Request) canonicalRequest(b []byte, form signedForm, signed string) []b
 		}
 		b = append(b, '\n')
 	}
-	return append(append(append(append(b, '\n'), signed...), '\n'), form.hash...)
+	b = append(b, '\n')
+	b = appendLine(b, signed)
+	return append(b, variant.hash...)
 }
 
-// signedValues returns a header by its name in lower case, also if net/http has taken it out. A proxy
-// consumes the headers that say how a body travels; each can have had only one value.
+func appendLine(b []byte, line string) []byte { return append(append(b, line...), '\n') }
+
+// signedValues returns the values that the client has signed for a header, whose name is in lower case. net/http or a
+// proxy may have removed the headers that say how the body travels. Each of those can have had only one value, which
+// is restored here.
 func signedValues(r *http.Request, host, name string) []string {
 	switch {
 	case name == "host":
@@ -342,9 +371,11 @@ func signedValues(r *http.Request, host, name string) []string {
 	case name == "content-length" && r.Header["Content-Length"] == nil && r.ContentLength == 0:
 		return []string{"0"}
 	}
-	key := append(make([]byte, 0, 64), name...) // http.Header.Values would allocate
+	// Capitalize the name as the keys of r.Header are. http.Header.Values would allocate for that.
+	key := append(make([]byte, 0, 64), name...)
 	for i, b := range key {
-		if (i == 0 || key[i-1] == '-') && 'a' <= b && b <= 'z' {
+		startsWord := i == 0 || key[i-1] == '-'
+		if startsWord && 'a' <= b && b <= 'z' {
 			key[i] -= 'a' - 'A'
 		}
 	}
@@ -384,7 +415,7 @@ func (v *Verifier) signingKey(secret, scope string) []byte {
 type chunkSigner struct {
 	key      []byte
 	context  string // the time and the scope
-	previous string
+	previous string // the last signature that was verified; at first, that of the request
 }
 
 func (s *chunkSigner) verifyChunk(hash []byte, signature string) error {

@@ -2,6 +2,7 @@ package signature
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
 	"net/http"
@@ -29,9 +30,10 @@ const (
 // Payload is what a signature says of the body.
 type Payload struct {
 	Hash   string       // x-amz-content-sha256; may be ""
-	signer *chunkSigner // of a signature of version 4
+	signer *chunkSigner // verifies the chunks of the body; nil unless they are signed with Version 4
 }
 
+// Chunked tells whether the body is encoded as aws-chunked.
 func (p Payload) Chunked() bool { return strings.HasPrefix(p.Hash, "STREAMING-") }
 
 var errMissingDate = s3err.AccessDenied("AWS authentication requires a valid Date or x-amz-date header.")
@@ -52,15 +54,16 @@ func NewVerifier(gw *gateway.Gateway, region string) *Verifier {
 	return &Verifier{gw, region, keys}
 }
 
-// Request is what a signature covers.
+// Request is a request to be verified. The caller fills in the first group of fields, and calls Verify or VerifyForm.
 type Request struct {
 	*Verifier
 	HTTP                *http.Request
-	ReceivedHost        string // the header Host, which a proxy's X-Forwarded-Host has replaced in HTTP
+	ReceivedHost        string // the header Host as it came; HTTP.Host may be a proxy's X-Forwarded-Host
 	Query               url.Values
 	Bucket, Subresource string
-	HostStyle, OnBucket bool // the host names the bucket; the URL names a bucket and no key
-	AnyRegion           bool // it may be signed for DefaultRegion, to learn the region
+	HostStyle           bool // the host names the bucket
+	OnBucket            bool // the URL names a bucket and no key
+	AnyRegion           bool // DefaultRegion is accepted too, as the client may not know the region yet
 
 	// Verify and VerifyForm set the rest.
 	Header    http.Header // with the x-amz- parameters of a presigned URL; of a POST form, its fields
@@ -70,18 +73,21 @@ type Request struct {
 
 	AuthType, Algorithm string // as policies name them; "" without a signature
 
-	stsBody string    // the SHA-256 of the body of a request to STS; "" for S3
-	expires time.Time // of the session token; zero without one
+	stsBodyHash string    // the SHA-256 of the body of a request to STS; "" for S3
+	expires     time.Time // of the session token; zero without one
 }
+
+func (r *Request) isSTS() bool { return r.stsBodyHash != "" }
 
 // service returns the name of the service that the request must be signed for.
 func (r *Request) service() string {
-	if r.stsBody != "" {
+	if r.isSTS() {
 		return "sts"
 	}
 	return "s3"
 }
 
+// Values of Request.AuthType.
 const (
 	inHeader = "REST-HEADER"
 	inQuery  = "REST-QUERY-STRING"
@@ -118,7 +124,8 @@ func (r *Request) Verify() (err error) {
 	r.Header = r.HTTP.Header
 	authorization := r.Header.Get("Authorization")
 	switch {
-	case strings.HasPrefix(authorization, "AWS") && IsPresigned(r.Query): // any other is the login at a proxy
+	// A presigned URL may come with an Authorization header of another scheme, which is a login at a proxy.
+	case strings.HasPrefix(authorization, "AWS") && IsPresigned(r.Query):
 		return s3err.InvalidArgument("Only one auth mechanism allowed: a signature in the query string, or the Authorization header.", "Authorization", "")
 	case isPresignedV4(r.Query):
 		r.AuthType, r.Algorithm = inQuery, scheme
@@ -144,10 +151,11 @@ func (r *Request) VerifySTS(bodyHash string) error {
 	if isPresignedV2(r.Query) || strings.HasPrefix(r.HTTP.Header.Get("Authorization"), "AWS ") {
 		return s3err.InvalidRequest("STS needs Signature Version 4.")
 	}
-	r.stsBody = bodyHash
+	r.stsBodyHash = bodyHash
 	return r.Verify()
 }
 
+// checkPayloadHash validates the value of x-amz-content-sha256.
 func checkPayloadHash(hash string) error {
 	switch hash {
 	case "", unsignedPayload, unsignedChunks, signedChunks, signedChunksTrailer:
@@ -155,7 +163,7 @@ func checkPayloadHash(hash string) error {
 	case "STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD", "STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD-TRAILER":
 		return s3err.NotImplemented("Signature Version 4A")
 	}
-	if raw, err := hex.AppendDecode(make([]byte, 0, 32), []byte(hash)); err == nil && len(raw) == 32 {
+	if raw, err := hex.AppendDecode(make([]byte, 0, sha256.Size), []byte(hash)); err == nil && len(raw) == sha256.Size {
 		return nil
 	}
 	return s3err.InvalidArgument("x-amz-content-sha256 must be UNSIGNED-PAYLOAD, STREAMING-UNSIGNED-PAYLOAD-TRAILER, STREAMING-AWS4-HMAC-SHA256-PAYLOAD, STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER, "+
@@ -164,11 +172,12 @@ func checkPayloadHash(hash string) error {
 
 // CheckChunked refuses aws-chunked unless the operation streams and its chunks can be verified.
 func (r *Request) CheckChunked(streams bool) error {
+	signedButUnverifiable := r.Payload.Hash != unsignedChunks && r.Payload.signer == nil
 	switch {
 	case !r.Payload.Chunked(): // a plain body
 	case !streams:
 		return s3err.InvalidRequest("The value of x-amz-content-sha256 header is invalid.")
-	case r.Payload.Hash != unsignedChunks && r.Payload.signer == nil && !r.gateway.Keyless():
+	case signedButUnverifiable && !r.gateway.Keyless():
 		return s3err.InvalidRequest("Signed chunks need Signature Version 4 in the Authorization header.")
 	}
 	return nil
@@ -178,23 +187,23 @@ const (
 	wrongSignature = "The request signature we calculated does not match the signature you provided. Check your key and signing method."
 	useShortSecret = "give it the one that 'dfs admin key show NAME --s3 --short' prints."
 
-	// cutLength is how many characters of a secret MariaDB keeps. They include all that is secret in the
-	// text of a key, so to recognize them helps nobody to guess it.
+	// cutLength is how many characters of a secret MariaDB keeps. It is safe to tell a client that it has
+	// signed with just those: they contain all the secret bits of a key, so they are no easier to guess than the key.
 	cutLength = 128
 )
 
 // errCutSecret has the hint in its message, because MariaDB shows nothing else.
 var errCutSecret = s3err.New(http.StatusForbidden, "SignatureDoesNotMatch", "Your client has cut the secret after 128 characters; "+useShortSecret)
 
-// mismatch shows what was to be signed, which is how authors of clients find their mistake. The
-// message stays Amazon's, since programs compare it.
+// mismatch returns the error for a wrong signature. It shows what was to be signed, which is how authors of clients
+// find their mistake. The message stays Amazon's, since programs compare it.
 func mismatch(accessKey, toSign, given string) s3err.Error {
 	return s3err.New(http.StatusForbidden, "SignatureDoesNotMatch", wrongSignature).
 		With("additionalMessage", "If your client cuts long secrets short, "+useShortSecret).
 		With("AWSAccessKeyId", accessKey).With("StringToSign", toSign).With("SignatureProvided", given).With("StringToSignBytes", fmt.Sprintf("% x", toSign))
 }
 
-// requestTime returns when a request with an Authorization header was signed.
+// requestTime returns when a request with an Authorization header was signed. It refuses a time beyond maxSkew.
 func (r *Request) requestTime() (time.Time, error) {
 	text := cmp.Or(r.Header.Get("X-Amz-Date"), r.Header.Get("Date"))
 	at, err := time.Parse(stampLayout, text)
@@ -225,6 +234,7 @@ func expired(at time.Time) s3err.Error {
 	return s3err.AccessDenied("Request has expired.").With("Expires", at.UTC().Format(time.RFC3339)).With("ServerTime", time.Now().UTC().Format(time.RFC3339))
 }
 
+// IsAmzName tells whether the name of a header or a parameter begins with "x-amz-", in any case.
 func IsAmzName(name string) bool {
 	return len(name) > len("x-amz-") && strings.EqualFold(name[:len("x-amz-")], "x-amz-")
 }
@@ -232,7 +242,7 @@ func IsAmzName(name string) bool {
 // emptyCRC32 is what recent JavaScript SDKs put into each presigned URL, whatever the body will be.
 const emptyCRC32 = "AAAAAA=="
 
-// adoptParameters has the x-amz- parameters of a presigned URL count as headers.
+// adoptParameters replaces r.Header with a copy that also has the x-amz- parameters of a presigned URL.
 func (r *Request) adoptParameters() error {
 	r.Header = r.Header.Clone()
 	for name, values := range r.Query {
@@ -259,20 +269,22 @@ func (r *Request) dropEmptyCRC32() {
 	}
 }
 
-// identify sets r.AccessKey and r.Signer if the function signs accepts one of the secrets of an access key ID, and
+// identify sets r.AccessKey and r.Signer, if the function matches accepts one of the secrets of an access key ID and
 // the session token is right. It returns false and no error if the signature just does not match.
-func (r *Request) identify(accessKey string, signs func(secret string) bool) (bool, error) {
+func (r *Request) identify(accessKey string, matches func(secret string) bool) (bool, error) {
 	token, err := r.sessionToken()
 	if err != nil {
 		return false, err
 	}
-	signer, found, err := r.gateway.FindSigner(accessKey, signs)
+	signer, found, err := r.gateway.FindSigner(accessKey, matches)
 	if dfs.CodeOf(err) == dfs.NotFound {
 		err = s3err.InvalidAccessKey(accessKey)
 	}
 	switch {
 	case !found && err == nil: // no secret matches; see whether the client has cut one short
-		_, cut, err := r.gateway.FindSigner(accessKey, func(secret string) bool { return len(secret) > cutLength && signs(secret[:cutLength]) })
+		_, cut, err := r.gateway.FindSigner(accessKey, func(secret string) bool {
+			return len(secret) > cutLength && matches(secret[:cutLength])
+		})
 		if cut && err == nil {
 			return false, errCutSecret
 		}
@@ -288,4 +300,5 @@ func (r *Request) identify(accessKey string, signs func(secret string) bool) (bo
 	return false, errInvalidToken
 }
 
+// field is a header or a query parameter.
 type field struct{ name, value string }
