@@ -15,55 +15,57 @@ import (
 // attachment is what Open finds out about the directories before it changes
 // anything in them.
 type attachment struct {
-	known  map[*volume]bool  // volumes with an identity.json; the others are new, or not mounted
-	say    []FoundIdentity   // the identities of the known volumes
-	faults map[*volume]error // volumes whose identity could not be read
+	known      map[*volume]bool  // volumes with an identity.json; the others are new, or not mounted
+	identities []FoundIdentity   // the identities of the known volumes
+	faults     map[*volume]error // volumes whose identity could not be read
 }
 
 // attach finds out which directories are this node's, makes the new ones ready,
 // and begins a new incarnation in all that serve. It returns what it has written to
 // identity.json.
 func (set *volumeSet) attach(node dfs.NodeID) (mine Identity, records []VolumeRecord, err error) {
-	found, err := set.lookAt()
+	found, err := set.readIdentities()
 	if err != nil {
 		return mine, nil, err
 	}
-	mine, before := NewIdentity(node), []VolumeRecord(nil)
-	if len(found.say) > 0 {
-		if mine, before, err = AgreeOnIdentity(node, found.say); err != nil {
+	mine = NewIdentity(node)
+	var lastStart []VolumeRecord
+	if len(found.identities) > 0 {
+		if mine, lastStart, err = AgreeOnIdentity(node, found.identities); err != nil {
 			return mine, nil, err
 		}
 	}
-	if err := set.setAside(found, before); err != nil {
+	if err := set.excludeMissing(found, lastStart); err != nil {
 		return mine, nil, err
 	}
 	mine.Role = dfs.RoleDataNode
 	mine.Incarnation++
-	records, err = set.begin(mine, found)
-	set.recordKinds() // tells each disk whether there is a hard disk
+	records, err = set.beginIncarnation(mine, found)
+	set.recordKinds()
 	return mine, records, err
 }
 
-// lookAt locks each directory that has an identity.json, and reads that file. A directory without one is not
-// touched, so that no lock file is left in the mount point of a missing disk.
-func (set *volumeSet) lookAt() (attachment, error) {
+// readIdentities locks each directory that has an identity.json, and reads that file. A directory without one is
+// not touched, so that no lock file is left in the mount point of a missing disk.
+func (set *volumeSet) readIdentities() (attachment, error) {
 	found := attachment{known: make(map[*volume]bool), faults: make(map[*volume]error)}
 	for _, v := range set.volumes() {
 		var doc IdentityDocument
 		err := v.Within(disk.LoadTimeout, "look at the directory", func() (err error) {
-			doc, err = v.lookAt()
+			doc, err = v.lockAndIdentify()
 			return err
 		})
-		err = named(v, err)
+		err = explainHang(v, err)
 		switch {
 		case err == nil:
 			v.id = doc.Volume
 			found.known[v] = true
-			found.say = append(found.say, FoundIdentity{Dir: v.Dir, IdentityDocument: doc})
-		case errors.Is(err, fs.ErrNotExist): // no identity.json
-		// The directory is new, or its disk is not mounted: setAside decides. These fail the start: the directory is
-		// in use, the process lacks resources, or there is no other directory.
-		case dfs.CodeOf(err) == dfs.Conflict, disk.IsShortage(err), len(set.volumes()) == 1:
+			found.identities = append(found.identities, FoundIdentity{Dir: v.Dir, IdentityDocument: doc})
+		case errors.Is(err, fs.ErrNotExist):
+			// The directory is new, or its disk is not mounted. excludeMissing finds out which.
+		case dfs.CodeOf(err) == dfs.Conflict, // the directory is in use
+			disk.IsShortage(err),    // the process lacks file descriptors or memory
+			len(set.volumes()) == 1: // there is no other directory to start with
 			return found, err
 		default:
 			found.faults[v] = err
@@ -72,19 +74,19 @@ func (set *volumeSet) lookAt() (attachment, error) {
 	return found, nil
 }
 
-// named adds the volume's directory to the error of a disk that does not respond. It returns other errors
-// unchanged.
-func named(v *volume, err error) error {
+// explainHang adds the volume's directory and some advice to the error of a disk that does not respond. It returns
+// other errors unchanged.
+func explainHang(v *volume, err error) error {
 	if errors.As(err, new(*disk.NoResponse)) {
 		return dfs.Errorf(dfs.Internal, "the data directory %s cannot be used: %w; repair or exchange the disk, and start this DataNode again", v.Dir, err)
 	}
 	return err
 }
 
-// lookAt locks the directory and reads its identity. It does not change a directory that is not a DataNode's.
-// It fails with fs.ErrNotExist if the directory has no identity.
-func (v *volume) lookAt() (IdentityDocument, error) {
-	found, err := v.mayUse()
+// lockAndIdentify locks the directory and reads its identity. It does not change a directory that is not a
+// DataNode's. It fails with fs.ErrNotExist if the directory has no identity.
+func (v *volume) lockAndIdentify() (IdentityDocument, error) {
+	found, err := v.inspect()
 	if err != nil {
 		return IdentityDocument{}, err
 	}
@@ -97,8 +99,8 @@ func (v *volume) lookAt() (IdentityDocument, error) {
 	return ReadIdentity(v.Dir)
 }
 
-// mayUse refuses a directory that no DataNode may use, such as a NameNode's.
-func (v *volume) mayUse() (*owner.Directory, error) {
+// inspect returns what the directory contains. It fails if no DataNode may use the directory, as with a NameNode's.
+func (v *volume) inspect() (*owner.Directory, error) {
 	found, err := owner.Look(v.Dir)
 	if err != nil {
 		return nil, disk.Unreadable(v.Dir, err)
@@ -106,11 +108,11 @@ func (v *volume) mayUse() (*owner.Directory, error) {
 	return found, found.ForDataNode()
 }
 
-// setAside takes out of service each directory that the last start listed (in before) but whose identity is
-// missing or unreadable now. Otherwise a new directory would be made where a disk should be mounted.
-func (set *volumeSet) setAside(found attachment, before []VolumeRecord) error {
+// excludeMissing takes out of service each directory that the last start listed but whose identity is missing or
+// unreadable now. Otherwise a new directory would be made where a disk should be mounted.
+func (set *volumeSet) excludeMissing(found attachment, lastStart []VolumeRecord) error {
 	unseen := make(map[string]string) // IDs of the last start's volumes that were not found, by directory
-	for _, record := range before {
+	for _, record := range lastStart {
 		here := func(v *volume) bool { return found.known[v] && v.id == record.ID }
 		if !slices.ContainsFunc(set.volumes(), here) {
 			unseen[record.Dir] = record.ID
@@ -124,7 +126,8 @@ func (set *volumeSet) setAside(found attachment, before []VolumeRecord) error {
 		if err != nil {
 			return disk.Unreadable(v.Dir, err)
 		}
-		fault, id := found.faults[v], unseen[path]
+		fault := found.faults[v]
+		id := unseen[path]
 		delete(unseen, path)
 		switch {
 		case id == "" && fault != nil: // unreadable, and not listed at the last start
@@ -145,89 +148,138 @@ func (set *volumeSet) setAside(found attachment, before []VolumeRecord) error {
 	return nil
 }
 
-// begin prepares the directories and writes identity.json to each. New directories get it first: if an old
-// directory listed one that has no identity yet, the next start would take that for an unmounted disk.
+// beginIncarnation prepares the directories and writes the identity to each. It returns the list of volumes that
+// it has written with the identity.
 //
-// An error in a new directory fails the start, and so does a shortage (disk.IsShortage) while preparing any
-// directory. Other errors are tolerated as long as one directory takes the identity, or all are read-only.
-func (set *volumeSet) begin(mine Identity, found attachment) ([]VolumeRecord, error) {
-	var failure error
-	var fresh, old []*volume
-	for _, v := range set.volumes() {
-		if !v.Serves() {
-			failure = v.Writable()
-			continue
-		}
-		known := found.known[v]
-		err := v.Within(disk.LoadTimeout, "make the directory ready", func() error { return v.prepare(!known) })
-		err = named(v, err)
-		if err == nil && v.id == "" {
-			v.id = dfs.RandomHex()
-		}
-		if err != nil {
-			if !known || len(set.volumes()) == 1 || disk.IsShortage(err) {
-				return nil, err
-			}
-			failure = err
-			v.Leave(err)
-			v.Log.Error("a data directory is out of service", "error", err)
-			continue
-		}
-		if known {
-			old = append(old, v)
-		} else {
-			fresh = append(fresh, v)
-		}
-	}
-	records, err := set.record(mine)
+// No identity.json may list a directory that has no identity yet: after a crash, the next start would take that
+// directory for an unmounted disk. So the new directories get their identity before the old ones.
+func (set *volumeSet) beginIncarnation(mine Identity, found attachment) ([]VolumeRecord, error) {
+	ready, err := set.prepareAll(found)
 	if err != nil {
 		return nil, err
 	}
-	if len(fresh) > 1 {
-		if err := introduce(mine, records, fresh); err != nil {
-			return nil, err
-		}
+	for _, v := range set.volumes() {
+		v.files.Incarnation = mine.Incarnation
+		v.instance = mine.Instance
 	}
-	written := false
-	allReadOnly := len(old) > 0 // then they serve what they have, and the NameNodes correct the incarnation
-	for _, v := range append(fresh, old...) {
-		err := v.saveIdentity(mine, records)
-		if disk.IsFull(err) && v.DiscardTrash() {
-			err = v.saveIdentity(mine, records)
-		}
-		if err != nil {
-			if !found.known[v] {
-				return nil, err
-			}
-			failure = err
-			allReadOnly = allReadOnly && disk.Scarcity(err) == disk.ReadOnly
-			if disk.Scarcity(err) == "" { // a full or read-only disk gets it from a later probe
-				v.Fail("write "+IdentityFile, err)
-			}
-			continue
-		}
-		written = true
+	records, err := recordsOf(set.volumes())
+	if err != nil {
+		return nil, err
 	}
-	if !written && !allReadOnly {
-		return nil, failure
+	if len(ready.fresh)+len(ready.old) == 0 {
+		return nil, ready.lastFailure
+	}
+	if err := identifyNew(ready.fresh, mine, records); err != nil {
+		return nil, err
+	}
+	err = updateOld(ready.old, mine, records)
+	if err != nil && len(ready.fresh) == 0 { // no directory at all has the new identity
+		return nil, err
 	}
 	return records, nil
 }
 
-// introduce writes an identity to several new directories, one after the other. The list of volumes in each
-// omits the directories that come later, so no list names a directory that has no identity yet.
-func introduce(mine Identity, records []VolumeRecord, fresh []*volume) error {
-	for i := range fresh {
-		later := func(r VolumeRecord) bool {
-			return slices.ContainsFunc(fresh[i+1:], func(v *volume) bool { return v.id == r.ID })
+// preparedVolumes is the volumes that are ready to get the identity.
+type preparedVolumes struct {
+	fresh       []*volume // without an identity.json so far
+	old         []*volume // with the identity.json of an earlier start
+	lastFailure error     // why the last of the remaining volumes is out of service
+}
+
+// prepareAll prepares each directory that is in service. An old directory that cannot be prepared is taken out of
+// service. The start fails instead if the directory is new or the only one, or if the process is short of resources.
+func (set *volumeSet) prepareAll(found attachment) (preparedVolumes, error) {
+	var ready preparedVolumes
+	for _, v := range set.volumes() {
+		if !v.Serves() {
+			ready.lastFailure = v.Writable()
+			continue
 		}
-		known := slices.DeleteFunc(slices.Clone(records), later)
-		if err := fresh[i].saveIdentity(mine, known); err != nil {
+		isNew := !found.known[v]
+		err := v.Within(disk.LoadTimeout, "make the directory ready", func() error { return v.prepare(isNew) })
+		if err != nil {
+			err = explainHang(v, err)
+			if isNew || len(set.volumes()) == 1 || disk.IsShortage(err) {
+				return ready, err
+			}
+			ready.lastFailure = err
+			v.Leave(err)
+			v.Log.Error("a data directory is out of service", "error", err)
+			continue
+		}
+		if v.id == "" { // the directory is new, or was made by a release without volume IDs
+			v.id = dfs.RandomHex()
+		}
+		if isNew {
+			ready.fresh = append(ready.fresh, v)
+		} else {
+			ready.old = append(ready.old, v)
+		}
+	}
+	return ready, nil
+}
+
+// identifyNew writes the first identity.json of each new directory, and fails at the first error.
+//
+// Several new directories are written twice, because the full list of volumes may only be written when all of them
+// have an identity. In the first round, each list omits the directories whose turn has not come yet. The second
+// round completes the lists.
+func identifyNew(fresh []*volume, mine Identity, records []VolumeRecord) error {
+	if len(fresh) > 1 {
+		for i, v := range fresh {
+			comesLater := func(r VolumeRecord) bool {
+				return slices.ContainsFunc(fresh[i+1:], func(later *volume) bool { return later.id == r.ID })
+			}
+			partial := slices.DeleteFunc(slices.Clone(records), comesLater)
+			if err := v.saveIdentity(mine, partial); err != nil {
+				return err
+			}
+		}
+	}
+	for _, v := range fresh {
+		if err := v.saveIdentityMakingSpace(mine, records); err != nil {
 			return err
 		}
 	}
 	return nil
 }
+
+// updateOld replaces identity.json in each old directory. It succeeds if one directory takes the file. It also
+// succeeds if all are read-only: they still serve their chunks, and the NameNodes correct the incarnation.
+func updateOld(old []*volume, mine Identity, records []VolumeRecord) error {
+	var failure error
+	written, readOnly := 0, 0
+	for _, v := range old {
+		err := v.saveIdentityMakingSpace(mine, records)
+		if err == nil {
+			written++
+			continue
+		}
+		failure = err
+		switch disk.Scarcity(err) { // a full or read-only disk does not fail: a later probe writes the file
+		case disk.ReadOnly:
+			readOnly++
+		case "": // neither full nor read-only
+			v.Fail("write "+IdentityFile, err)
+		}
+	}
+	if written > 0 || readOnly == len(old) {
+		return nil
+	}
+	return failure
+}
+
+// saveIdentityMakingSpace is saveIdentity that discards the trash and tries again if the disk is full.
+func (v *volume) saveIdentityMakingSpace(mine Identity, records []VolumeRecord) error {
+	err := v.saveIdentity(mine, records)
+	if disk.IsFull(err) && v.DiscardTrash() {
+		return v.saveIdentity(mine, records)
+	}
+	return err
+}
+
+// The values of isNew in volume.prepare.
+const asNewDir, asOldDir = true, false
 
 // prepare makes a directory ready for chunks. It also creates and locks a new directory; an old one is locked
 // already.
@@ -239,7 +291,7 @@ func (v *volume) prepare(isNew bool) error {
 		if err := v.TakeLock(); err != nil {
 			return err
 		}
-		if _, err := v.mayUse(); err != nil { // a NameNode may have been quicker to lock it
+		if _, err := v.inspect(); err != nil { // a NameNode may have been quicker to lock it
 			return err
 		}
 	}
@@ -260,15 +312,6 @@ func (v *volume) prepare(isNew bool) error {
 	return nil
 }
 
-// record gives each volume the node's incarnation and instance, and returns the list of volumes for
-// identity.json.
-func (set *volumeSet) record(mine Identity) ([]VolumeRecord, error) {
-	for _, v := range set.volumes() {
-		v.files.Incarnation, v.instance = mine.Incarnation, mine.Instance
-	}
-	return recordsOf(set.volumes())
-}
-
 // recordsOf lists volumes, those out of service included, so that they are looked for at the next start.
 func recordsOf(volumes []*volume) (records []VolumeRecord, err error) {
 	for _, v := range volumes {
@@ -283,25 +326,25 @@ func recordsOf(volumes []*volume) (records []VolumeRecord, err error) {
 	return records, nil
 }
 
-// makeDirectories makes what is missing inside, and makes it durable before a
-// file can be put there. Without an identity nothing is known to be durable:
-// an earlier start may have died between making and syncing.
+// makeDirectories creates the missing subdirectories, and makes them durable before a file can be put there. A new
+// directory is synced even if nothing was missing: an earlier start may have died between creating and syncing.
 func (v *volume) makeDirectories(isNew bool) error {
 	dirs := []string{v.files.Dir(), v.segments.Dir(), v.files.TempDir(), v.files.QuarantineDir(), v.TrashDir()}
 	dirs = append(dirs, v.files.Shards()...)
-	made := isNew
+	mustSync := isNew
 	for _, dir := range dirs {
-		err := v.Mkdir(dir)
-		if errors.Is(err, fs.ErrExist) {
-			if info, lost := os.Stat(dir); lost != nil || !info.IsDir() {
+		switch err := v.Mkdir(dir); {
+		case err == nil:
+			mustSync = true
+		case errors.Is(err, fs.ErrExist):
+			if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 				return disk.Strange(dir, errors.New("it is not a directory"))
 			}
-		} else if err != nil && (isNew || disk.UnlessReadOnly(err) != nil) {
+		case isNew || disk.UnlessReadOnly(err) != nil: // only an old directory may be read-only
 			return disk.Unreadable(v.Dir, err)
 		}
-		made = made || err == nil
 	}
-	if !made {
+	if !mustSync {
 		return nil
 	}
 	for _, dir := range []string{v.files.Dir(), v.Dir} {
@@ -322,8 +365,8 @@ func (v *volume) makeDirectories(isNew bool) error {
 	return nil
 }
 
-// checkUnused refuses a directory that has chunks but has lost its identity:
-// under a new one they would be taken for another node's.
+// checkUnused refuses a seemingly new directory if another process has just given it an identity, or if it has
+// chunks but has lost its identity. Under a new identity, those chunks would be taken for another node's.
 func (v *volume) checkUnused() error {
 	if _, err := os.Stat(v.identityPath()); !errors.Is(err, fs.ErrNotExist) {
 		return dfs.Errorf(dfs.Conflict, "the data directory %s is being made ready by another process; stop that DataNode, or give this one its own directory", v.Dir)

@@ -13,13 +13,15 @@ import (
 // The disk balancer moves chunks from a fuller disk of this node to an emptier disk of the same
 // kind. It uses the moves of a drain (move.go), and runs while no drain makes progress.
 //
-// Two disks are compared in two ways, both as shares of their capacities: by how much more the source
-// holds in chunks, and by how much more the target has free. The smaller difference is their gap. Free
-// space alone would move chunks back and forth whenever another program fills and empties a shared file
-// system. Chunks alone would fill a disk that is full of other data. No step moves more than closes the
-// gap, so every step evens out the shares of chunks, and balancing ends.
+// The gap between two disks is the smaller of two differences, each a share of the capacity:
 //
-// Packed chunks of one block stay: a file for each would cost more than its move evens out.
+//   - how much more the source holds in chunks. Alone, this would fill a disk that is full of other data.
+//   - how much more the target has free. Alone, this would move chunks back and forth whenever another program
+//     fills and empties a shared file system.
+//
+// A step moves at most the bytes that close the gap. So it never overshoots, and balancing comes to an end.
+//
+// Packed chunks of one block are not moved: each would need a file of its own, which costs more than the move gains.
 
 const (
 	// Balancing begins at a gap above balanceStart, and continues until none is above balanceStop.
@@ -28,8 +30,7 @@ const (
 
 	// balanceInterval is how often an idle balancer compares the disks.
 	balanceInterval = 5 * time.Second
-	// balanceRetry is the pause of a route after a failure, and balanceRest after a pass that found
-	// nothing to move.
+	// A route pauses for balanceRetry after a failure, and for balanceRest after a pass that has moved nothing.
 	balanceRetry = time.Minute
 	balanceRest  = time.Hour
 )
@@ -67,17 +68,19 @@ func (u usages) gap(r route) float64 {
 	return min(inChunks, inFreeSpace)
 }
 
-// bytesFor returns how many bytes must move along a route to narrow its gap by a share. Each byte counts twice: it
-// empties the source by 1/capacity, and fills the target by 1/capacity.
+// bytesFor returns how many bytes must move along a route to narrow its gap by share. Each byte narrows the gap at
+// both ends: by 1/capacity of the source, and by 1/capacity of the target.
 func (u usages) bytesFor(r route, share float64) float64 {
 	return share / (1/u[r.from].capacity + 1/u[r.to].capacity)
 }
 
 // widest returns the route with the widest gap, if that is above a threshold.
 func (u usages) widest(routes []route, threshold float64) (widest route, ok bool) {
+	widestGap := threshold
 	for _, r := range routes {
-		if gap := u.gap(r); gap > threshold {
-			widest, threshold, ok = r, gap, true
+		if gap := u.gap(r); gap > widestGap {
+			widest, widestGap = r, gap
+			ok = true
 		}
 	}
 	return widest, ok
@@ -122,7 +125,7 @@ func (s *Store) balanceStep(ctx context.Context) bool {
 	r, uneven := space.widest(routes, threshold)
 	if uneven != b.active {
 		b.active = uneven
-		b.estimated = time.Time{}
+		b.estimated = time.Time{} // a new estimate is due at once
 		if uneven {
 			s.log.Info("the disk balancer starts", "from", r.from.Dir, "to", r.to.Dir)
 		} else {
@@ -133,12 +136,12 @@ func (s *Store) balanceStep(ctx context.Context) bool {
 		s.showToBalance(nil)
 		return false
 	}
-	limit := int64(space.bytesFor(r, space.gap(r)))
+	limit := int64(space.bytesFor(r, space.gap(r))) // before estimate changes space
 	if time.Since(b.estimated) >= balanceInterval {
 		b.estimated = time.Now()
 		s.showToBalance(space.estimate(routes))
 	}
-	b.passes[r] = s.advance(ctx, r, b.passes[r], limit)
+	b.passes[r] = s.advancePass(ctx, r, b.passes[r], limit)
 	return true
 }
 
@@ -149,14 +152,20 @@ func (s *Store) showToBalance(leaving map[*volume]float64) {
 	}
 }
 
-// usages leaves out the disk of the server's own directory, which is small and has the Raft log, and
-// disks with spares, whose free space is about to change.
+// usages returns the space of the volumes that take part in balancing.
 func (s *Store) usages() usages {
 	space := make(usages)
 	byFileSystem := make(map[string]*usage)
 	for _, v := range s.listed() {
 		status := v.Status()
-		if status.Failure != nil || status.Capacity == 0 || status.FileSystem == "" || status.HasMetaDir || v.Draining() || v.hasSpares.Load() {
+		switch {
+		case status.Failure != nil, v.Draining():
+			continue
+		case status.Capacity == 0, status.FileSystem == "": // its figures are not known
+			continue
+		case status.HasMetaDir: // the disk of the server's own directory is small, and has the Raft log
+			continue
+		case v.hasSpares.Load(): // its free space is about to change
 			continue
 		}
 		shared := byFileSystem[status.FileSystem]
@@ -180,8 +189,9 @@ func (s *Store) openRoutes(space usages) (routes []route) {
 	for _, from := range volumes {
 		for _, to := range volumes {
 			r := route{from, to}
-			usable := space[from] != nil && space[to] != nil
-			if usable && s.suitsBalancing(r) && !now.Before(s.balancer.passes[r].resume) {
+			bothTakePart := space[from] != nil && space[to] != nil
+			paused := now.Before(s.balancer.passes[r].resume)
+			if bothTakePart && s.suitsBalancing(r) && !paused {
 				routes = append(routes, r)
 			}
 		}
@@ -189,15 +199,16 @@ func (s *Store) openRoutes(space usages) (routes []route) {
 	return routes
 }
 
-// suitsBalancing tells whether a route leads to another disk that is as good for the chunks.
+// suitsBalancing tells whether a route leads to another disk of the same kind, on which encrypted chunks stay
+// encrypted.
 func (s *Store) suitsBalancing(r route) bool {
 	encrypted := s.config.Encrypted
 	decrypts := encrypted != nil && encrypted(r.from.Dir) && !encrypted(r.to.Dir)
 	return r.from.Kind() == r.to.Kind() && r.from.Device() != r.to.Device() && !decrypts
 }
 
-// advance moves the next chunks of a pass, at most limit bytes.
-func (s *Store) advance(ctx context.Context, r route, pass balancePass, limit int64) balancePass {
+// advancePass moves the next chunks of a pass, at most limit bytes, and returns the new state of the pass.
+func (s *Store) advancePass(ctx context.Context, r route, pass balancePass, limit int64) balancePass {
 	chunks := s.nextFiles(r.from, pass.after, drainStepChunks)
 	switch {
 	case len(chunks) == 0 && pass.moved: // the pass was useful, so another begins
@@ -216,8 +227,9 @@ func (s *Store) advance(ctx context.Context, r route, pass balancePass, limit in
 	return pass
 }
 
-// moveAlong moves the first of some chunks, until that is enough for one step. It passes over chunks
-// that are too large, and shards whose stripe has another shard on the target.
+// moveAlong moves chunks in their order, and records its progress in pass. It stops after drainStepBytes, or before
+// it would exceed limit. It skips chunks that exceed limit by themselves, and shards whose stripe has another shard
+// on the target.
 func (s *Store) moveAlong(ctx context.Context, r route, pass *balancePass, chunks []Info, limit int64) error {
 	stripes, err := s.askLeader(ctx, chunks) // which chunks must stay on different disks
 	if err != nil {
@@ -226,14 +238,16 @@ func (s *Store) moveAlong(ctx context.Context, r route, pass *balancePass, chunk
 	var moved int64
 	for _, chunk := range chunks {
 		fits := moved+chunk.Size <= limit
-		if moved >= drainStepBytes || moved > 0 && !fits {
+		leftForNextStep := !fits && moved > 0
+		if moved >= drainStepBytes || leftForNextStep {
 			break
 		}
 		pass.after = chunk.ID
-		if !fits {
+		if !fits { // too large by itself
 			continue
 		}
-		switch err := s.moveFile(r.from, chunk.ID, []*disk.Disk{r.to.Disk}, stripes.forBalancing(chunk.ID)); {
+		err := s.moveFile(r.from, chunk.ID, []*disk.Disk{r.to.Disk}, stripes.forBalancing(chunk.ID))
+		switch {
 		case err == nil:
 			moved += chunk.Size
 			pass.moved = true

@@ -25,7 +25,8 @@ func (s *Store) PutTogether(chunks []Small) []error {
 	writes := make([]*segment.Write, len(chunks)) // nil for those that are left out
 	var size int64
 	for i, c := range chunks {
-		if n := int64(len(c.Data)); s.Packs(n) && s.mayCreate(c.ID, n) == nil && dfs.ChecksumOf(c.Data) == c.CRC32C {
+		n := int64(len(c.Data))
+		if s.Packs(n) && s.mayCreate(c.ID, n) == nil && dfs.ChecksumOf(c.Data) == c.CRC32C {
 			writes[i] = &segment.Write{ID: c.ID, Data: c.Data, CRC32C: c.CRC32C}
 			size += segment.RecordSize(n)
 		}
@@ -39,8 +40,9 @@ func (s *Store) PutTogether(chunks []Small) []error {
 		return errs
 	}
 	v := s.volumes()[disks[0].Index]
-	v.Expect(size)                  // counts as load on the disk until Done
-	last := claimed[len(claimed)-1] // writes end in their order
+	v.Expect(size) // counts as load on the disk until Done
+	// The writes end in their order, so the last one cleans up for the whole batch.
+	last := claimed[len(claimed)-1]
 	last.Done = func() { v.Expect(-size); release() }
 	task, err := v.segments.Write(claimed...)
 	if err != nil {
@@ -53,7 +55,8 @@ func (s *Store) PutTogether(chunks []Small) []error {
 		case w == nil: // left out; stays ErrAlone
 		case hangs:
 			errs[i] = disk.Unanswered(w.ID)
-		case dfs.CodeOf(w.Err) != dfs.NoSpace: // after NoSpace it stays ErrAlone, since Put tries other disks
+		case dfs.CodeOf(w.Err) == dfs.NoSpace: // stays ErrAlone, since Put tries other disks
+		default:
 			errs[i] = w.Err
 		}
 	}
@@ -77,11 +80,15 @@ func (s *Store) ReadTogether(ids []dfs.ChunkID, limit uint32) (data [][]byte, er
 			errs[i] = err
 		case !isShortRecord(e) || e.Size > limit:
 			errs[i] = ErrAlone
-		case s.volumes()[e.Volume].segments.ReadNow(e.Record(id), e.Segment, buffer) == nil:
-			s.volumes()[e.Volume].ReadWell() // resets the disk's count of failed reads
+		default:
+			v := s.volumes()[e.Volume]
+			if v.segments.ReadNow(e.Record(id), e.Segment, buffer) != nil { // not cached, or not intact in the cache
+				cold = append(cold, i)
+				errs[i] = ErrAlone // unless readCold reads it in time
+				continue
+			}
+			v.ReadWell() // resets the disk's count of failed reads
 			data[i] = bytes.Clone(buffer.Data(e.Size))
-		default: // not in the page cache, or not intact there
-			cold, errs[i] = append(cold, i), ErrAlone
 		}
 	}
 	if len(cold) > 0 {
@@ -96,37 +103,48 @@ const (
 )
 
 // readCold reads the chunks at the positions that cold lists, and fills in data and errs for those that arrive
-// in time. Each read sends its result as a function that only this goroutine runs, so a late read never writes
-// to the caller's slices.
+// in time. The reads send their results through a channel, so a late read never writes to the caller's slices.
 func (s *Store) readCold(ids []dfs.ChunkID, cold []int, limit uint32, data [][]byte, errs []error) {
-	notes, begun := make(chan func(), len(cold)), 0
+	type result struct {
+		index int // in ids
+		data  []byte
+		err   error
+	}
+	results := make(chan result, len(cold))
+	begun := 0
 	for _, i := range cold {
 		id := ids[i]
 		e, err := s.entry(id)
+		if err != nil {
+			continue
+		}
 		v := s.volumes()[e.Volume]
-		if err != nil || !v.coldReads.TryAcquire(1) {
+		if !v.coldReads.TryAcquire(1) {
 			continue
 		}
 		read := func(*disk.Task) error {
 			defer v.coldReads.Release(1)
 			content, err := s.readPacked(id, limit)
-			notes <- func() { data[i], errs[i] = content, err }
+			results <- result{i, content, err}
 			return nil
 		}
-		if v.NewReading("read a chunk of a batch").Begin(read, nil) { // else the disk is closed for good
+		// Begin fails only if the disk is closed for good, and then coldReads need not be released.
+		if v.NewReading("read a chunk of a batch").Begin(read, nil) {
 			begun++
 		}
 	}
-	for timeout := time.After(coldTimeout); begun > 0; begun-- {
+	timeout := time.After(coldTimeout)
+	for range begun {
 		select {
-		case note := <-notes:
-			note()
+		case r := <-results:
+			data[r.index], errs[r.index] = r.data, r.err
 		case <-timeout:
 			return
 		}
 	}
 }
 
+// readPacked returns the data of a short record, or ErrAlone if the chunk is something else or exceeds limit.
 func (s *Store) readPacked(id dfs.ChunkID, limit uint32) ([]byte, error) {
 	c, err := s.OpenChunk(id)
 	if err != nil {

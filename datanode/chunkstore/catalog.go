@@ -20,11 +20,11 @@ type catalog struct {
 	mu        sync.Mutex // guards the next five fields
 	inventory *inventory.Inventory
 	claims    map[dfs.ChunkID]chan struct{} // closed when the chunk is no longer being changed
-	unready   error                         // why chunks cannot be asked for yet, or at all
-	admitted  map[dfs.ChunkID]struct{}      // new chunks since Open; nil once the inventory is complete
+	unready   error                         // errLoading at first, then nil or why loading failed; at last ErrClosed
+	admitted  map[dfs.ChunkID]struct{}      // see admit; nil once the inventory is complete
 	sealed    [disk.MaxDisks]bool           // volumes that are drained, and take no chunk
 
-	files       atomic.Uint32 // numbers chunk files, so that none is taken for an earlier one of its name
+	files       atomic.Uint32 // serial numbers of chunk files: they tell a file from an earlier one with its name
 	quarantined atomic.Int64  // chunks found damaged since Open
 	urgent      chan struct{} // holds a token when there is news that should not wait
 	loaded      chan struct{} // closed when the directories have been read
@@ -43,37 +43,41 @@ func newCatalog() *catalog {
 	}
 }
 
-// install ends loading with the chunks that were found on the disks, and those that
-// were found damaged. What was written meanwhile becomes the first report. After close it does nothing.
-func (c *catalog) install(found *inventory.Inventory, lost []dfs.ChunkID, disks []*disk.Disk) {
+// install ends loading. The inventory of the chunks that were found on the disks (loaded) replaces the provisional
+// inventory, which has only the chunks written since Open. Those chunks, and the damaged ones (lost), make up the
+// first report. After close, install does nothing.
+func (c *catalog) install(loaded *inventory.Inventory, lost []dfs.ChunkID, disks []*disk.Disk) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.unready != errLoading {
 		return
 	}
 	for _, d := range disks {
-		if !d.Serves() && found.On(d.Index).Count > 0 {
-			found.RemoveAll(d.Index)
+		if !d.Serves() && loaded.On(d.Index).Count > 0 { // it went out of service after it was read
+			loaded.RemoveAll(d.Index)
 		}
 	}
-	found.Begin() // what was found counts as reported already
-	c.inventory.Ascend(0, func(id dfs.ChunkID, e inventory.Entry) bool {
-		found.Add(id, e)
+	loaded.Begin() // what was found counts as reported already
+	provisional := c.inventory
+	provisional.Ascend(0, func(id dfs.ChunkID, e inventory.Entry) bool {
+		loaded.Add(id, e)
 		return true
 	})
 	c.quarantined.Add(int64(len(lost)))
-	lost = append(lost, c.inventory.Report(math.MaxInt).Corrupt...)
-	for _, id := range lost {
-		if _, held := found.Get(id); !held { // it is nowhere else
-			found.Lost(id)
+	damagedSinceOpen := provisional.Report(math.MaxInt).Corrupt // counted in quarantined already
+	for _, id := range append(lost, damagedSinceOpen...) {
+		if _, held := loaded.Get(id); !held { // no intact copy is held
+			loaded.Lost(id)
 		}
 	}
-	c.inventory, c.unready, c.admitted = found, nil, nil
+	c.inventory = loaded
+	c.unready = nil
+	c.admitted = nil
 	c.Hurry()
 }
 
-// admit notes, while loading, that a chunk is in no directory and may be written. From
-// then on the catalog alone knows of it, and loading passes over its file.
+// admit records, during loading, that no directory has a chunk, so that the chunk may be written. Loading then
+// skips the chunk's file, and lookups ask only the catalog (early.go).
 func (c *catalog) admit(id dfs.ChunkID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -107,12 +111,12 @@ func (c *catalog) close() (wasReady bool) {
 	return wasReady
 }
 
-// fileEntry describes a chunk that has a file of its own on a disk.
+// fileEntry returns a new entry, with the next serial number in At, for a chunk that has a file of its own on a disk.
 func (c *catalog) fileEntry(info Info, on *disk.Disk) inventory.Entry {
 	return inventory.Entry{Size: uint32(info.Size), CRC32C: info.CRC32C, At: c.files.Add(1), Volume: on.Index}
 }
 
-// add records a durable chunk. It fails when its disk is out of service.
+// add records a durable chunk. It fails when its disk is out of service or sealed.
 func (c *catalog) add(id dfs.ChunkID, e inventory.Entry, on *disk.Disk) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,7 +132,9 @@ func (c *catalog) add(id dfs.ChunkID, e inventory.Entry, on *disk.Disk) error {
 func (c *catalog) addIfUnknown(id dfs.ChunkID, e inventory.Entry, on *disk.Disk) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if _, held := c.inventory.Get(id); held || c.claims[id] != nil || c.rejection(on) != nil {
+	_, held := c.inventory.Get(id)
+	claimed := c.claims[id] != nil
+	if held || claimed || c.rejection(on) != nil {
 		return false
 	}
 	c.inventory.Add(id, e)
@@ -153,7 +159,7 @@ func (c *catalog) put(id dfs.ChunkID, e inventory.Entry) {
 	}
 }
 
-// sealIfEmpty makes sure that a volume without chunks gets none, and tells whether it has none.
+// sealIfEmpty tells whether a volume has no chunks. If so, it seals the volume: no chunk can be added until unseal.
 func (c *catalog) sealIfEmpty(volume uint8) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -167,7 +173,7 @@ func (c *catalog) unseal(volume uint8) {
 	c.sealed[volume] = false
 }
 
-// addPacked records new and moved records that are durable, or sets their Err.
+// addPacked records the durable records of new and of moved chunks. It sets Err in each write that it refuses.
 func (c *catalog) addPacked(writes []*segment.Write, on *disk.Disk) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -236,32 +242,33 @@ func (c *catalog) tally(volume uint8) inventory.Tally {
 // lookedUpTogether is how many chunks are looked up under one lock.
 const lookedUpTogether = 512
 
-// holdsAny tells whether one of the records of a segment is that of a held chunk.
+// holdsAny tells whether any of the records of a segment is the held copy of its chunk.
 func (c *catalog) holdsAny(volume uint8, number uint32, records []segment.Record) bool {
-	held := func(r segment.Record) bool {
+	isHeldCopy := func(r segment.Record) bool {
 		e, held := c.inventory.Get(r.ID)
 		return held && e.Volume == volume && e.Location == (segment.Location{Segment: number, At: r.At})
 	}
-	for some := range slices.Chunk(records, lookedUpTogether) { // others want the lock, too
+	for batch := range slices.Chunk(records, lookedUpTogether) { // in batches, so that others get the lock in between
 		c.mu.Lock()
-		found := slices.ContainsFunc(some, held)
+		anyHeld := slices.ContainsFunc(batch, isHeldCopy)
 		c.mu.Unlock()
-		if found {
+		if anyHeld {
 			return true
 		}
 	}
 	return false
 }
 
-// pageOn looks at the next lookedUpTogether chunks above an ID, and appends those of a
-// volume to page. It returns where to go on, and whether more may follow.
-func (c *catalog) pageOn(volume uint8, after dfs.ChunkID, page []found) (_ []found, last dfs.ChunkID, more bool) {
+// pageOn scans the next lookedUpTogether chunks with an ID above after, and appends to page the ones that are on
+// the volume. It returns the extended page, the last ID that it has scanned, and whether more chunks may follow.
+func (c *catalog) pageOn(volume uint8, after dfs.ChunkID, page []chunkCopy) ([]chunkCopy, dfs.ChunkID, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	var last dfs.ChunkID
 	seen := 0
 	c.inventory.Ascend(after, func(id dfs.ChunkID, e inventory.Entry) bool {
-		if id > after && e.Volume == volume {
-			page = append(page, found{id, e})
+		if id > after && e.Volume == volume { // Ascend begins with after itself
+			page = append(page, chunkCopy{id, e})
 		}
 		last = id
 		seen++
@@ -272,11 +279,11 @@ func (c *catalog) pageOn(volume uint8, after dfs.ChunkID, page []found) (_ []fou
 
 // chunksOn lists the chunks of a volume with an ID above after, in order. It holds no lock while
 // it yields, so a chunk may be gone by then.
-func (c *catalog) chunksOn(volume uint8, after dfs.ChunkID) iter.Seq[found] {
-	return func(yield func(found) bool) {
-		var page []found
-		for at, more := after, true; more; {
-			page, at, more = c.pageOn(volume, at, page[:0])
+func (c *catalog) chunksOn(volume uint8, after dfs.ChunkID) iter.Seq[chunkCopy] {
+	return func(yield func(chunkCopy) bool) {
+		var page []chunkCopy
+		for cursor, more := after, true; more; {
+			page, cursor, more = c.pageOn(volume, cursor, page[:0])
 			for _, chunk := range page {
 				if !yield(chunk) {
 					return
@@ -297,14 +304,12 @@ func (c *catalog) filesOn(volume uint8) iter.Seq[Info] {
 	}
 }
 
-// Loaded returns a channel that is closed when the directories have been read,
-// or cannot be: Ready tells.
+// Loaded returns a channel that is closed when loading has ended. Ready then tells whether it has succeeded.
 func (c *catalog) Loaded() <-chan struct{} { return c.loaded }
 
-// Ready tells why the inventory is not complete: nil when it is, Unavailable
-// while the directories are being read and after Close, and else why reading
-// them has failed, as Open would say it. Until then nothing is reported or
-// removed, but single chunks can be read and written.
+// Ready returns nil once the inventory is complete. It returns Unavailable during loading and after Close, and the
+// error of loading, with the codes of Open, if that has failed. During loading nothing is reported or removed, but
+// single chunks can be read and written.
 func (c *catalog) Ready() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -346,7 +351,7 @@ func (c *catalog) admittedEntry(id dfs.ChunkID) (inventory.Entry, error) {
 	return c.get(id)
 }
 
-// get is called under the lock.
+// get looks up a chunk, and fails with NotFound. The caller holds mu.
 func (c *catalog) get(id dfs.ChunkID) (inventory.Entry, error) {
 	e, ok := c.inventory.Get(id)
 	if !ok {
@@ -384,21 +389,20 @@ func (c *catalog) Report(limit int) *Report {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.admitted != nil { // still loading
-		return new(Report) // a count and a digest of a part would mean nothing
+		return new(Report) // the count and digest of an incomplete inventory would mean nothing
 	}
 	return c.inventory.Report(limit)
 }
 
-// ReportPage is Report together with the part of the full inventory, at most
-// limit chunks, that follows after. Both are of one moment. It is not to be
-// called before Ready.
+// ReportPage is Report together with one page of the full inventory: at most limit chunks with an ID above after.
+// The changes and the page describe the same moment. It must not be called before Ready.
 func (c *catalog) ReportPage(after uint64, limit int) *Report {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.inventory.ReportPage(after, limit)
 }
 
-// Acknowledge says that a report has arrived. Only the latest one can.
+// Acknowledge records that a report has been delivered. Only the latest report can be acknowledged.
 func (c *catalog) Acknowledge(r *Report) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

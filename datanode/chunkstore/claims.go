@@ -14,7 +14,7 @@ import (
 // is harmless. Claim fails with Unavailable if another goroutine keeps the lock for disk.WriteTimeout.
 func (c *catalog) claim(id dfs.ChunkID) (release func(), err error) {
 	mine := make(chan struct{})
-	var timeout *time.Timer
+	var timeout *time.Timer // made at the first wait, and shared by all further waits
 	for {
 		c.mu.Lock()
 		other, busy := c.claims[id]
@@ -43,8 +43,8 @@ func (c *catalog) claim(id dfs.ChunkID) (release func(), err error) {
 	}), nil
 }
 
-// claimNew claims the chunks that are neither held nor being changed, and sets the others to
-// nil. It waits for nobody, so two batches never wait for each other.
+// claimNew claims the chunks of those writes that are neither held nor claimed, and returns these writes. In the
+// caller's slice it sets the other writes to nil. It never waits, so two batches cannot deadlock.
 func (c *catalog) claimNew(writes []*segment.Write) (claimed []*segment.Write, release func()) {
 	claim := make(chan struct{})
 	c.mu.Lock()
@@ -57,7 +57,8 @@ func (c *catalog) claimNew(writes []*segment.Write) (claimed []*segment.Write, r
 			writes[i] = nil
 			continue
 		}
-		c.claims[w.ID], claimed = claim, append(claimed, w)
+		c.claims[w.ID] = claim
+		claimed = append(claimed, w)
 	}
 	return claimed, func() {
 		c.mu.Lock()
@@ -69,10 +70,12 @@ func (c *catalog) claimNew(writes []*segment.Write) (claimed []*segment.Write, r
 	}
 }
 
-// takeOut claims the packed chunks among ids, removes them from the catalog, and groups them into one batch per
-// volume. The first result is parallel to ids. Where it is nil, errs says why the chunk was not taken.
-func (c *catalog) takeOut(ids []dfs.ChunkID, errs []error, set *volumeSet) ([]*leaving, map[uint8]*removalBatch) {
-	removals, batches := make([]*leaving, len(ids)), make(map[uint8]*removalBatch)
+// claimForRemoval claims the packed chunks among ids, removes them from the catalog, and groups them into one batch
+// per volume. The first result is parallel to ids. Where it is nil, claimForRemoval stores the reason in errs.
+func (c *catalog) claimForRemoval(ids []dfs.ChunkID, errs []error, set *volumeSet) (
+	removals []*packedRemoval, batches map[uint8]*removalBatch) {
+	removals = make([]*packedRemoval, len(ids))
+	batches = make(map[uint8]*removalBatch)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	volumes := set.volumes() // under the lock, so that it has the volume of every entry
@@ -83,11 +86,14 @@ func (c *catalog) takeOut(ids []dfs.ChunkID, errs []error, set *volumeSet) ([]*l
 		case c.unready != nil:
 			errs[i] = c.unready
 			continue
-		case busy, held && (!e.Packed() || !volumes[e.Volume].Responds()): // Remove must handle these
+		case busy:
 			errs[i] = ErrAlone
 			continue
 		case !held:
 			errs[i] = notHeld(id)
+			continue
+		case !e.Packed() || !volumes[e.Volume].Responds():
+			errs[i] = ErrAlone
 			continue
 		}
 		batch := batches[e.Volume]
@@ -97,20 +103,20 @@ func (c *catalog) takeOut(ids []dfs.ChunkID, errs []error, set *volumeSet) ([]*l
 		}
 		c.claims[id] = batch.claim
 		c.inventory.Remove(id)
-		removals[i] = &leaving{id: id, entry: e}
+		removals[i] = &packedRemoval{id: id, entry: e}
 		batch.removals = append(batch.removals, removals[i])
 	}
 	return removals, batches
 }
 
-// letGo releases the claims of a batch.
-func (c *catalog) letGo(p *removalBatch) {
+// releaseBatch releases the claims of a batch.
+func (c *catalog) releaseBatch(batch *removalBatch) {
 	c.mu.Lock()
-	for _, r := range p.removals {
+	for _, r := range batch.removals {
 		delete(c.claims, r.id)
 	}
 	c.mu.Unlock()
-	close(p.claim)
+	close(batch.claim)
 }
 
 // AwaitStat is Stat, but first waits until a running put or removal of the chunk has ended, or ctx has.

@@ -24,8 +24,8 @@ const (
 	drainStepChunks = 256
 
 	// A drain leaves the smaller of these free on the other disks, for new chunks.
-	drainSpareBytes   = 1 << 30
-	drainSparePercent = 5
+	drainHeadroomBytes   = 1 << 30
+	drainHeadroomPercent = 5
 
 	// drainRetry is the pause after a pass over a directory that has not emptied it.
 	drainRetry = 2 * time.Second
@@ -34,14 +34,15 @@ const (
 // drainState is how far the drain of a volume has come. Store.managing guards all but problem.
 type drainState struct {
 	after      dfs.ChunkID          // the last chunk that this pass has tried
-	unreadable map[dfs.ChunkID]bool // chunks that the disk has refused once
+	unreadable map[dfs.ChunkID]bool // chunks that the disk has failed to read once
 	problem    atomic.Value         // string: why the last step has failed; "" if it has not
 
 	shedState
 }
 
 func (d *drainState) reset() {
-	d.after, d.unreadable = 0, make(map[dfs.ChunkID]bool)
+	d.after = 0
+	d.unreadable = make(map[dfs.ChunkID]bool)
 	d.shedState = shedState{}
 	d.problem.Store("")
 }
@@ -49,12 +50,12 @@ func (d *drainState) reset() {
 func (s *Store) wakeDrain() {
 	select {
 	case s.drainDue <- struct{}{}:
-	default: // it will look anyway
+	default: // a wake-up is pending already
 	}
 }
 
-// DrainDirs empties and removes the directories that are draining, until ctx ends. Otherwise it
-// balances the disks: see SetBalancing. It does each step through pace, which may delay it.
+// DrainDirs empties and removes the directories that are draining, until ctx ends. While no drain makes progress,
+// it balances the disks: see SetBalancing. It runs each step through pace, which may delay the step.
 func (s *Store) DrainDirs(ctx context.Context, pace func(step func())) {
 	if s.WaitLoaded(ctx) != nil {
 		return
@@ -63,7 +64,11 @@ func (s *Store) DrainDirs(ctx context.Context, pace func(step func())) {
 		draining := slices.DeleteFunc(s.listed(), func(v *volume) bool { return !v.Draining() || !v.Serves() })
 		progress := false
 		for _, v := range draining {
-			pace(func() { progress = s.drainStep(ctx, v) || progress })
+			pace(func() {
+				if s.drainStep(ctx, v) {
+					progress = true
+				}
+			})
 		}
 		if !progress {
 			pace(func() { progress = s.balanceStep(ctx) })
@@ -91,7 +96,7 @@ func (s *Store) drainStep(ctx context.Context, v *volume) bool {
 	}
 	defer end()
 	if !v.Draining() || !v.Serves() {
-		return true // since it was listed
+		return true // its drain has ended since the caller listed it
 	}
 	chunks := s.nextToMove(v)
 	switch {
@@ -99,29 +104,40 @@ func (s *Store) drainStep(ctx context.Context, v *volume) bool {
 		err = errors.New("its disk does not respond")
 	case len(chunks) > 0:
 		err = s.moveOrShed(ctx, v, chunks)
-	case !s.settleSpares(ctx, v): // one of them may turn out to be needed
-		return false
-	case v.Load().Writers == 0 && s.sealIfEmpty(v.Index): // empty, and from now on it takes no chunk
+	default: // the pass has reached its end
+		if !s.settleSpares(ctx, v) { // a spare may turn out to be the only intact copy
+			return false
+		}
+		empty := v.Load().Writers == 0 && s.sealIfEmpty(v.Index)
+		if !empty { // chunks are still being written, or could not be moved: begin another pass
+			v.drain.after = 0
+			v.drain.endPass(s.tally(v.Index).Count)
+			return false
+		}
 		err = s.finishDrain(ctx, v)
-	default: // chunks were still being written, or could not be moved
-		v.drain.after = 0
-		v.drain.endPass(s.tally(v.Index).Count)
-		return false
 	}
+	v.publishDrainProblem(ctx, err)
+	return err == nil
+}
+
+// publishDrainProblem sets VolumeStatus.DrainProblem after a step that has ended with err. It logs only the first
+// of a series of failures.
+func (v *volume) publishDrainProblem(ctx context.Context, err error) {
 	problem := ""
 	if err != nil {
 		problem = dfs.MessageOf(err)
 	} else if v.drain.stuck != nil {
 		problem = dfs.MessageOf(v.drain.stuck)
 	}
-	if before := v.drain.problem.Swap(problem); before == "" && err != nil && ctx.Err() == nil {
+	hadProblem := v.drain.problem.Swap(problem) != ""
+	if err != nil && !hadProblem && ctx.Err() == nil {
 		v.Log.Warn("the drain of the data directory is held up, and goes on trying", "error", err)
 	}
-	return err == nil
 }
 
-// moveOrShed moves the next chunks of a pass. If there is no room, it discards them, if that is allowed.
-func (s *Store) moveOrShed(ctx context.Context, v *volume, chunks []found) error {
+// moveOrShed moves the next chunks of a pass. If the other disks lack space and the drain has peers, it sheds the
+// chunks instead.
+func (s *Store) moveOrShed(ctx context.Context, v *volume, chunks []chunkCopy) error {
 	before := s.tally(v.Index).Count
 	err := s.checkSpaceFor(v)
 	var stripes response
@@ -135,8 +151,9 @@ func (s *Store) moveOrShed(ctx context.Context, v *volume, chunks []found) error
 	if v.drain.peers != nil && isNoSpace(err) {
 		err = s.shed(ctx, v, chunks)
 	}
-	if s.staysOnItsDisk(v) && v.Steady() == nil { // the chunks move within one file system
-		s.compact(ctx, v) // or packed chunks would take their space twice until the drain ends
+	// Within one file system, moved packed chunks take their space twice until their old segments are compacted.
+	if s.staysOnItsDisk(v) && v.Steady() == nil {
+		s.compact(ctx, v)
 	}
 	if s.tally(v.Index).Count < before {
 		v.drain.progress = true
@@ -145,7 +162,7 @@ func (s *Store) moveOrShed(ctx context.Context, v *volume, chunks []found) error
 	return err
 }
 
-func infosOf(chunks []found) []Info {
+func infosOf(chunks []chunkCopy) []Info {
 	infos := make([]Info, len(chunks))
 	for i, chunk := range chunks {
 		infos[i] = chunk.Info(chunk.id)
@@ -153,7 +170,8 @@ func infosOf(chunks []found) []Info {
 	return infos
 }
 
-func (s *Store) nextToMove(v *volume) (chunks []found) {
+// nextToMove returns the chunks for the next step of a drain, and none at the end of a pass.
+func (s *Store) nextToMove(v *volume) (chunks []chunkCopy) {
 	var bytes int64
 	for chunk := range s.chunksOn(v.Index, v.drain.after) {
 		chunks = append(chunks, chunk)
@@ -168,23 +186,25 @@ func (s *Store) nextToMove(v *volume) (chunks []found) {
 // finishDrain removes a volume that is empty and takes no chunks any more.
 func (s *Store) finishDrain(ctx context.Context, v *volume) error {
 	v.segments.Expire(time.Now().Add(time.Hour)) // a time in the future expires the whole trash
-	// Compact until the segments stop shrinking.
-	for before := int64(-1); v.segments.Status().Bytes != before && v.Steady() == nil; {
-		before = v.segments.Status().Bytes
+	for v.Steady() == nil {
+		before := v.segments.Status().Bytes
 		s.compact(ctx, v) // deletes one segment, since nothing lives in it
+		if v.segments.Status().Bytes == before {
+			break
+		}
 	}
-	// The registry comes last, so that the next start completes an erasure that was interrupted.
+	// The directory stays in the Registry until it is erased, so that the next start completes an interrupted erasure.
 	s.erasing.Store(v)
 	defer s.erasing.Store(nil)
 	s.retireAndErase(v)
-	for logged := false; ; logged = true {
+	for attempt := 1; ; attempt++ {
 		err := s.config.Registry.Remove(ctx, v.Dir)
 		if err == nil {
 			v.Log.Info("the data directory is drained and removed")
 			return nil
 		}
 		v.drain.problem.Store("it is empty, but that could not be saved: " + dfs.MessageOf(err))
-		if !logged {
+		if attempt == 1 {
 			v.Log.Warn("the removal of the data directory cannot be saved, and is tried again", "error", err)
 		}
 		if dfs.Sleep(ctx, drainRetry) != nil {
@@ -201,16 +221,16 @@ func (s *Store) retireAndErase(v *volume) {
 		v.Log.Warn("the disk of the drained data directory does not respond, so some files stay in it")
 		return
 	}
-	// The volume's disk takes no more tasks.
+	// The volume's own Disk is closed now, so a new one runs the task.
 	cleaner := disk.New(disk.Config{Dir: v.Dir, Logger: s.log})
 	if err := cleaner.Within(disk.LoadTimeout, "empty the directory", v.erase); err != nil {
 		v.Log.Warn("some files stay in the drained data directory", "why", err)
 	}
 }
 
-// erase deletes what the store has made in a drained directory, and the identity last. Files that
-// it could not account for stay, and so does the identity then, without which they could not be
-// brought back. Quarantined files need none.
+// erase deletes what the store has made in a drained directory. If it meets unexpected files, it fails and keeps
+// identity.json, without which a start could not bring those files back. Files in quarantine also stay and make
+// erase fail, but they do not need identity.json.
 func (v *volume) erase() error {
 	for _, dir := range []string{v.TrashDir(), v.files.TempDir()} {
 		if err := os.RemoveAll(dir); err != nil {
@@ -221,8 +241,9 @@ func (v *volume) erase() error {
 	for _, file := range []string{v.files.InventoryPath(), filepath.Join(v.Dir, scrubFile), filepath.Join(v.Dir, encryption.RequiredFile)} {
 		paths = append(paths, file, file+".tmp")
 	}
-	for _, path := range append(paths, v.identityPath()+".tmp", filepath.Join(v.Dir, "lock")) {
-		if err := v.removeIfThere(path); err != nil {
+	paths = append(paths, v.identityPath()+".tmp", filepath.Join(v.Dir, "lock"))
+	for _, path := range paths {
+		if err := v.removeIfThere(path); err != nil { // fails for a directory that is not empty
 			return err
 		}
 	}

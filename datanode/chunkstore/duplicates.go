@@ -12,19 +12,20 @@ import (
 // inventoryOf merges what loading has found into an inventory with one entry per chunk. Further copies of a
 // chunk become spares (spares.go). It reads no chunk: settleSpare decides later which copy stays.
 func (set *volumeSet) inventoryOf(ctx context.Context, contents []volumeContent) (*inventory.Inventory, error) {
-	var lists [][]found
+	var lists [][]chunkCopy
 	for i := range contents {
 		lists = append(lists, contents[i].packed, contents[i].files)
 	}
 	kept := new(inventory.Inventory)
-	var best found
-	haveBest := false // best is set
+	// The copies of a chunk arrive one after the other. The best so far is held back until another ID arrives.
+	var best chunkCopy
+	haveBest := false
 	for next := range merged(lists) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
 		if haveBest && next.id == best.id {
-			var spare found
+			var spare chunkCopy
 			best, spare = set.rank(best, next)
 			set.volumes()[spare.Volume].addSpare(spare)
 			continue
@@ -41,14 +42,17 @@ func (set *volumeSet) inventoryOf(ctx context.Context, contents []volumeContent)
 	return kept, nil
 }
 
-// merged yields the chunks of sorted lists in order. It does not change them: early
-// lookups still search them.
-func merged(lists [][]found) iter.Seq[found] {
-	return func(yield func(found) bool) {
+// merged yields the chunks of sorted lists in order. It consumes the outer slice, but does not change the lists
+// themselves: early lookups still search them.
+func merged(lists [][]chunkCopy) iter.Seq[chunkCopy] {
+	return func(yield func(chunkCopy) bool) {
 		for {
-			least := -1
+			least := -1 // the index of the list with the smallest head
 			for i, list := range lists {
-				if len(list) > 0 && (least < 0 || list[0].compare(lists[least][0]) < 0) {
+				if len(list) == 0 {
+					continue
+				}
+				if least < 0 || list[0].compare(lists[least][0]) < 0 {
 					least = i
 				}
 			}
@@ -62,18 +66,19 @@ func merged(lists [][]found) iter.Seq[found] {
 
 // rank orders two copies of a chunk by which should stay if both are intact. It prefers a working disk, then a
 // disk that is not draining, then the emptier disk. If the copies differ in content, it prefers first.
-func (set *volumeSet) rank(first, second found) (preferred, other found) {
+func (set *volumeSet) rank(first, second chunkCopy) (preferred, other chunkCopy) {
 	a, b := set.volumes()[first.Volume], set.volumes()[second.Volume]
-	onA, onB := a.Status(), b.Status()
+	statusA, statusB := a.Status(), b.Status()
+	worksA, worksB := statusA.Failure == nil, statusB.Failure == nil
 	var swap bool
 	switch {
 	case first.Info(first.id) != second.Info(second.id): // different content: keep the order
-	case (onA.Failure == nil) != (onB.Failure == nil):
-		swap = onB.Failure == nil
+	case worksA != worksB:
+		swap = worksB
 	case a.Draining() != b.Draining():
 		swap = a.Draining()
-	case a != b && !sameFileSystem(onA, onB):
-		swap = onB.Free > onA.Free
+	case a != b && !sameFileSystem(statusA, statusB):
+		swap = statusB.Free > statusA.Free
 	}
 	if swap {
 		return second, first
@@ -83,55 +88,57 @@ func (set *volumeSet) rank(first, second found) (preferred, other found) {
 
 func sameFileSystem(a, b disk.Status) bool { return a.FileSystem != "" && a.FileSystem == b.FileSystem }
 
-// dropCopy deletes a copy that is not held, after the held one was found good.
-func (set *volumeSet) dropCopy(f found) {
+// deleteCopy deletes a copy that is not held, after the held one was found good.
+func (set *volumeSet) deleteCopy(f chunkCopy) {
 	v := set.volumes()[f.Volume]
-	err := v.settling("delete a second copy", func() error { return v.throwAway(f.id, f.Entry, 0) }) // 0: no trash
+	err := v.runIfResponding("delete a second copy", func() error { return v.throwAway(f.id, f.Entry, noTrash) })
 	if err == nil {
 		return
 	}
-	if f.Packed() {
-		v.segments.Count(f.Segment, -segment.RecordSize(int64(f.Size)), 0) // nobody needs it all the same
+	if f.Packed() { // the record stays, but it does not count as live any more, so compaction will discard it
+		size := segment.RecordSize(int64(f.Size))
+		v.segments.Count(f.Segment, -size, 0)
 	}
 	v.Log.Debug("a second copy of a chunk stays", "chunk", f.id, "error", err)
 }
 
-// drop moves a copy that is not held into quarantine. If that fails, the copy stays outside the catalog, and
-// the next start finds it again.
-func (set *volumeSet) drop(f found, why string) {
+// quarantineCopy moves a copy that is not held into quarantine. If that fails, the copy stays outside the catalog,
+// and the next start finds it again.
+func (set *volumeSet) quarantineCopy(f chunkCopy, why string) {
 	v := set.volumes()[f.Volume]
 	v.Log.Warn("one of several files of a chunk goes into quarantine", "chunk", f.id, "why", why)
-	err := v.settling("put a chunk into quarantine", func() error { return v.moveAway(f.id, f.Entry) })
+	err := v.runIfResponding("put a chunk into quarantine", func() error { return v.moveToQuarantine(f.id, f.Entry) })
 	if err != nil {
 		v.Log.Error("it could not be put there and stays where it is", "chunk", f.id, "error", err)
 	}
 }
 
-// settling runs a disk operation on a copy that is not held. It fails at once if the disk does not respond, so
-// a disk that hangs costs one timeout, and not one for each chunk.
-func (v *volume) settling(what string, do func() error) error {
+// runIfResponding runs a disk operation as a task. It fails at once if the disk does not respond, so a disk that
+// hangs costs one timeout, and not one for each chunk.
+func (v *volume) runIfResponding(what string, do func() error) error {
 	if !v.Responds() {
 		return &disk.NoResponse{What: what}
 	}
 	return v.Within(disk.LoadTimeout, what, do)
 }
 
-// damaged reads a whole copy and tells whether it is bad. An unreadable copy counts as damaged, because there
+// isDamaged reads a whole copy and tells whether it is bad. An unreadable copy counts as damaged, because there
 // is another copy. It fails only when the process lacks file descriptors or memory.
-func (set *volumeSet) damaged(which found) (bool, error) {
-	v := set.volumes()[which.Volume]
+func (set *volumeSet) isDamaged(c chunkCopy) (bool, error) {
+	v := set.volumes()[c.Volume]
 	err := v.NewReading("read a chunk").Run(disk.LoadTimeout, func(t *disk.Task) error {
-		if which.Packed() {
-			_, err := v.segments.ReadData(which.Record(which.id), which.Segment)
+		if c.Packed() {
+			_, err := v.segments.ReadData(c.Record(c.id), c.Segment)
 			return err
 		}
-		return v.files.Verify(which.id, t.Moved)
+		return v.files.Verify(c.id, t.Moved)
 	}, nil)
-	return err != nil, shortage(v.Dir, err)
+	bad := err != nil
+	return bad, onlyIfShortage(v.Dir, err)
 }
 
-// shortage returns an error if err is a lack of file descriptors or memory, and nil for any other error.
-func shortage(dir string, err error) error {
+// onlyIfShortage returns an error if err is a lack of file descriptors or memory, and nil for any other error.
+func onlyIfShortage(dir string, err error) error {
 	if disk.IsShortage(err) {
 		return disk.Unreadable(dir, err)
 	}

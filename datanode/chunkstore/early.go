@@ -36,7 +36,7 @@ func (set *volumeSet) lookup(id dfs.ChunkID) (inventory.Entry, error) {
 		if err == nil {
 			return e, nil
 		}
-		if err == errLoading {
+		if err == errLoading { // this volume cannot tell, but another may still have the chunk
 			failure = err
 		}
 	}
@@ -49,10 +49,13 @@ func (set *volumeSet) lookup(id dfs.ChunkID) (inventory.Entry, error) {
 // lookup looks for a chunk on this volume while it is loading. It fails with NotFound or errLoading. The entry
 // of a chunk file has At == 0, which no entry in the catalog has; Find recognizes it by that.
 func (v *volume) lookup(id dfs.ChunkID) (inventory.Entry, error) {
-	packed := v.earlyPacked.Load() // first: loading the segments may restore files
+	// Read earlyPacked before looking for the file. Loading the segments may restore chunk files, so a missing file
+	// proves nothing unless the segments were loaded before.
+	packed := v.earlyPacked.Load()
 	if packed != nil {
-		if at, held := slices.BinarySearchFunc(*packed, id, func(f found, id dfs.ChunkID) int { return cmp.Compare(f.id, id) }); held {
-			return (*packed)[at].Entry, nil
+		byID := func(c chunkCopy, id dfs.ChunkID) int { return cmp.Compare(c.id, id) }
+		if i, ok := slices.BinarySearchFunc(*packed, id, byID); ok {
+			return (*packed)[i].Entry, nil
 		}
 	}
 	if !v.Reads() { // a read of this disk hangs
@@ -79,15 +82,19 @@ func (set *volumeSet) mayWrite() error {
 		return err
 	}
 	for _, v := range set.volumes() {
-		if v.Serves() && (v.earlyPacked.Load() == nil || !v.Reads()) {
-			return set.chunks.Ready() // loading may have ended meanwhile
+		if !v.Serves() {
+			continue
+		}
+		canLookUp := v.earlyPacked.Load() != nil && v.Reads()
+		if !canLookUp {
+			return set.chunks.Ready() // errLoading, unless loading has ended meanwhile
 		}
 	}
 	return nil
 }
 
-// mayWriteChunk tells why a chunk cannot be written now. While loading, that is so for one that
-// an earlier process has stored.
+// mayWriteChunk returns nil if a chunk may be written now. During loading, that requires that no volume has the
+// chunk from an earlier process; mayWriteChunk then admits the chunk.
 func (set *volumeSet) mayWriteChunk(id dfs.ChunkID) error {
 	if err := set.chunks.Ready(); err != errLoading {
 		return err
@@ -95,8 +102,10 @@ func (set *volumeSet) mayWriteChunk(id dfs.ChunkID) error {
 	if err := set.mayWrite(); err != nil {
 		return err
 	}
-	if _, err := set.lookup(id); dfs.CodeOf(err) != dfs.NotFound && !set.chunks.wasAdmitted(id) {
-		return set.chunks.Ready()
+	_, err := set.lookup(id)
+	isNew := dfs.CodeOf(err) == dfs.NotFound || set.chunks.wasAdmitted(id)
+	if !isNew {
+		return set.chunks.Ready() // errLoading, unless loading has ended meanwhile
 	}
 	set.chunks.admit(id)
 	return nil
@@ -107,10 +116,14 @@ func (set *volumeSet) mayWriteChunk(id dfs.ChunkID) error {
 // and else like Ready.
 func (set *volumeSet) Find(id dfs.ChunkID) (Info, error) {
 	e, err := set.lookup(id)
-	if err != nil || e.Packed() || e.At != 0 { // At == 0: see volume.lookup
+	if err != nil {
 		return e.Info(id), err
 	}
-	// The file was found by its name, which the last process may not have made durable.
+	foundByName := !e.Packed() && e.At == 0 // only volume.lookup returns a chunk file without a serial number
+	if !foundByName {
+		return e.Info(id), nil
+	}
+	// The last process may have died before it made the file's name durable, so fsync the directory first.
 	v := set.volumes()[e.Volume]
 	if !v.Responds() || v.Failure() != nil {
 		return Info{}, errLoading

@@ -21,7 +21,7 @@ func (set *volumeSet) Space() (disk.Space, error) {
 // different obstacles, a full one is reported rather than a failed one.
 func (set *volumeSet) Obstacle() (disk.Reason, error) {
 	if err := set.mayWrite(); err != nil {
-		if dfs.CodeOf(err) == dfs.Unavailable {
+		if dfs.CodeOf(err) == dfs.Unavailable { // still loading, or closed
 			return disk.Reading, err
 		}
 		return disk.Broken, err
@@ -46,28 +46,27 @@ func (set *volumeSet) Obstacle() (disk.Reason, error) {
 	return reason, failure
 }
 
-// Writable tells why the store takes no chunks: nil while it takes some, NoSpace
-// when it is full, Internal when all disks have failed, and else what Ready says:
-// while the directories are being read, it takes chunks as soon as their segments are.
+// Writable returns nil while the store takes chunks, NoSpace when it is full, Internal when all disks have failed,
+// and else the error of Ready. During loading, it returns nil as soon as the segments of all directories are loaded.
 func (set *volumeSet) Writable() error {
 	_, err := set.Obstacle()
 	return err
 }
 
-// Responds tells whether chunks can be read: nil while the disk of a directory
-// answers, and Unavailable while none does.
+// Responds fails with Unavailable if reads hang on every directory in service. Otherwise it returns nil.
 func (set *volumeSet) Responds() error {
-	serving := false
+	anyServes := false
 	for _, v := range set.volumes() {
-		switch serves, reads := v.Serves(), v.Reads(); {
-		case serves && reads:
-			return nil
-		case serves:
-			serving = true
+		if !v.Serves() {
+			continue
 		}
+		if v.Reads() {
+			return nil
+		}
+		anyServes = true
 	}
-	if !serving {
-		return nil // nothing is held any more, and that has been said
+	if !anyServes {
+		return nil // no read can hang: all chunks have been reported as removed
 	}
 	return dfs.Errorf(dfs.Unavailable, "no disk of this DataNode responds; look at its log and at that of the kernel")
 }

@@ -81,7 +81,7 @@ func (s *identityState) RaiseIncarnation(incarnation uint64) error {
 	if err := disk.UnlessReadOnly(s.changeIdentity(raised)); err != nil {
 		return err
 	}
-	s.current.Store(&raised)
+	s.current.Store(&raised) // changeIdentity has not done so if the directories are read-only
 	return nil
 }
 
@@ -91,7 +91,8 @@ func (s *identityState) SetTrust(trust dfs.Trust) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	next := s.Identity()
-	if trust.Revision = next.TrustRevision(); reflect.DeepEqual(&trust, next.Trust) {
+	trust.Revision = next.TrustRevision() // so that the comparison ignores the revision
+	if reflect.DeepEqual(&trust, next.Trust) {
 		return nil
 	}
 	trust.Revision++
@@ -129,7 +130,8 @@ func (s *identityState) recordDirs() error {
 func (s *identityState) changeIdentity(next Identity) error {
 	failure := dfs.Errorf(dfs.Internal, "%s cannot be written: no data directory is in service", IdentityFile)
 	written := false
-	for _, err := range s.dirs.onEach("write "+IdentityFile, func(v *volume) error { return v.writeIdentity(next, *s.records.Load()) }) {
+	write := func(v *volume) error { return v.writeIdentity(next, *s.records.Load()) }
+	for _, err := range s.dirs.onEach("write "+IdentityFile, write) {
 		if err != nil {
 			failure = err
 			continue
@@ -143,32 +145,38 @@ func (s *identityState) changeIdentity(next Identity) error {
 	return nil
 }
 
+// saveIdentity runs writeIdentity as a disk task, so it fails instead of hanging.
 func (v *volume) saveIdentity(mine Identity, records []VolumeRecord) error {
-	return named(v, v.Within(disk.LoadTimeout, "write "+IdentityFile, func() error { return v.writeIdentity(mine, records) }))
+	err := v.Within(disk.LoadTimeout, "write "+IdentityFile, func() error { return v.writeIdentity(mine, records) })
+	return explainHang(v, err)
 }
 
+// writeIdentity takes v.saving and replaces identity.json. It blocks for as long as the disk does.
 func (v *volume) writeIdentity(mine Identity, records []VolumeRecord) error {
 	v.saving.Lock()
 	defer v.saving.Unlock()
 	return v.replaceIdentity(mine, records)
 }
 
-// catchUp writes what this directory missed while its disk hung or was full:
-// it may be the only one that is left at the next start.
+// catchUp rewrites the identity.json of a directory that has missed a change while its disk hung or was full. That
+// directory may be the only one that is left at the next start.
 func (s *identityState) catchUp(v *volume) error {
 	v.saving.Lock()
 	defer v.saving.Unlock()
-	now, records := s.Identity(), *s.records.Load()
-	// The saved identity is up to date unless it has an older leader, lacks the cluster ID, or has older trust
-	// settings.
-	upToDate := !v.saved.Era().Before(now.Era()) && (v.saved.ClusterID != "" || now.ClusterID == "") && v.saved.TrustRevision() >= now.TrustRevision()
-	if upToDate && v.saved.Pairs == now.Pairs && slices.Equal(v.savedRecords, records) {
-		return nil
+	current := s.Identity()
+	records := *s.records.Load()
+	switch {
+	case v.saved.Era().Before(current.Era()),
+		v.saved.ClusterID == "" && current.ClusterID != "",
+		v.saved.TrustRevision() < current.TrustRevision(),
+		v.saved.Pairs != current.Pairs,
+		!slices.Equal(v.savedRecords, records):
+		return v.replaceIdentity(current, records)
 	}
-	return v.replaceIdentity(now, records)
+	return nil
 }
 
-// replaceIdentity is called with saving held.
+// replaceIdentity writes identity.json, and remembers what it has written. The caller holds v.saving.
 func (v *volume) replaceIdentity(mine Identity, records []VolumeRecord) error {
 	content, err := IdentityDocument{Identity: mine, Volume: v.id, Volumes: records}.Encode()
 	if err != nil {

@@ -2,7 +2,7 @@ package chunkstore
 
 import "github.com/dfs-go/dfs-go/internal/dfs"
 
-// FoundIdentity is what a data directory says.
+// FoundIdentity is the identity.json that was read from a data directory.
 type FoundIdentity struct {
 	Dir string
 	IdentityDocument
@@ -14,7 +14,7 @@ type FoundIdentity struct {
 func AgreeOnIdentity(node dfs.NodeID, found []FoundIdentity) (Identity, []VolumeRecord, error) {
 	var all Identity
 	var records []VolumeRecord
-	dirs := make(map[string]string) // by volume
+	dirs := make(map[string]string) // by volume ID
 	for i, f := range found {
 		if f.NodeID != node {
 			return all, nil, dfs.Errorf(dfs.Conflict, "the data directory %s belongs to %s, not to %s; start this DataNode with its own directory, or with -id=%s",
@@ -34,7 +34,7 @@ func AgreeOnIdentity(node dfs.NodeID, found []FoundIdentity) (Identity, []Volume
 		if f.ClusterID != "" && all.ClusterID != "" && f.ClusterID != all.ClusterID {
 			return all, nil, dfs.Errorf(dfs.Conflict, "the data directory %s belongs to cluster %s, %s to cluster %s; leave one of them out", found[0].Dir, all.ClusterID, f.Dir, f.ClusterID)
 		}
-		if f.Incarnation > all.Incarnation {
+		if f.Incarnation > all.Incarnation { // this directory has seen a later start
 			records = f.Volumes
 		}
 		all.ClusterID = max(all.ClusterID, f.ClusterID) // one of them may be empty

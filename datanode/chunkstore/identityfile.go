@@ -12,15 +12,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
 
-// identity.json says whose a data directory is: of which DataNode and of which cluster, how often
-// that DataNode was started, and which leader it believed last. Start reading at IdentityDocument.
+// identity.json records which DataNode and cluster a data directory belongs to, how often that DataNode was
+// started, and the newest leader that it has accepted. Start reading at IdentityDocument.
 
 // IdentityFile is the name of the file in a data directory.
 const IdentityFile = owner.IdentityFile
 
 const identityFormat = 1
 
-// Identity says whose directories they are. It lives and dies with them, so
+// Identity says which DataNode a set of data directories belongs to. It is stored only in those directories, so
 // that a copied, emptied or exchanged disk is noticed.
 type Identity struct {
 	Format      int           `json:"format"`          // 1
@@ -29,7 +29,7 @@ type Identity struct {
 	NodeID      dfs.NodeID    `json:"node_id"`         // the DataNode that the directories belong to
 	ClusterID   dfs.ClusterID `json:"cluster_id"`      // "" until the first NameNode answered
 	Incarnation uint64        `json:"incarnation"`     // how often the node was started
-	Generation  uint64        `json:"generation"`      // of the newest leader believed; 0 from an earlier version
+	Generation  uint64        `json:"generation"`      // of the newest leader accepted; 0 from an earlier version
 	Term        uint64        `json:"term"`            // of that leader
 	Trust       *dfs.Trust    `json:"trust,omitempty"` // nil until the node is started with a secret
 	Pairs       bool          `json:"pairs,omitempty"` // the cluster may keep two shards of a stripe on this node
@@ -42,10 +42,10 @@ type Era struct {
 	Term       uint64
 }
 
-// Era is that of the newest leader believed.
+// Era returns the era of the newest leader that the node has accepted.
 func (i *Identity) Era() Era { return Era{Generation: i.Generation, Term: i.Term} }
 
-// Before tells whether a leader of the era has been replaced by one of next.
+// Before tells whether e is earlier than next: it has a lower generation, or the same one and a lower term.
 func (e Era) Before(next Era) bool {
 	return e.Generation < next.Generation || e.Generation == next.Generation && e.Term < next.Term
 }
@@ -141,7 +141,8 @@ func (d IdentityDocument) Encode() ([]byte, error) {
 	return append(content, '\n'), nil
 }
 
-// TrustRevision orders what directories say of Trust: 0 when there is none.
+// TrustRevision returns the revision of Trust, or 0 if there is none. Of two identities, the one with the higher
+// revision has the newer Trust.
 func (i *Identity) TrustRevision() uint64 {
 	if i.Trust == nil {
 		return 0

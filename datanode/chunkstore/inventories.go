@@ -13,6 +13,9 @@ import (
 // crash opens that many at most, which takes a hard disk about a minute.
 var inventoryEvery int64 = 16384 // less in tests
 
+// anyUnlistedFile makes refreshInventory replace an inventory that lacks even one chunk file.
+const anyUnlistedFile = 1
+
 // refreshInventory replaces the inventory in the background if it lacks at least so many files.
 func (v *volume) refreshInventory(lacking int64) {
 	if v.files.Unlisted() < lacking || v.chunks.Ready() != nil || !v.Serves() {
@@ -30,12 +33,11 @@ func (v *volume) refreshInventory(lacking int64) {
 // dropInventoryIfFailed makes the next start examine all files of a disk that has failed.
 func (v *volume) dropInventoryIfFailed() {
 	if v.Failure() != nil && v.Serves() {
-		v.inBackground("remove the inventory", v.saveInventory)
+		v.inBackground("remove the inventory", v.saveInventory) // which removes it, since the disk has failed
 	}
 }
 
-// saveInventory spares later starts from opening every chunk file. A disk that has failed loses
-// its inventory instead.
+// saveInventory writes the inventory file. If the disk has failed, it removes the file instead.
 func (v *volume) saveInventory() error {
 	v.listing.Lock()
 	defer v.listing.Unlock()
@@ -45,7 +47,7 @@ func (v *volume) saveInventory() error {
 	return v.files.SaveInventory(v.chunks.filesOn(v.Index))
 }
 
-// saveInventories is for a graceful stop.
+// saveInventories writes the inventory of each volume at a graceful stop.
 func (set *volumeSet) saveInventories() {
 	results := set.onEach("write the inventory", (*volume).saveInventory)
 	if err := errors.Join(results...); err != nil {

@@ -26,25 +26,27 @@ func (s *Store) Locate(id dfs.ChunkID) (Location, error) {
 	for err == nil {
 		v := s.volumes()[e.Volume]
 		at := Location{Info: e.Info(id), Dir: v.Dir, File: v.files.Path(id), Packed: e.Packed(), volume: v}
-		known := true
-		if at.Packed {
-			at.File, known = v.segments.Locate(e.Segment)
-			at.Offset = e.Record(id).DataAt()
-		}
-		if known {
+		if !at.Packed {
 			return at, nil
 		}
-		before := e // its segment was compacted just now
-		if e, err = s.entry(id); e == before {
+		var exists bool
+		at.File, exists = v.segments.Locate(e.Segment)
+		at.Offset = e.Record(id).DataAt()
+		if exists {
+			return at, nil
+		}
+		// The segment is gone. If compaction has just moved the chunk, the catalog has its new location.
+		stale := e
+		e, err = s.entry(id)
+		if e == stale {
 			err = notHeld(id)
 		}
 	}
 	return Location{}, err
 }
 
-// Uncache drops the whole file of a location from the page cache, so that the next read is
-// one of the disk. It fails with Unavailable when the disk does not answer, and else like
-// the system.
+// Uncache drops the whole file of a location from the page cache, so that the next read goes to the disk. It fails
+// with Unavailable when the disk does not answer, and else with the error of the operating system.
 func (l *Location) Uncache() error {
 	if err := l.volume.Unresponsive(l.ID); err != nil {
 		return err

@@ -27,14 +27,15 @@ type DirSettings struct {
 type Registry interface {
 	// Prepare may refuse a new directory. It is called before the store makes a file there.
 	Prepare(dir string) error
-	// Add notes that a directory is in service. The kind may be "", which keeps what was noted.
+	// Add notes that a directory is in service. If kind is "", the kind that was noted earlier stays.
 	Add(ctx context.Context, dir string, kind disk.Kind) error
 	Drain(ctx context.Context, dir string) error  // notes that its removal has begun
 	Remove(ctx context.Context, dir string) error // notes that it is removed
 	WasRemoved(ctx context.Context, dir string) (bool, error)
 }
 
-// beginChange admits one change of the directories at a time, once they have been read.
+// beginChange takes the lock for a change of the directories, which end releases. It fails if the store has no
+// Registry or is not Ready.
 func (s *Store) beginChange(ctx context.Context) (end func(), err error) {
 	if s.config.Registry == nil {
 		return nil, dfs.Errorf(dfs.Invalid, "this DataNode is not part of a 'dfs server', so only its -data-dir says which disks it has")
@@ -48,10 +49,11 @@ func (s *Store) beginChange(ctx context.Context) (end func(), err error) {
 	return func() { s.managing.Release(1) }, nil
 }
 
-// AddDir takes an empty directory into service, which this process's user must own. For one that
-// is in use, it ends a drain and sets the kind, unless that is "". One that is out of service is
-// tried again. It fails with Invalid for a
-// directory that is not suitable, Conflict for one that has failed, and else like Ready.
+// AddDir takes an empty directory into service, which this process's user must own.
+//
+// If the store has the directory already, AddDir cancels its drain, sets its kind (unless kind is ""), and tries to
+// reattach it if it is out of service. AddDir fails with Invalid for a directory that is not suitable, Conflict
+// for one that has failed, and else like Ready.
 func (s *Store) AddDir(ctx context.Context, dir string, kind disk.Kind) error {
 	end, err := s.beginChange(ctx)
 	if err != nil {
@@ -59,7 +61,7 @@ func (s *Store) AddDir(ctx context.Context, dir string, kind disk.Kind) error {
 	}
 	defer end()
 	if v := s.find(dir); v != nil {
-		return s.keepDir(ctx, v, kind)
+		return s.addKnownDir(ctx, v, kind)
 	}
 	if len(s.volumes()) == MaxDirs {
 		return dfs.Errorf(dfs.Conflict, "this DataNode has had %d data directories since its start, which is the limit; restart it if some were removed", MaxDirs)
@@ -75,10 +77,14 @@ func (s *Store) AddDir(ctx context.Context, dir string, kind disk.Kind) error {
 	return nil
 }
 
-// attachNew makes a directory ready, and has it remembered before it can get a chunk.
+// attachNew prepares a new directory and adds its volume to the set. It records the directory in the Registry
+// first, so that no chunk is written to a directory that the next start would not know.
 func (s *Store) attachNew(ctx context.Context, v *volume, kind disk.Kind) error {
 	mine := s.Identity()
-	v.Index, v.id, v.instance, v.files.Incarnation = uint8(len(s.volumes())), dfs.RandomHex(), mine.Instance, mine.Incarnation
+	v.Index = uint8(len(s.volumes()))
+	v.id = dfs.RandomHex()
+	v.instance = mine.Instance
+	v.files.Incarnation = mine.Incarnation
 	err := v.Within(disk.LoadTimeout, "make the directory ready", func() error {
 		if err := s.checkNewDir(v.Dir); err != nil {
 			return dfs.Errorf(dfs.Invalid, "%s cannot be added: %w", v.Dir, err)
@@ -86,10 +92,10 @@ func (s *Store) attachNew(ctx context.Context, v *volume, kind disk.Kind) error 
 		if err := s.config.Registry.Prepare(v.Dir); err != nil {
 			return dfs.Errorf(dfs.Invalid, "%w", err)
 		}
-		if err := v.Remove(v.identityPath()); err != nil && !disk.IsMissing(err) { // of an interrupted call
+		if err := v.removeIfThere(v.identityPath()); err != nil { // an interrupted AddDir may have left one
 			return disk.Unreadable(v.Dir, err)
 		}
-		return v.prepare(true)
+		return v.prepare(asNewDir)
 	})
 	if errors.As(err, new(*disk.NoResponse)) {
 		return dfs.Errorf(dfs.Invalid, "%s cannot be added: its disk does not respond", v.Dir)
@@ -111,20 +117,20 @@ func (s *Store) attachNew(ctx context.Context, v *volume, kind disk.Kind) error 
 	return nil
 }
 
-// keepDir is AddDir for a directory that the store has already. It reattaches the directory if that is out of
+// addKnownDir is AddDir for a directory that the store has already. It reattaches the directory if that is out of
 // service, and cancels its drain.
-func (s *Store) keepDir(ctx context.Context, v *volume, kind disk.Kind) error {
+func (s *Store) addKnownDir(ctx context.Context, v *volume, kind disk.Kind) error {
 	if v.Serves() && v.Failure() != nil {
 		return dfs.Errorf(dfs.Conflict, "the data directory %s has failed to write; to write to it again, repair it and restart the server; to put an empty disk in its place, remove it first", v.Dir)
 	}
 	if !v.Serves() {
 		v.absence.away.Store(true) // lets reattach try even a directory that has failed
 		if err := s.reattach(ctx, v); err != nil {
-			replace := "to put an empty disk in its place, remove it first"
-			if !slices.ContainsFunc(s.listed(), (*volume).Serves) { // so the removal would be refused
-				replace = "add the new disk at another path, or restart the server with both --drop-data-dir and --data-dir for this one"
+			advice := "to put an empty disk in its place, remove it first"
+			if !s.anyServes() { // so the removal would be refused
+				advice = "add the new disk at another path, or restart the server with both --drop-data-dir and --data-dir for this one"
 			}
-			return dfs.Errorf(dfs.Conflict, "the data directory %s has failed (%w); %s; to use its chunks again, mount it", v.Dir, err, replace)
+			return dfs.Errorf(dfs.Conflict, "the data directory %s has failed (%w); %s; to use its chunks again, mount it", v.Dir, err, advice)
 		}
 		v = s.volumes()[len(s.volumes())-1] // reattach has added a new volume in its place
 	}
@@ -150,17 +156,16 @@ func (s *Store) announceDirs() {
 	s.Hurry()
 }
 
-// RemoveDir begins to drain a directory: DrainDirs moves its chunks to the others, and then
-// removes it. One that is out of service has nothing to move. It is removed at once if abandon is
-// set, and else left alone. RemoveDir fails with Conflict when the others cannot take the chunks,
-// and else like Dir and Ready.
+// RemoveDir begins to drain a directory: DrainDirs moves its chunks to the other directories, and then removes it.
+// A directory that is out of service has nothing to move: it is removed at once if abandon is set, and else left
+// alone. RemoveDir fails with Conflict when the other directories cannot take the chunks, and else like Dir and Ready.
 func (s *Store) RemoveDir(ctx context.Context, dir string, abandon bool) error {
 	return s.RemoveDirWith(ctx, dir, abandon, nil)
 }
 
-// RemoveDirWith is RemoveDir for a directory whose chunks may not fit on the other disks. While they do not
-// fit, the drain deletes chunks of which a peer has a copy, but only if the chunks that no peer has would fit.
-// Nil peers means that nothing is deleted. After a restart, the drain continues without peers.
+// RemoveDirWith is RemoveDir for a directory whose chunks may not fit on the other disks. While they do not fit,
+// the drain deletes chunks of which a peer has a copy. It deletes nothing if even the remaining chunks would not
+// fit, or if peers is nil. After a restart, the drain continues without peers.
 func (s *Store) RemoveDirWith(ctx context.Context, dir string, abandon bool, peers Peers) error {
 	end, err := s.beginChange(ctx)
 	if err != nil {
@@ -172,16 +177,20 @@ func (s *Store) RemoveDirWith(ctx context.Context, dir string, abandon bool, pee
 	case v == nil: // removed already (no error), or unknown
 		_, _, err := s.Dir(ctx, dir)
 		return err
-	// Nothing to do: the drain is running already, or the directory has failed and is not to be abandoned.
-	case v.Serves() && v.Draining() && peers == nil, !v.Serves() && !abandon:
+	case v.Serves() && v.Draining() && peers == nil: // the drain is running, and this call adds no peers to it
+		return nil
+	case !v.Serves() && !abandon:
 		return nil
 	case len(s.listed()) == 1:
 		return dfs.Errorf(dfs.Conflict, "%s is the only data directory; add another one first", dir)
 	case !v.Serves():
 		return s.abandon(ctx, v)
 	}
-	if err := s.checkSpaceFor(v); err != nil && (peers == nil || !isNoSpace(err)) { // peers make up for space
-		return err
+	if err := s.checkSpaceFor(v); err != nil {
+		mayShed := peers != nil && isNoSpace(err) // the drain can delete what does not fit
+		if !mayShed {
+			return err
+		}
 	}
 	if err := s.checkSpaceForPairs(ctx, v); err != nil {
 		return err
@@ -202,7 +211,7 @@ func (s *Store) RemoveDirWith(ctx context.Context, dir string, abandon bool, pee
 
 // abandon forgets a directory that is out of service, and does not touch it.
 func (s *Store) abandon(ctx context.Context, v *volume) error {
-	if !slices.ContainsFunc(s.listed(), (*volume).Serves) { // the node's identity would be nowhere
+	if !s.anyServes() { // no directory would be left that has the node's identity
 		return dfs.Errorf(dfs.Conflict, "no data directory works; add a new one before %s is removed", v.Dir)
 	}
 	if err := s.config.Registry.Remove(ctx, v.Dir); err != nil {
@@ -213,7 +222,9 @@ func (s *Store) abandon(ctx context.Context, v *volume) error {
 	return nil
 }
 
-// retire ends the use of a directory. The channel is closed when its lock is released.
+func (set *volumeSet) anyServes() bool { return slices.ContainsFunc(set.listed(), (*volume).Serves) }
+
+// retire ends the use of a directory. The returned channel is closed when the directory's lock is released.
 func (s *Store) retire(v *volume) <-chan struct{} {
 	v.retired.Store(true)
 	v.Leave(dfs.Errorf(dfs.Unavailable, "the data directory %s has been removed", v.Dir))
@@ -221,14 +232,19 @@ func (s *Store) retire(v *volume) <-chan struct{} {
 	return v.Close(v.segments.Close)
 }
 
-// makeRoom is the advice for a drain that lacks room. A DataNode cannot tell garbage from other chunks.
+// makeRoom is the advice in the errors of a drain that lacks space. It names both remedies, because a DataNode
+// cannot tell whether its disks are full of garbage or of live chunks.
 const makeRoom = "if `dfs df` shows deleted data that is held back, run `dfs admin release-garbage` and wait until the space returns; otherwise add a disk"
 
-// checkSpaceFor refuses a drain that could not end, or would leave no room for new chunks.
+// checkSpaceFor refuses to drain a volume if the other disks cannot take its chunks, together with those of the
+// running drains, and still have space for new chunks.
 func (s *Store) checkSpaceFor(leaving *volume) error {
-	freeSpace, err := s.spaceBeside(leaving)
-	if err != nil || s.staysOnItsDisk(leaving) {
+	freeSpace, err := s.freeSpaceWithout(leaving)
+	if err != nil {
 		return err
+	}
+	if s.staysOnItsDisk(leaving) {
+		return nil
 	}
 	var needed int64
 	for _, v := range s.leavingTheirDisks(leaving) {
@@ -241,11 +257,11 @@ func (s *Store) checkSpaceFor(leaving *volume) error {
 	return nil
 }
 
-// spaceBeside returns how many bytes a drain may put into the directories that stay.
-func (s *Store) spaceBeside(leaving *volume) (int64, error) {
+// freeSpaceWithout measures the directories that stay, and returns how many bytes a drain may put into them.
+func (s *Store) freeSpaceWithout(leaving *volume) (int64, error) {
 	var others []*disk.Disk
 	for _, v := range s.listed() {
-		if v != leaving && !v.Draining() && v.Steady() == nil && v.Within(disk.HangTimeout, "measure the free space", v.Measure) == nil {
+		if v.canTakeOverFrom(leaving) && v.Within(disk.HangTimeout, "measure the free space", v.Measure) == nil {
 			others = append(others, v.Disk)
 		}
 	}
@@ -253,21 +269,30 @@ func (s *Store) spaceBeside(leaving *volume) (int64, error) {
 		return 0, dfs.Errorf(dfs.Conflict, "no other data directory works and could take the chunks of %s; add one first", leaving.Dir)
 	}
 	space, err := disk.SpaceOf(others)
-	return max(0, space.Free-min(drainSpareBytes, space.Capacity/100*drainSparePercent)), err
+	forNewChunks := min(drainHeadroomBytes, space.Capacity/100*drainHeadroomPercent)
+	return max(0, space.Free-forNewChunks), err
 }
 
-// leavingTheirDisks returns the volumes whose chunks need room on other disks: those that are
-// draining, and one that is about to, which may be nil.
-func (set *volumeSet) leavingTheirDisks(next *volume) []*volume {
-	return slices.DeleteFunc(set.listed(), func(v *volume) bool { return v != next && !v.Draining() || set.staysOnItsDisk(v) })
+// canTakeOverFrom tells whether v is a possible target for the drain of leaving, given enough space.
+func (v *volume) canTakeOverFrom(leaving *volume) bool {
+	return v != leaving && !v.Draining() && v.Steady() == nil
 }
 
-// staysOnItsDisk tells whether another directory on the file system of a volume takes chunks. A drain
-// then frees as much space as it takes.
+// leavingTheirDisks returns the draining volumes whose chunks need space on other disks. The volume aboutToDrain,
+// which may be nil, counts as draining already.
+func (set *volumeSet) leavingTheirDisks(aboutToDrain *volume) []*volume {
+	return slices.DeleteFunc(set.listed(), func(v *volume) bool {
+		drains := v == aboutToDrain || v.Draining()
+		return !drains || set.staysOnItsDisk(v)
+	})
+}
+
+// staysOnItsDisk tells whether the chunks of a volume can move to another directory on the same file system. Its
+// drain then frees as much space as it takes.
 func (set *volumeSet) staysOnItsDisk(leaving *volume) bool {
 	leavingStatus := leaving.Status()
 	return slices.ContainsFunc(set.listed(), func(v *volume) bool {
-		return v != leaving && !v.Draining() && v.Steady() == nil && sameFileSystem(leavingStatus, v.Status())
+		return v.canTakeOverFrom(leaving) && sameFileSystem(leavingStatus, v.Status())
 	})
 }
 
@@ -285,14 +310,14 @@ func isNoSpace(err error) bool {
 func (s *Store) Dir(ctx context.Context, dir string) (status VolumeStatus, removed bool, err error) {
 	if v := s.find(dir); v != nil {
 		if v.Responds() && !v.Draining() {
-			_ = v.Within(disk.HangTimeout, "probe", func() error { // the status tells what has come of it
-				v.probe(s.catchUp, true)
+			_ = v.Within(disk.HangTimeout, "probe", func() error { // a failure shows in the status
+				v.probe(s.catchUp, withTestFile)
 				return nil
 			})
 		}
 		return s.statusOf(v), false, nil
 	}
-	if v := s.erasing.Load(); v != nil && v.isAt(dir) {
+	if v := s.erasing.Load(); v != nil && v.isAt(dir) { // drained, but still in the Registry
 		return VolumeStatus{ID: v.id, Kind: v.Kind(), Draining: true, DrainProblem: v.drain.problem.Load().(string)}, false, nil
 	}
 	if s.config.Registry != nil {

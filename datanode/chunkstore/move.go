@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -13,17 +14,20 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// A chunk moves between volumes in three steps: a verified copy becomes durable, the catalog
-// points to it, and the old bytes are deleted. The NameNodes hear nothing of that. After a crash
-// in between, loading finds both, and one becomes a spare.
+// A chunk moves between volumes in three steps: a verified copy becomes durable, the catalog points to the copy,
+// and the old bytes are deleted. A move is not reported to the NameNodes. After a crash in between, loading finds
+// both copies, and one becomes a spare.
+
+// noTrash is the time in the trash for a redundant copy: it is deleted at once.
+const noTrash time.Duration = 0
 
 // movesAtATime lets one file be read while another is written.
 const movesAtATime = 2
 
 // moveOff moves chunks of a volume to the other volumes, and returns the first failure. A chunk that is removed
 // or found damaged meanwhile is not a failure.
-func (s *Store) moveOff(v *volume, chunks []found, stripes response) error {
-	var packed []found
+func (s *Store) moveOff(v *volume, chunks []chunkCopy, stripes response) error {
+	var packed []chunkCopy
 	var files errgroup.Group
 	files.SetLimit(movesAtATime)
 	errs := make([]error, len(chunks))
@@ -42,7 +46,7 @@ func (s *Store) moveOff(v *volume, chunks []found, stripes response) error {
 	for i, err := range errs {
 		switch {
 		case errors.As(err, new(unreadableError)):
-			v.giveUpIfRefusedTwice(chunks[i])
+			v.noteUnreadable(chunks[i])
 		case isMoveFailure(err):
 			failure = cmp.Or(failure, err)
 		}
@@ -50,7 +54,8 @@ func (s *Store) moveOff(v *volume, chunks []found, stripes response) error {
 	return failure
 }
 
-// isMoveFailure is false for a chunk that was removed or found damaged: it need not move any more.
+// isMoveFailure tells whether err is a real failure of a move. A chunk that was removed or found damaged need not
+// move any more, so these errors do not count.
 func isMoveFailure(err error) bool {
 	code := dfs.CodeOf(err)
 	return err != nil && code != dfs.NotFound && code != dfs.Corrupt
@@ -67,14 +72,15 @@ func blameSource(err error) error {
 	return err
 }
 
-// giveUpIfRefusedTwice records that a drain could not read a chunk. The second time, it treats the chunk as the
+// noteUnreadable records that a drain could not read a chunk. The second time, it treats the chunk as the
 // scrubber does: the chunk is reported as damaged, and replaced from other replicas.
-func (v *volume) giveUpIfRefusedTwice(chunk found) {
+func (v *volume) noteUnreadable(chunk chunkCopy) {
 	if !v.drain.unreadable[chunk.id] {
 		v.drain.unreadable[chunk.id] = true
 		return
 	}
-	_ = v.condemn(chunk.id, chunk.Location, errors.New("the disk could not read it in two passes of a drain")) // it only returns the reason as an error
+	why := errors.New("the disk could not read it in two passes of a drain")
+	_ = v.condemn(chunk.id, chunk.Location, why) // its result is only the error for a reader
 }
 
 // moveFile moves a chunk to one of the targets, away from the other shards of its stripe. A long record
@@ -89,8 +95,8 @@ func (s *Store) moveFile(v *volume, id dfs.ChunkID, targets []*disk.Disk, rule m
 		return blameSource(err)
 	}
 	defer source.discard()
-	if source.volume != v || source.file == nil { // no longer here, or a short record now
-		return nil // it was removed and put anew
+	if source.volume != v || source.InMemory() {
+		return nil // the chunk was removed and put anew: on another volume, or as a short record
 	}
 	size := chunkfile.SizeOf(source.Size)
 	order := slices.Concat(disk.Choose(preferred, size), disk.Choose(allowed, size))
@@ -113,11 +119,14 @@ func (s *Store) moveFile(v *volume, id dfs.ChunkID, targets []*disk.Disk, rule m
 		return err
 	}
 	// The copy was made without the claim. It is dropped if the chunk was removed or has moved meanwhile.
-	if e, err := s.entry(id); err != nil || e.Volume != v.Index || e.Location != source.location {
+	e, err := s.entry(id)
+	unchanged := err == nil && e.Volume == v.Index && e.Location == source.location
+	if !unchanged {
 		release()
-		return err
+		return err // nil if the chunk has moved
 	}
-	if err := w.file.Publish(func() error { return s.holdMoved(w, source, rule) }, release); err != nil {
+	hold := func() error { return s.holdMoved(w, source, rule) }
+	if err := w.file.Publish(hold, release); err != nil { // makes the copy durable, then calls hold and release
 		return err
 	}
 	w.Uncache()
@@ -127,6 +136,7 @@ func (s *Store) moveFile(v *volume, id dfs.ChunkID, targets []*disk.Disk, rule m
 	return s.deleteMovedFile(v, id)
 }
 
+// copyData copies a chunk in pieces. Each read is a disk task, so a source disk that hangs does not block the caller.
 func (s *Store) copyData(w *Writer, source *Chunk) error {
 	v := source.volume
 	source.WillSend(0, source.Size)
@@ -152,7 +162,8 @@ func (s *Store) copyData(w *Writer, source *Chunk) error {
 	return nil
 }
 
-// deleteMovedFile deletes the old file of a chunk. A disk that refuses keeps it: it is not held.
+// deleteMovedFile deletes the old file of a moved chunk. If the disk refuses, that is only logged: the file is not
+// held any more.
 func (s *Store) deleteMovedFile(v *volume, id dfs.ChunkID) error {
 	release, err := s.claim(id)
 	if err != nil {
@@ -169,11 +180,11 @@ func (s *Store) deleteMovedFile(v *volume, id dfs.ChunkID) error {
 		}
 		return nil
 	})
-	return ended(id, err, release)
+	return releaseUnlessHanging(id, err, release)
 }
 
 // movePacked appends chunks to a segment of another volume, as compaction does within one.
-func (s *Store) movePacked(v *volume, chunks []found) error {
+func (s *Store) movePacked(v *volume, chunks []chunkCopy) error {
 	if len(chunks) == 0 {
 		return nil
 	}
@@ -186,32 +197,35 @@ func (s *Store) movePacked(v *volume, chunks []found) error {
 		return errNoVolume()
 	}
 	target := s.volumes()[targets[0].Index]
-	var last *disk.Task
+	var last *disk.Task // of the last write that was queued
 	var failure error
-	writes := make([]*segment.Write, len(chunks)) // nil for those that stay
+	writes := make([]*segment.Write, len(chunks)) // nil for the chunks that stay
 	for i, chunk := range chunks {
-		w, err := packedOwner{v}.Move(chunk.Segment, chunk.Record(chunk.id))
-		if failure = err; err != nil {
+		w, err := packedOwner{v}.Move(chunk.Segment, chunk.Record(chunk.id)) // claims and reads the chunk
+		if err != nil {
+			failure = err
 			break
 		}
-		if w == nil { // not held there any more, or unreadable
+		if w == nil { // the chunk is gone, or unreadable; only an unreadable one still has its entry
 			if e, err := s.entry(chunk.id); err == nil && e == chunk.Entry {
-				v.giveUpIfRefusedTwice(chunk)
+				v.noteUnreadable(chunk)
 			}
 			continue
 		}
-		w.From = segment.Location{} // to the target it is a new chunk
+		w.From = segment.Location{} // to the target it is a new chunk, not a move by compaction
 		task, err := target.segments.Write(w)
-		if failure = err; err != nil {
-			w.Done()
+		if err != nil {
+			failure = err
+			w.Done() // releases the claim
 			break
 		}
-		writes[i], last = w, task
+		writes[i] = w
+		last = task
 	}
 	if last == nil {
 		return failure
 	}
-	if err := last.Wait(disk.WriteTimeout); err != nil { // they end in order
+	if err := last.Wait(disk.WriteTimeout); err != nil { // the writes end in their order
 		return err
 	}
 	var moved []*segment.Removal
@@ -224,7 +238,8 @@ func (s *Store) movePacked(v *volume, chunks []found) error {
 			moved = append(moved, &segment.Removal{Location: chunks[i].Location, Size: chunks[i].Size})
 		}
 	}
-	return cmp.Or(failure, v.deleteMovedRecords(moved))
+	deleteErr := v.deleteMovedRecords(moved)
+	return cmp.Or(failure, deleteErr)
 }
 
 // deleteMovedRecords marks the old records of chunks as removed, as far as the disk lets it.
@@ -233,7 +248,7 @@ func (v *volume) deleteMovedRecords(records []*segment.Removal) error {
 		return cmp.Or(cmp.Compare(a.Segment, b.Segment), cmp.Compare(a.At, b.At))
 	})
 	return v.NewTask("delete moved chunks").Run(disk.HangTimeout, func(t *disk.Task) error {
-		v.segments.ThrowAwayAll(records, 0, t.Moved) // 0: not into the trash
+		v.segments.ThrowAwayAll(records, noTrash, t.Moved)
 		return nil
 	}, nil)
 }

@@ -20,8 +20,9 @@ var (
 	leftFiles = regexp.MustCompile(`^(lock|identity\.json|\.probe)(\.tmp)?$`)
 )
 
-// checkNewDir keeps an admin of the cluster from making this process write wherever it may: a user
-// of the machine must have given it an empty directory. It changes nothing.
+// checkNewDir accepts only an empty directory that belongs to this process's user, and changes nothing. Somebody
+// with access to the machine must have created such a directory. So an admin of the cluster cannot make this
+// process write to any path that it has the rights for.
 func (s *Store) checkNewDir(dir string) error {
 	resolved, err := filepath.EvalSymlinks(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -58,6 +59,7 @@ func (s *Store) checkNewDir(dir string) error {
 	return s.checkLeftIdentity(dir)
 }
 
+// checkEmpty fails if a directory contains anything but lost+found and the leftovers of an interrupted AddDir.
 func checkEmpty(dir string) error {
 	return fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
@@ -72,7 +74,8 @@ func checkEmpty(dir string) error {
 	})
 }
 
-// checkLeftIdentity accepts an identity only if this node has written it, and does not use it.
+// checkLeftIdentity accepts a directory that has no identity.json, or has one left by an interrupted AddDir: the
+// file names this node, and a volume that is not in use.
 func (s *Store) checkLeftIdentity(dir string) error {
 	left, err := ReadIdentity(dir)
 	switch {

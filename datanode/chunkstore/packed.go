@@ -12,13 +12,19 @@ import (
 // PackLimit is up to how many bytes a chunk may be packed with others.
 const PackLimit = segment.MaxData
 
-// SetLevel tells the feature level of the cluster. Until it is known, the store writes only what
-// earlier releases read.
+// SetLevel sets the feature level of the cluster. Until it is set, the store writes only formats that earlier
+// releases can read.
 func (s *Store) SetLevel(level uint64) { s.level.Store(level) }
 
 // Packs tells whether Put appends a chunk of so many bytes to a segment.
 func (s *Store) Packs(size int64) bool {
-	return !s.unpacked && size <= PackLimit && (!segment.IsLong(size) || s.level.Load() >= dfs.Level012)
+	if s.unpacked || size > PackLimit {
+		return false
+	}
+	if segment.IsLong(size) {
+		return s.level.Load() >= dfs.Level012 // earlier releases cannot read long records
+	}
+	return true
 }
 
 // gathers tells whether a Writer collects a chunk of this size in memory and packs it. A chunk of several
@@ -29,9 +35,8 @@ func (s *Store) gathers(size int64) bool { return s.Packs(size) && !segment.IsLo
 // are read through an open file, and move to another disk one by one.
 func isShortRecord(e inventory.Entry) bool { return e.Packed() && !segment.IsLong(int64(e.Size)) }
 
-// Put stores a chunk whose data is in memory. It fails like Create, Write
-// and Commit. After Unavailable the disk may go on with data for as
-// long as it hangs: then it is not to be used again.
+// Put stores a chunk whose data is in memory. It fails like Create, Write and Commit. After Unavailable the caller
+// must not reuse data: the disk that hangs may still read it.
 func (s *Store) Put(id dfs.ChunkID, data []byte, want dfs.Checksum) (Info, error) {
 	size := int64(len(data))
 	if !s.Packs(size) {
@@ -47,7 +52,8 @@ func (s *Store) Put(id dfs.ChunkID, data []byte, want dfs.Checksum) (Info, error
 	err := errNoVolume() // when there is none to try
 	for _, d := range disk.Choose(s.disks(), segment.RecordSize(size)) {
 		v := s.volumes()[d.Index]
-		if err = s.putOn(v, info, data); dfs.CodeOf(err) != dfs.NoSpace {
+		err = s.putOn(v, info, data)
+		if dfs.CodeOf(err) != dfs.NoSpace { // only a full disk is a reason to try the next
 			break
 		}
 	}
@@ -77,11 +83,15 @@ func (s *Store) putOn(v *volume, info Info, data []byte) error {
 	}
 	if held, ok := s.Stat(info.ID); ok {
 		release()
-		return sameContent(held, info)
+		return checkSameContent(held, info)
 	}
 	size := segment.RecordSize(info.Size)
-	v.Expect(size)
-	w := &segment.Write{ID: info.ID, Data: data, CRC32C: info.CRC32C, Done: func() { v.Expect(-size); release() }}
+	v.Expect(size) // counts as load on the disk until done
+	done := func() {
+		v.Expect(-size)
+		release()
+	}
+	w := &segment.Write{ID: info.ID, Data: data, CRC32C: info.CRC32C, Done: done}
 	task, err := v.segments.Write(w)
 	if err != nil {
 		w.Done()
@@ -93,8 +103,8 @@ func (s *Store) putOn(v *volume, info Info, data []byte) error {
 	return w.Err
 }
 
-// openLong opens a packed chunk of several blocks like a file: it takes no buffer, and a range costs no
-// more than its blocks.
+// openLong opens a long record as if it were a file. It needs no buffer, and reading a range reads only the blocks
+// of that range.
 func (s *Store) openLong(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 	v := s.volumes()[e.Volume]
 	c := &Chunk{Info: e.Info(id), location: e.Location, volume: v, start: e.Record(id).DataAt()}
@@ -112,8 +122,8 @@ func (s *Store) openLong(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 	return c, nil
 }
 
-// openPacked reads a packed chunk of one block, all of it, and checks it.
-func (s *Store) openPacked(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
+// openShort opens a short record: it reads all of its data into a buffer, and verifies it.
+func (s *Store) openShort(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 	v := s.volumes()[e.Volume]
 	c := &Chunk{Info: e.Info(id), location: e.Location, volume: v, buffers: s.buffers, buffer: s.buffers.Get().(*segment.Buffer)}
 	c.data = c.buffer.Data(e.Size)
@@ -138,12 +148,12 @@ func (s *Store) openPacked(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 // a damaged chunk. The error segment.ErrGone means that the chunk has moved, and the caller should look it up
 // again.
 func (s *Store) classifyPacked(c *Chunk, e inventory.Entry, err error) error {
-	if now, failure := s.entry(c.ID); failure == nil && now != e {
+	if current, lookupErr := s.entry(c.ID); lookupErr == nil && current != e {
 		return segment.ErrGone // moved, or put anew
 	}
 	var bad disk.Damage
 	switch {
-	case errors.Is(err, segment.ErrGone), disk.IsMissing(err):
+	case errors.Is(err, segment.ErrGone), disk.IsMissing(err): // the segment is gone, though the chunk has not moved
 		return c.volume.fileVanished(c.ID, e)
 	case errors.As(err, &bad):
 		return c.volume.condemn(c.ID, e.Location, err)

@@ -30,7 +30,7 @@ func (o packedOwner) Move(number uint32, r segment.Record) (*segment.Write, erro
 	if err != nil {
 		return nil, err
 	}
-	if now, err := v.chunks.entry(r.ID); err != nil || now != e {
+	if now, err := v.chunks.entry(r.ID); err != nil || now != e { // it has changed before the claim was taken
 		release()
 		return nil, nil
 	}
@@ -48,18 +48,17 @@ func (o packedOwner) Move(number uint32, r segment.Record) (*segment.Write, erro
 	case errors.As(err, new(*disk.NoResponse)), dfs.CodeOf(err) == dfs.Unavailable:
 		return nil, disk.Unanswered(r.ID)
 	case errors.As(err, &bad):
-		_ = v.condemn(r.ID, e.Location, err) // it only returns the reason as an error
+		_ = v.condemn(r.ID, e.Location, err) // its result is only the error for a reader
 		return nil, nil
-	}
-	if disk.IsShortage(err) {
+	case disk.IsShortage(err):
 		return nil, readError(r.ID, err)
 	}
 	v.readFailed(spotOf(r.ID, e.Location), err)
 	return nil, nil
 }
 
-// Held tells whether one of the records is still that of a held chunk. After a compaction, that means that the
-// chunk could not be read.
+// Held tells whether one of the records is still the held copy of its chunk. If so after a compaction, Move could
+// not read that chunk.
 func (o packedOwner) Held(number uint32, records []segment.Record) bool {
 	return o.volume.chunks.holdsAny(o.volume.Index, number, records)
 }

@@ -23,14 +23,15 @@ import (
 //  3. Before a chunk that may be a shard moves, the store asks the leader which chunks it must stay away from.
 //  4. A sweep finds the pairs that are on one disk anyway, and separates them (pairsweep.go).
 //
-// Step 3 has a race: the store may confirm a pair before or during a move, and the leader may learn of that
-// only after it has responded. So the store remembers the pairs of steps 1 and 2 for a while. A move takes
-// effect in one step under partners.mu: it checks where the chunks that the leader named and the remembered
-// partners are now, and then changes the catalog. A confirmation takes the same lock. So either the
-// confirmation sees the new location, or the move sees the confirmation.
+// Step 3 has a race: the store may confirm a pair before or during a move, and the leader may learn of that pair
+// only after it has responded to the mover. So the store itself remembers the pairs of steps 1 and 2 for a while.
 //
-// A stripe exists before its pairs are confirmed. So a remembered pair is void if the leader was asked
-// afterwards and did not name the partner.
+// A move takes effect in one step under partners.mu (holdMoved): it checks that the target disk has neither a chunk
+// that the leader named nor a remembered partner, and then changes the catalog. A confirmation takes the same
+// lock. So either the confirmation sees the new location, or the move sees the confirmation.
+//
+// The leader knows a stripe before any of its pairs is confirmed. So if the leader was asked after a pair was
+// remembered, and did not name the partner, the pair no longer matters.
 
 const (
 	// leaderLag is how long after a confirmation the leader may begin to rely on it. Its commands time out sooner.
@@ -50,8 +51,8 @@ type partners struct {
 
 	mu         sync.Mutex // guards what follows
 	remembered map[dfs.ChunkID][]rememberedPartner
-	expired    time.Time              // when old entries of remembered were last dropped
-	writing    map[dfs.ChunkID]uint64 // the devices of the Writers of CreateApart
+	prunedAt   time.Time              // when old entries of remembered were last dropped
+	writing    map[dfs.ChunkID]uint64 // the device to which each shard of CreateApart is being written
 }
 
 func newPartners() *partners {
@@ -60,58 +61,65 @@ func newPartners() *partners {
 
 type rememberedPartner struct {
 	id dfs.ChunkID
-	at time.Time
+	at time.Time // when the pair was remembered
 }
 
 // remember records that a and b are partners. It returns false if maxRemembered is reached. The caller holds
 // mu.
 func (p *partners) remember(a, b dfs.ChunkID) bool {
 	now := time.Now()
-	if now.Sub(p.expired) > time.Minute {
-		p.expired = now
+	if now.Sub(p.prunedAt) > time.Minute {
+		p.prunedAt = now
 		maps.DeleteFunc(p.remembered, func(_ dfs.ChunkID, list []rememberedPartner) bool {
-			return now.Sub(list[len(list)-1].at) > leaderLag+responseLifetime
+			newest := list[len(list)-1]
+			return now.Sub(newest.at) > leaderLag+responseLifetime
 		})
 	}
 	if len(p.remembered) >= maxRemembered {
 		return false
 	}
-	for id, partner := range map[dfs.ChunkID]dfs.ChunkID{a: b, b: a} {
-		others := slices.DeleteFunc(p.remembered[id], func(old rememberedPartner) bool { return old.id == partner })
-		p.remembered[id] = append(others, rememberedPartner{partner, now})
-	}
+	p.addPartner(a, b, now)
+	p.addPartner(b, a, now)
 	return true
+}
+
+// addPartner makes partner the newest remembered partner of a chunk. The caller holds mu.
+func (p *partners) addPartner(id, partner dfs.ChunkID, now time.Time) {
+	others := slices.DeleteFunc(p.remembered[id], func(old rememberedPartner) bool { return old.id == partner })
+	p.remembered[id] = append(others, rememberedPartner{partner, now})
 }
 
 // SetPairs says whether the cluster may have pairs. Only then does the store call Config.Siblings. It is
 // saved, so that a drain that continues after a restart knows it before any NameNode responds.
 func (s *Store) SetPairs(enabled bool) error {
-	if !s.partners.enabled.Swap(enabled) && enabled {
-		s.SweepPairs(true)
+	wasEnabled := s.partners.enabled.Swap(enabled)
+	if enabled && !wasEnabled {
+		s.SweepPairs(markUnchecked)
 	}
 	return s.savePairs(enabled)
 }
 
-// response is what the leader has said of the stripes of some chunks.
+// response is the leader's response about the stripes of some chunks.
 type response struct {
 	requestedAt time.Time
-	given       bool // false if the leader did not have to be asked
+	fromLeader  bool // false if the leader did not have to be asked
 	siblings    map[dfs.ChunkID]protocol.Siblings
 }
 
-// mayRelyOn tells whether the leader may rely on a remembered pair, now or soon. It does not if it was asked
-// after the pair was remembered and did not name the partner, or if the pair was older than leaderLag at the
-// request.
-func (a response) mayRelyOn(id dfs.ChunkID, partner rememberedPartner) bool {
-	if a.given && partner.at.Before(a.requestedAt) && !slices.Contains(a.siblings[id].Others, partner.id) {
-		return false
+// mayRelyOn tells whether the leader may rely on a remembered pair, now or soon.
+func (r response) mayRelyOn(id dfs.ChunkID, partner rememberedPartner) bool {
+	askedAfterwards := r.fromLeader && partner.at.Before(r.requestedAt)
+	if askedAfterwards && !slices.Contains(r.siblings[id].Others, partner.id) {
+		return false // the two chunks are not in one stripe any more
 	}
-	return a.requestedAt.Sub(partner.at) < leaderLag
+	// The leader knew of any older pair when it was asked, so its response covers that pair.
+	return r.requestedAt.Sub(partner.at) < leaderLag
 }
 
-// askLeader asks about at most protocol.MaxSiblingChunks chunks. Those of one block are never shards.
+// askLeader asks the leader about the stripes of at most protocol.MaxSiblingChunks chunks. It sends no request if
+// the cluster has no pairs, or if no chunk has more than one block: such chunks are never shards.
 func (s *Store) askLeader(ctx context.Context, chunks []Info) (response, error) {
-	a := response{requestedAt: time.Now(), siblings: make(map[dfs.ChunkID]protocol.Siblings)}
+	stripes := response{requestedAt: time.Now(), siblings: make(map[dfs.ChunkID]protocol.Siblings)}
 	var ids []dfs.ChunkID
 	for _, chunk := range chunks {
 		if chunk.Size > dfs.BlockSize {
@@ -119,20 +127,20 @@ func (s *Store) askLeader(ctx context.Context, chunks []Info) (response, error) 
 		}
 	}
 	if len(ids) == 0 || !s.partners.enabled.Load() {
-		return a, nil
+		return stripes, nil
 	}
 	if s.config.Siblings == nil {
-		return a, dfs.Errorf(dfs.Invalid, "only a DataNode can move the chunks of a cluster with shards-per-server 2")
+		return stripes, dfs.Errorf(dfs.Invalid, "only a DataNode can move the chunks of a cluster with shards-per-server 2")
 	}
 	list, err := s.config.Siblings(ctx, ids)
 	if err != nil {
-		return a, dfs.Errorf(dfs.Unavailable, "no leader says which chunks must stay on different disks (%w)", err)
+		return stripes, dfs.Errorf(dfs.Unavailable, "no leader says which chunks must stay on different disks (%w)", err)
 	}
-	a.given = true
+	stripes.fromLeader = true
 	for _, siblings := range list {
-		a.siblings[siblings.Chunk] = siblings
+		stripes.siblings[siblings.Chunk] = siblings
 	}
-	return a, nil
+	return stripes, nil
 }
 
 // moveRule names the chunks whose disks a move is to avoid.
@@ -145,24 +153,27 @@ type moveRule struct {
 
 // forDrain returns the rule for a drain. As a last resort, the chunk may join other shards of its stripe on one
 // disk, unless the stripe relies on their being apart.
-func (a response) forDrain(id dfs.ChunkID) moveRule {
-	siblings := a.siblings[id]
+func (r response) forDrain(id dfs.ChunkID) moveRule {
+	siblings := r.siblings[id]
 	if siblings.Needed {
-		return moveRule{response: a, avoid: siblings.Others}
+		return moveRule{response: r, avoid: siblings.Others}
 	}
-	return moveRule{response: a, avoidIfPossible: siblings.Others}
+	return moveRule{response: r, avoidIfPossible: siblings.Others}
 }
 
-// forBalancing never lets a chunk join other shards: another chunk can move instead.
-func (a response) forBalancing(id dfs.ChunkID) moveRule {
-	return moveRule{response: a, avoid: a.siblings[id].Others}
+// forBalancing returns the rule for the balancer. The chunk never joins other shards of its stripe, because another
+// chunk can move instead.
+func (r response) forBalancing(id dfs.ChunkID) moveRule {
+	return moveRule{response: r, avoid: r.siblings[id].Others}
 }
 
-// forSeparation keeps a chunk away only from its partners. A node with two disks may hold four shards
-// until the others are trimmed. The reserve lets coding continue on full disks.
-func (a response) forSeparation(id, partner dfs.ChunkID) moveRule {
-	siblings := a.siblings[id]
-	return moveRule{response: a, avoid: []dfs.ChunkID{partner, siblings.Partner}, avoidIfPossible: siblings.Others, inReserve: true}
+// forSeparation returns the rule for separating a pair. It forbids only the disks of the chunk's partners, because
+// a node with two disks may hold four shards of a stripe until the surplus is deleted. The move may use the reserve,
+// so that erasure coding can continue on full disks.
+func (r response) forSeparation(id, partner dfs.ChunkID) moveRule {
+	siblings := r.siblings[id]
+	avoid := []dfs.ChunkID{partner, siblings.Partner}
+	return moveRule{response: r, avoid: avoid, avoidIfPossible: siblings.Others, inReserve: true}
 }
 
 // heldOn returns the volume of a chunk, or nil.
@@ -200,7 +211,12 @@ func (s *Store) mayMove(id dfs.ChunkID, from, to *disk.Disk, rule moveRule) bool
 			return false
 		}
 	}
-	return !slices.ContainsFunc(rule.avoid, func(other dfs.ChunkID) bool { return s.isOn(other, device) })
+	return !s.anyIsOn(rule.avoid, device)
+}
+
+// anyIsOn is isOn for any of several chunks. The caller holds partners.mu.
+func (s *Store) anyIsOn(ids []dfs.ChunkID, device uint64) bool {
+	return slices.ContainsFunc(ids, func(id dfs.ChunkID) bool { return s.isOn(id, device) })
 }
 
 // targetsOfMove splits the writable targets by a rule into the preferred disks, and those that are allowed as a last
@@ -214,7 +230,7 @@ func (s *Store) targetsOfMove(id dfs.ChunkID, from *disk.Disk, targets []*disk.D
 		case !d.Load().Writable: // no target, whatever the rule says
 		case !s.mayMove(id, from, d, rule):
 			excluded = true
-		case slices.ContainsFunc(rule.avoidIfPossible, func(other dfs.ChunkID) bool { return s.isOn(other, d.Device()) }):
+		case s.anyIsOn(rule.avoidIfPossible, d.Device()):
 			allowed = append(allowed, d)
 		default:
 			preferred = append(preferred, d)
@@ -237,19 +253,19 @@ func (s *Store) holdMoved(w *Writer, source *Chunk, rule moveRule) error {
 	case !s.mayMove(w.id, source.volume.Disk, w.volume.Disk, rule):
 		rejection = errPartnerInTheWay
 	default:
-		defer s.partners.mu.Unlock()
+		defer s.partners.mu.Unlock() // the catalog changes under the same lock as the check
 		return w.hold(source.Info)
 	}
-	s.partners.mu.Unlock()
+	s.partners.mu.Unlock() // before the I/O of the deletion
 	if err := w.volume.Remove(w.volume.files.Path(w.id)); err != nil {
 		w.volume.Log.Warn("the copy of an abandoned move stays until the next start", "chunk", w.id, "error", err)
 	}
 	return rejection
 }
 
-// CreateApart is Create, or with reserve CreateInReserve, for a shard that is to be on another disk than
-// its partner. The partner may be 0 for none, or still on its way. If no other disk has room, the shard
-// goes beside its partner, and the pair is swept.
+// CreateApart is Create for a shard that is to be on another disk than its partner; with reserve, it is
+// CreateInReserve. The partner may be 0 for none, and need not have arrived yet. If no other disk has space, the
+// shard goes to the disk of its partner, and a sweep separates the pair later.
 func (s *Store) CreateApart(id, partner dfs.ChunkID, size int64, reserve bool) (*Writer, error) {
 	create := s.Create
 	if reserve {
@@ -266,7 +282,7 @@ func (s *Store) CreateApart(id, partner dfs.ChunkID, size int64, reserve bool) (
 		w, err = s.createAwayFrom(partner, id, size, (*chunkfile.Files).CreateInReserve)
 	}
 	if dfs.CodeOf(err) == dfs.NoSpace {
-		w, err = create(id, size)
+		w, err = create(id, size) // on any disk, even the partner's
 	}
 	if err != nil {
 		return nil, err
@@ -275,7 +291,8 @@ func (s *Store) CreateApart(id, partner dfs.ChunkID, size int64, reserve bool) (
 	return w, nil
 }
 
-// createAwayFrom fails with NoSpace if no disk without the partner takes the chunk.
+// createAwayFrom begins a chunk file on a disk that does not have the partner. It fails with NoSpace if no such disk
+// takes the chunk.
 func (s *Store) createAwayFrom(partner, id dfs.ChunkID, size int64, create fileCreator) (*Writer, error) {
 	for _, d := range disk.Choose(s.disks(), chunkfile.SizeOf(size)) {
 		if !s.beginWriting(id, partner, d.Device()) {
@@ -293,7 +310,8 @@ func (s *Store) createAwayFrom(partner, id dfs.ChunkID, size int64, create fileC
 	return nil, errPartnerInTheWay
 }
 
-// beginWriting reserves a device for a chunk, unless its partner is there.
+// beginWriting records that a chunk is being written to a device, so that its partner stays away from that device.
+// It returns false, and records nothing, if the partner is there already.
 func (s *Store) beginWriting(id, partner dfs.ChunkID, device uint64) bool {
 	s.partners.mu.Lock()
 	defer s.partners.mu.Unlock()
@@ -314,18 +332,17 @@ func (s *Store) endWriting(id dfs.ChunkID) {
 func (s *Store) holdShard(w *Writer, info Info) error {
 	s.partners.mu.Lock()
 	defer s.partners.mu.Unlock()
-	// A pair that cannot be remembered, or that shares a disk, is left to a sweep. True marks the pairs as
-	// unchecked.
-	if !s.partners.remember(w.id, w.partner) || s.isOn(w.partner, w.volume.Device()) {
-		defer s.SweepChunk(w.id, true)
+	remembered := s.partners.remember(w.id, w.partner)
+	if !remembered || s.isOn(w.partner, w.volume.Device()) {
+		defer s.SweepChunk(w.id, markUnchecked) // deferred, because the sweep must find the chunk in the catalog
 	}
 	return w.hold(info)
 }
 
-// ConfirmApart tells whether two chunks are held on different disks; no move then puts them on one. It
-// does not wait for a disk: if they share one, they are separated in the background.
+// ConfirmApart tells whether two chunks are held on different disks. If so, no later move puts them on one disk. It
+// does not wait for I/O: chunks that share a disk are separated in the background.
 func (s *Store) ConfirmApart(a, b dfs.ChunkID) bool {
-	err := s.confirmApart(a, b)
+	err := s.rememberIfApart(a, b)
 	if errors.Is(err, errSharedDisk) {
 		s.sweeper.enqueue(pairOf(a, b))
 	}
@@ -334,7 +351,9 @@ func (s *Store) ConfirmApart(a, b dfs.ChunkID) bool {
 
 var errSharedDisk = dfs.Errorf(dfs.Conflict, "the two shards are on one disk")
 
-func (s *Store) confirmApart(a, b dfs.ChunkID) error {
+// rememberIfApart remembers two chunks as a pair if they are held on different disks. It fails with errSharedDisk
+// if they are on one disk.
+func (s *Store) rememberIfApart(a, b dfs.ChunkID) error {
 	s.partners.mu.Lock()
 	defer s.partners.mu.Unlock()
 	first, second := s.heldOn(a), s.heldOn(b)
@@ -355,17 +374,18 @@ func (s *Store) confirmApart(a, b dfs.ChunkID) error {
 // ConfirmApart. It fails with NotFound if one is not held, NoSpace if no other disk takes either,
 // Unavailable without a leader, and else like a Writer.
 func (s *Store) Separate(ctx context.Context, a, b dfs.ChunkID) error {
-	err := s.confirmApart(a, b)
+	err := s.rememberIfApart(a, b)
 	if !errors.Is(err, errSharedDisk) {
 		return err
 	}
-	if err = s.moveAwayFrom(ctx, b, a); err != nil {
+	err = s.moveAwayFrom(ctx, b, a)
+	if err != nil { // try to move the other chunk
 		err = s.moveAwayFrom(ctx, a, b)
 	}
 	if err != nil {
 		return err
 	}
-	return s.confirmApart(a, b)
+	return s.rememberIfApart(a, b)
 }
 
 // moveAwayFrom moves a chunk off the disk of its partner. A disk with spares is no target, because it
@@ -374,7 +394,7 @@ func (s *Store) moveAwayFrom(ctx context.Context, id, partner dfs.ChunkID) error
 	source := s.heldOn(id)
 	info, held := s.Stat(id)
 	if source == nil || !held || !s.shareADisk(id, partner) {
-		return nil
+		return nil // one of them was removed or has moved meanwhile
 	}
 	var targets []*disk.Disk
 	for _, v := range s.listed() {
@@ -385,9 +405,9 @@ func (s *Store) moveAwayFrom(ctx context.Context, id, partner dfs.ChunkID) error
 	if len(targets) == 0 {
 		return dfs.Errorf(dfs.NoSpace, "shards %s and %s are on one disk, and no other disk of this DataNode takes chunks", id, partner)
 	}
-	a, err := s.askLeader(ctx, []Info{info})
+	stripes, err := s.askLeader(ctx, []Info{info})
 	if err != nil {
 		return err
 	}
-	return s.moveFile(source, id, targets, a.forSeparation(id, partner))
+	return s.moveFile(source, id, targets, stripes.forSeparation(id, partner))
 }

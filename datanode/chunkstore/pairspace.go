@@ -14,18 +14,19 @@ import (
 // different disks of this node (pairs.go). A slot is the ability to hold one shard of a stripe; a node has one
 // for each suitable disk, up to dfs.MaxShardsPerNode.
 
-// stayingVolumes returns the volumes that take chunks, or will when they have room or respond again.
-// Leaving, which may be nil, is left out.
+// stayingVolumes returns the volumes that take chunks now, or will once they have space or respond again. It
+// excludes the volume leaving, which may be nil.
 func (set *volumeSet) stayingVolumes(leaving *volume) []*volume {
 	return slices.DeleteFunc(set.listed(), func(v *volume) bool {
 		obstacle := v.Status().Obstacle
-		return v == leaving || v.Draining() || obstacle == disk.Broken || obstacle == disk.ReadOnly
+		unusable := obstacle == disk.Broken || obstacle == disk.ReadOnly
+		return v == leaving || v.Draining() || unusable
 	})
 }
 
-// slotVolumes is stayingVolumes with only those that serve large chunks. The disk of the server's own
-// directory is too small for that, and so is a single SSD beside hard disks. Two SSDs keep pairs by
-// themselves, so they count beside hard disks too: adding a disk takes away no slot and no room.
+// slotVolumes returns those of stayingVolumes that count for slots. Two kinds of disk are too small for large
+// chunks, and do not count: the disk of the server's own directory, and a single SSD beside hard disks. Two SSDs
+// do count, because they can hold pairs by themselves: otherwise adding a hard disk would take their slots away.
 func (set *volumeSet) slotVolumes(leaving *volume) []*volume {
 	volumes := slices.DeleteFunc(set.stayingVolumes(leaving), func(v *volume) bool { return v.Status().HasMetaDir })
 	var hardDisks []*volume
@@ -50,39 +51,39 @@ func freeByDevice(volumes []*volume) map[uint64]int64 {
 		dirs[v.Device()] = append(dirs[v.Device()], v.Disk)
 	}
 	free := make(map[uint64]int64)
-	for device, some := range dirs {
-		if space, err := disk.SpaceOf(some); err == nil { // else it has just gone out of service
+	for device, onDevice := range dirs {
+		if space, err := disk.SpaceOf(onDevice); err == nil { // else it has just gone out of service
 			free[device] = space.Free
 		}
 	}
 	return free
 }
 
-// checkSpaceForPairs refuses a drain that would leave only one disk for pairs, or whose shards do not fit on
-// the disks that do not have their partners. The partners stay where they are, so a single empty disk can take
-// all shards.
+// checkSpaceForPairs refuses to drain a volume that has shards of pairs if only one disk for pairs would remain. It
+// also refuses if those shards do not fit, given that none may move to the disk of its partner.
 func (s *Store) checkSpaceForPairs(ctx context.Context, leaving *volume) error {
 	if !s.partners.enabled.Load() || s.staysOnItsDisk(leaving) {
 		return nil
 	}
 	oneSlot := len(freeByDevice(s.slotVolumes(leaving))) < dfs.MaxShardsPerNode // too few disks for a pair
 	free := freeByDevice(s.stayingVolumes(leaving))
-	var freeSpace, emptiest int64 // free bytes of all disks, and of the one with the most
+	var totalFree, largestFree int64
 	for _, bytes := range free {
-		freeSpace += bytes
-		emptiest = max(emptiest, bytes)
+		totalFree += bytes
+		largestFree = max(largestFree, bytes)
 	}
-	if !oneSlot && s.tally(leaving.Index).Used <= freeSpace-emptiest {
-		return nil // the chunks fit even if all partners are on the emptiest disk
+	if !oneSlot && s.tally(leaving.Index).Used <= totalFree-largestFree {
+		return nil // the chunks fit even if all partners are on the disk with the most free space
 	}
-	needed := make(map[uint64]int64) // by the device of the partners
+	needed := make(map[uint64]int64) // for each device, the bytes of the shards that must not move to it
 	return s.eachPair(ctx, leaving, func(size int64, partner *volume) error {
-		if oneSlot {
+		if oneSlot { // checked here, because a volume without pairs may be drained all the same
 			return dfs.Errorf(dfs.Conflict, "this server keeps two shards of a stripe on different disks, and would have only one disk for them without %s; add a disk first, or run `dfs admin config set shards-per-server 1` and wait until the files are recoded", leaving.Dir)
 		}
 		device := partner.Device()
 		needed[device] += size
-		if elsewhere := freeSpace - free[device]; needed[device] > elsewhere {
+		elsewhere := totalFree - free[device]
+		if needed[device] > elsewhere {
 			return dfs.Errorf(dfs.Conflict, "some shards must not move to the disk of %s, which has other shards of their stripes, and the %s that are free on the other disks are too little for them; %s",
 				partner.Dir, health.Size(elsewhere), makeRoom)
 		}
@@ -98,12 +99,12 @@ func (s *Store) eachPair(ctx context.Context, v *volume, visit func(size int64, 
 			return nil
 		}
 		after = page[len(page)-1].ID
-		a, err := s.askLeader(ctx, page)
+		stripes, err := s.askLeader(ctx, page)
 		if err != nil {
 			return err
 		}
 		for _, chunk := range page {
-			if partner := s.heldOn(a.siblings[chunk.ID].Partner); partner != nil {
+			if partner := s.heldOn(stripes.siblings[chunk.ID].Partner); partner != nil {
 				if err := visit(chunk.Size, partner); err != nil {
 					return err
 				}
@@ -112,7 +113,8 @@ func (s *Store) eachPair(ctx context.Context, v *volume, visit func(size int64, 
 	}
 }
 
-// nextFiles returns at most so many chunks of a volume that moveFile can move, above an ID.
+// nextFiles returns up to count chunks of a volume with an ID above after. It skips short records, which moveFile
+// cannot move.
 func (s *Store) nextFiles(v *volume, after dfs.ChunkID, count int) (files []Info) {
 	for chunk := range s.chunksOn(v.Index, after) {
 		if isShortRecord(chunk.Entry) {
@@ -126,19 +128,20 @@ func (s *Store) nextFiles(v *volume, after dfs.ChunkID, count int) (files []Info
 	return files
 }
 
-// shardKeepingPeers is Peers that never give up a shard on which its stripe relies. Another server may
-// have a copy of it, but then as one shard too many.
+// shardKeepingPeers wraps Peers so that a drain never deletes a shard that its stripe needs on this node. A copy on
+// another server is no substitute, because that server would hold one shard too many of the stripe.
 type shardKeepingPeers struct {
 	peers Peers
 	store *Store
 }
 
-// split sorts chunks into shards and replicas. Without a leader, each may be a shard.
+// split separates the shards that must stay from the other chunks. If the leader does not respond, all the chunks
+// that it was asked about count as such shards.
 func (p shardKeepingPeers) split(ctx context.Context, chunks []Info) (shards, replicas []Info) {
-	for some := range slices.Chunk(chunks, protocol.MaxSiblingChunks) {
-		a, err := p.store.askLeader(ctx, some)
-		for _, chunk := range some {
-			if err != nil || a.siblings[chunk.ID].Needed {
+	for batch := range slices.Chunk(chunks, protocol.MaxSiblingChunks) {
+		stripes, err := p.store.askLeader(ctx, batch)
+		for _, chunk := range batch {
+			if err != nil || stripes.siblings[chunk.ID].Needed {
 				shards = append(shards, chunk)
 			} else {
 				replicas = append(replicas, chunk)

@@ -12,13 +12,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// A sweep looks for pairs (two shards of one stripe; see pairs.go) that share a disk.
-// It asks the leader for the partners of chunks, and reads no chunk. Pairs that share a
-// disk are reported in each heartbeat until they are separated. If the leader cannot tell yet which two of
-// several shards will stay, and some of them share a disk, the pairs count as not checked until it can.
+// A sweep looks for pairs (two shards of one stripe; see pairs.go) that share a disk. It asks the leader for the
+// partners of chunks, and reads no chunk. Each heartbeat reports such pairs until they are separated.
 //
-// The leader names partners by the replicas that were reported. So a request for a sweep passes through
-// these stages, and is not carried out before the leader has everything that was held when it was made.
+// A shard is undecided if the leader cannot name its partner yet, and one of the candidates shares its disk. While
+// there is such a shard, heartbeats say that the pairs are not checked.
+
+// The stages of a request for a sweep. The leader derives partners from the replicas that were reported to it. So
+// a request waits until the leader has been told of all chunks that were held when the request was made.
 const (
 	sweepRequested = iota // until the next report begins
 	sweepReporting        // until a report has left nothing to tell
@@ -39,6 +40,9 @@ const (
 	warnInterval = 10 * time.Minute
 )
 
+// markUnchecked is the value of doubtful that makes heartbeats report the pairs as not checked until a sweep ends.
+const markUnchecked = true
+
 // pair has the lower ID first.
 type pair [2]dfs.ChunkID
 
@@ -51,6 +55,7 @@ type sweep struct {
 	doubtful bool          // until the sweep has ended, heartbeats say that the pairs are not checked
 }
 
+// add merges another request into this one.
 func (s *sweep) add(other sweep) {
 	s.doubtful = s.doubtful || other.doubtful
 	s.chunks = append(s.chunks, other.chunks...)
@@ -64,14 +69,14 @@ func (s *sweep) add(other sweep) {
 type sweeper struct {
 	due chan struct{} // holds a token when there is new work
 
-	// Of KeepPairsApart alone.
+	// Only KeepPairsApart uses these two.
 	retryAt time.Time // zero while no retry is planned
 	warned  time.Time // when a pair that stays on one disk was last logged
 
 	mu      sync.Mutex                  // guards what follows
 	stages  [sweepStages]sweep          // the merged requests of each stage
-	devices []uint64                    // of the volumes, at the last report
-	shared  map[dfs.ChunkID]dfs.ChunkID // the pairs that the leader relies on and that share a disk
+	devices []uint64                    // the device of each volume at the last report
+	shared  map[dfs.ChunkID]dfs.ChunkID // pairs that the leader relies on and that share a disk, by the lower ID
 	queue   map[pair]struct{}           // to be separated
 
 	undecided map[dfs.ChunkID]struct{} // shards that share a disk with one that may become their partner
@@ -87,18 +92,18 @@ func newSweeper() *sweeper {
 func (w *sweeper) wake() {
 	select {
 	case w.due <- struct{}{}:
-	default: // it will look anyway
+	default: // a wake-up is pending already
 	}
 }
 
-// pass moves the requests of one stage to another, and returns them.
-func (w *sweeper) pass(from, to int) sweep {
+// promote merges the requests of one stage into another stage, and returns them.
+func (w *sweeper) promote(from, to int) sweep {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	passed := w.stages[from]
+	requests := w.stages[from]
 	w.stages[from] = sweep{}
-	w.stages[to].add(passed)
-	return passed
+	w.stages[to].add(requests)
+	return requests
 }
 
 func (w *sweeper) endSweep() {
@@ -134,18 +139,18 @@ func (w *sweeper) record(id, partner dfs.ChunkID, undecided bool) (changed bool)
 	if undecided {
 		w.undecided[id] = struct{}{}
 	}
-	before := len(w.shared)
-	delete(w.shared, id)
+	sharedBefore := len(w.shared)
+	delete(w.shared, id) // a pair is forgotten when its lower ID is swept
 	if partner != 0 {
 		p := pairOf(id, partner)
 		w.shared[p[0]] = p[1]
 		w.queue[p] = struct{}{}
 	}
-	return len(w.shared) != before || undecided != wasUndecided
+	return len(w.shared) != sharedBefore || undecided != wasUndecided
 }
 
-// separated forgets a pair, and tells whether it was reported.
-func (w *sweeper) separated(p pair) bool {
+// forgetShared forgets a pair that does not share a disk any more, and tells whether heartbeats were reporting it.
+func (w *sweeper) forgetShared(p pair) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.shared[p[0]] != p[1] {
@@ -155,18 +160,20 @@ func (w *sweeper) separated(p pair) bool {
 	return true
 }
 
-func (w *sweeper) countOpen() int {
+// countUnresolved returns the length of unresolvedChunks.
+func (w *sweeper) countUnresolved() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.shared) + len(w.undecided)
 }
 
-// openChunks returns the chunks of pairs that share a disk, and the undecided ones. They are swept until that
-// is resolved.
-func (w *sweeper) openChunks() []dfs.ChunkID {
+// unresolvedChunks returns one chunk of each pair that shares a disk, and the undecided shards. They are swept
+// again and again until they are resolved.
+func (w *sweeper) unresolvedChunks() []dfs.ChunkID {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.AppendSeq(slices.Collect(maps.Keys(w.shared)), maps.Keys(w.undecided))
+	ids := slices.Collect(maps.Keys(w.shared))
+	return slices.AppendSeq(ids, maps.Keys(w.undecided))
 }
 
 // SweepPairs asks for a sweep of all chunks. With doubtful, PairReport says that the pairs are not
@@ -193,9 +200,10 @@ func (set *volumeSet) requestSweep(request sweep) {
 // BeginReport must be called before Report or ReportPage. The caller calls complete if that report was
 // acknowledged and the leader then knows all chunks that were held. That lets the waiting sweeps run.
 func (s *Store) BeginReport() (complete func()) {
-	s.sweeper.pass(sweepRequested, sweepReporting)
+	s.sweeper.promote(sweepRequested, sweepReporting)
 	return func() {
-		if ready := s.sweeper.pass(sweepReporting, sweepReady); ready.all || len(ready.chunks) > 0 {
+		ready := s.sweeper.promote(sweepReporting, sweepReady)
+		if ready.all || len(ready.chunks) > 0 {
 			s.sweeper.wake()
 		}
 	}
@@ -205,20 +213,25 @@ func (s *Store) BeginReport() (complete func()) {
 // that it covers their chunks.
 func (s *Store) PairReport() protocol.PairReport {
 	free := freeByDevice(s.slotVolumes(nil))
-	report := protocol.PairReport{Slots: min(max(len(free), 1), dfs.MaxShardsPerNode), PairSpace: capacity.PairSpace(slices.Collect(maps.Values(free)))}
-	for _, v := range s.leavingTheirDisks(nil) {
+	freePerDisk := slices.Collect(maps.Values(free))
+	report := protocol.PairReport{
+		Slots:     min(max(len(free), 1), dfs.MaxShardsPerNode),
+		PairSpace: capacity.PairSpace(freePerDisk),
+	}
+	for _, v := range s.leavingTheirDisks(nil) { // the space that drains still need is not free
 		report.PairSpace = max(0, report.PairSpace-s.tally(v.Index).Used)
 	}
 	if !s.partners.enabled.Load() {
 		return report
 	}
 	if s.devicesChanged() {
-		s.SweepPairs(true)
+		s.SweepPairs(markUnchecked)
 	}
 	w := s.sweeper
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	report.PairsChecked = len(w.undecided) == 0 && !slices.ContainsFunc(w.stages[:], func(waiting sweep) bool { return waiting.doubtful })
+	inDoubt := slices.ContainsFunc(w.stages[:], func(waiting sweep) bool { return waiting.doubtful })
+	report.PairsChecked = len(w.undecided) == 0 && !inDoubt
 	report.SharedPairs = int64(len(w.shared))
 	for id := range w.shared {
 		if len(report.Shared) == protocol.MaxSharedPairs {
@@ -229,8 +242,8 @@ func (s *Store) PairReport() protocol.PairReport {
 	return report
 }
 
-// devicesChanged tells whether a directory has come into service since the last call, or is on another
-// device now. The first call says so too.
+// devicesChanged tells whether, since its last call, a directory has come into service or has changed its device.
+// The first call returns true.
 func (s *Store) devicesChanged() bool {
 	var devices []uint64
 	for _, v := range s.volumes() {
@@ -260,21 +273,23 @@ func (s *Store) KeepPairsApart(ctx context.Context, pace func(step func())) {
 			pace(func() { s.separateQueued(ctx, p) })
 			continue
 		}
-		var retry <-chan time.Time
-		if left := w.countOpen(); left > 0 {
-			retry = time.After(time.Until(w.nextRetry(left)))
+		var retry <-chan time.Time // nil, and so never ready, if nothing is unresolved
+		if unresolved := w.countUnresolved(); unresolved > 0 {
+			retryAt := w.nextRetry(unresolved)
+			retry = time.After(time.Until(retryAt))
 		}
 		select {
 		case <-ctx.Done():
 		case <-w.due:
 		case <-retry:
 			w.retryAt = time.Time{}
-			s.requestSweep(sweep{chunks: w.openChunks()})
+			s.requestSweep(sweep{chunks: w.unresolvedChunks()})
 		}
 	}
 }
 
-// nextRetry returns when so many pairs that could not be separated are swept again.
+// nextRetry returns when the unresolved pairs are swept again. If no retry is planned, it plans one, with a delay
+// that grows with the number of pairs.
 func (w *sweeper) nextRetry(pairs int) time.Time {
 	if w.retryAt.IsZero() {
 		w.retryAt = time.Now().Add(separateRetry + time.Duration(pairs)*separateRetryPerPair)
@@ -284,7 +299,7 @@ func (w *sweeper) nextRetry(pairs int) time.Time {
 
 // runSweep carries out the requests that are ready. After a failure they are ready again.
 func (s *Store) runSweep(ctx context.Context) error {
-	request := s.sweeper.pass(sweepReady, sweepRunning)
+	request := s.sweeper.promote(sweepReady, sweepRunning)
 	var err error
 	if request.all {
 		err = s.sweepAll(ctx)
@@ -292,7 +307,7 @@ func (s *Store) runSweep(ctx context.Context) error {
 		err = s.sweepSome(ctx, request.chunks)
 	}
 	if err != nil {
-		s.sweeper.pass(sweepRunning, sweepReady)
+		s.sweeper.promote(sweepRunning, sweepReady)
 		return err
 	}
 	s.sweeper.endSweep()
@@ -303,19 +318,22 @@ func (s *Store) runSweep(ctx context.Context) error {
 }
 
 func (s *Store) sweepAll(ctx context.Context) error {
-	for page := s.List(0, protocol.MaxSiblingChunks); len(page) > 0; page = s.List(page[len(page)-1].ID, protocol.MaxSiblingChunks) {
+	page := s.List(0, protocol.MaxSiblingChunks)
+	for len(page) > 0 {
 		if err := s.sweepPage(ctx, page); err != nil {
 			return err
 		}
+		page = s.List(page[len(page)-1].ID, protocol.MaxSiblingChunks)
 	}
-	return s.sweepSome(ctx, s.sweeper.openChunks()) // some may not be held any more
+	// List has omitted the unresolved chunks that are not held any more. Sweeping them makes the sweeper forget them.
+	return s.sweepSome(ctx, s.sweeper.unresolvedChunks())
 }
 
 func (s *Store) sweepSome(ctx context.Context, ids []dfs.ChunkID) error {
-	for some := range slices.Chunk(ids, protocol.MaxSiblingChunks) {
+	for batch := range slices.Chunk(ids, protocol.MaxSiblingChunks) {
 		var page []Info
-		for _, id := range some {
-			info, _ := s.Stat(id) // the leader is not asked about a chunk that is gone: it has no size
+		for _, id := range batch {
+			info, _ := s.Stat(id) // a chunk that is gone gets size 0, so askLeader skips it
 			page = append(page, info)
 		}
 		if err := s.sweepPage(ctx, page); err != nil {
@@ -326,12 +344,12 @@ func (s *Store) sweepSome(ctx context.Context, ids []dfs.ChunkID) error {
 }
 
 func (s *Store) sweepPage(ctx context.Context, page []Info) error {
-	a, err := s.askLeader(ctx, page)
+	stripes, err := s.askLeader(ctx, page)
 	if err != nil {
 		return err
 	}
 	for _, chunk := range page {
-		siblings := a.siblings[chunk.ID]
+		siblings := stripes.siblings[chunk.ID]
 		sharesItsDisk := func(other dfs.ChunkID) bool { return s.shareADisk(chunk.ID, other) }
 		partner := siblings.Partner
 		if partner != 0 && !sharesItsDisk(partner) {
@@ -345,11 +363,13 @@ func (s *Store) sweepPage(ctx context.Context, page []Info) error {
 	return nil
 }
 
+// separateQueued tries to separate a pair from the queue. If the pair stays on one disk, it warns, at most once per
+// warnInterval.
 func (s *Store) separateQueued(ctx context.Context, p pair) {
 	w := s.sweeper
 	err := s.Separate(ctx, p[0], p[1])
-	if !s.shareADisk(p[0], p[1]) {
-		if w.separated(p) {
+	if !s.shareADisk(p[0], p[1]) { // whatever err says: a pair is also resolved if one shard was removed
+		if w.forgetShared(p) {
 			s.Hurry()
 		}
 		return

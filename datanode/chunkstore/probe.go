@@ -17,6 +17,9 @@ import (
 
 var errUnresponsive = errors.New("its disk has not responded for minutes")
 
+// The values of alwaysWrite in a probe.
+const withTestFile, testFileIfSuspect = true, false
+
 // probeAll implements Store.Probe and Store.ProbeLightly. The function catchUp brings the identity.json of a
 // volume up to date.
 func (set *volumeSet) probeAll(catchUp func(*volume) error, alwaysWrite bool) {
@@ -48,13 +51,14 @@ func (v *volume) probe(catchUp func(*volume) error, alwaysWrite bool) {
 	if v.Writable() != nil {
 		return
 	}
-	var what string
+	var what string // the operation that err is about
 	var err error
 	if alwaysWrite || !v.SeemsWritable() {
 		what, err = v.TryWriting()
 	}
 	if err == nil {
-		what, err = "write "+IdentityFile, catchUp(v)
+		what = "write " + IdentityFile
+		err = catchUp(v)
 	}
 	// Two kinds of error do not fail the disk, because they may pass: a full or read-only file system
 	// (Scarcity), and a lack of file descriptors or memory (IsShortage).
@@ -63,12 +67,12 @@ func (v *volume) probe(catchUp func(*volume) error, alwaysWrite bool) {
 	}
 }
 
-// missing returns an error if the directory has vanished or another directory has replaced it. It returns nil
+// checkPresent returns an error if the directory has vanished or another directory has replaced it. It returns nil
 // if the directory is still there, or if that cannot be determined. A damaged identity.json only stops writes.
-func (v *volume) missing() error {
+func (v *volume) checkPresent() error {
 	for _, path := range []string{v.Dir, v.identityPath()} {
 		if err := v.Before(disk.OpStat, path); err != nil { // a hook by which tests inject faults
-			return vanished(err)
+			return onlyIfVanished(err)
 		}
 	}
 	found, err := ReadIdentity(v.Dir)
@@ -77,15 +81,15 @@ func (v *volume) missing() error {
 		v.Fail("read "+IdentityFile, err)
 		return nil
 	case err != nil:
-		return vanished(err)
+		return onlyIfVanished(err)
 	case found.Instance != v.instance || found.Volume != v.id:
 		return errors.New("another directory has replaced it")
 	}
 	return nil
 }
 
-// vanished returns err if it says that the directory is not there, and nil for any other error.
-func vanished(err error) error {
+// onlyIfVanished returns err if it says that the directory is not there, and nil for any other error.
+func onlyIfVanished(err error) error {
 	if disk.IsVanished(err) {
 		return err
 	}
@@ -126,7 +130,7 @@ func (v *volume) readFailed(at disk.Spot, err error) {
 // stillThere tells whether the directory is still the one that was opened, and takes the volume out of service
 // if not. A reader that misses a file uses it to distinguish a lost chunk from an unmounted disk.
 func (v *volume) stillThere() bool {
-	why := v.missing()
+	why := v.checkPresent()
 	if why == nil {
 		return true
 	}

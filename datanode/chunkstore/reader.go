@@ -14,13 +14,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Chunk is an open chunk. It stays readable when the chunk is removed.
+// Chunk is an open chunk. It stays readable when the chunk is removed. A short record is read into memory when it is
+// opened, and has no file. Every other chunk is read through file.
 type Chunk struct {
 	Info
 
-	file   *os.File       // of a chunk with a file of its own, or the segment of a long record
-	start  int64          // of the data in file
-	at     int64          // position in file; negative when it is not known
+	file   *os.File       // the chunk's own file, or the segment of a long record; nil for a short record
+	start  int64          // the offset of the data in file
+	at     int64          // the seek position of file; negative when it is not known
 	blocks []dfs.Checksum // of each block; nil for a short record
 	ahead  disk.ReadAhead // see WillSend
 
@@ -60,16 +61,15 @@ func (c *Chunk) WillSend(offset, length int64) {
 	}
 }
 
-// Send writes n bytes of the data from an offset on. What a file has, the
-// kernel sends by itself if w lets it. It fails like w, or like the disk. It is
-// not for concurrent use.
+// Send writes n bytes of the data, from an offset on, to w. Data from a file is sent by the kernel (sendfile) if w
+// allows it. Send returns the errors of w and of the disk. It is not for concurrent use.
 func (c *Chunk) Send(w io.Writer, offset, n int64) (int64, error) {
 	if c.file == nil {
 		written, err := w.Write(c.data[offset : offset+n])
 		return int64(written), err
 	}
 	offset += c.start
-	c.ahead.Before(offset, n)
+	c.ahead.Before(offset, n) // lets the kernel read ahead
 	if c.at != offset {
 		if _, err := c.file.Seek(offset, io.SeekStart); err != nil {
 			return 0, err
@@ -97,7 +97,10 @@ func (c *Chunk) ReadCached(p []byte, offset int64) bool {
 		return true
 	}
 	c.volume.requests.Add(1)
-	return c.volume.Before(disk.OpRead, c.file.Name()) == nil && c.volume.ReadCached(c.file, p, c.start+offset)
+	if c.volume.Before(disk.OpRead, c.file.Name()) != nil { // a hook by which tests inject faults
+		return false
+	}
+	return c.volume.ReadCached(c.file, p, c.start+offset)
 }
 
 // ReadAt implements io.ReaderAt for the data. After WillSend it is not for concurrent use.
@@ -105,21 +108,22 @@ func (c *Chunk) ReadAt(p []byte, offset int64) (int, error) {
 	if offset < 0 || offset >= c.Size {
 		return 0, io.EOF
 	}
-	short := int64(len(p)) > c.Size-offset
-	p = p[:min(int64(len(p)), c.Size-offset)]
-	n, err := len(p), error(nil)
+	pastEnd := int64(len(p)) > c.Size-offset
+	if pastEnd {
+		p = p[:c.Size-offset]
+	}
 	if c.file == nil {
 		copy(p, c.data[offset:])
 	} else {
-		c.ahead.Before(c.start+offset, int64(n))
-		if err = c.volume.ReadAt(c.file, p, c.start+offset); err != nil {
-			n = 0
+		c.ahead.Before(c.start+offset, int64(len(p)))
+		if err := c.volume.ReadAt(c.file, p, c.start+offset); err != nil {
+			return 0, err
 		}
 	}
-	if err == nil && short {
-		err = io.EOF
+	if pastEnd {
+		return len(p), io.EOF
 	}
-	return n, err
+	return len(p), nil
 }
 
 // OpenChunk opens a chunk for reading. A packed chunk of one block is checked
@@ -148,12 +152,16 @@ func (s *Store) openChunk(id dfs.ChunkID) (*Chunk, error) {
 		}
 		open := s.openFile
 		if isShortRecord(e) {
-			open = s.openPacked
+			open = s.openShort
 		} else if e.Packed() {
 			open = s.openLong
 		}
 		c, err := open(id, e)
-		if err == nil || !errors.Is(err, segment.ErrGone) && !s.hasLeft(id, e.Volume) {
+		if err == nil {
+			return c, nil
+		}
+		moved := errors.Is(err, segment.ErrGone) || s.hasLeft(id, e.Volume)
+		if !moved {
 			return c, err
 		}
 	}
@@ -184,7 +192,8 @@ func (s *Store) openFile(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 	return c, nil
 }
 
-func (c *Chunk) discard() { _ = c.Close() } // only read from
+// discard is Close without its error, which does not matter for a file that was only read.
+func (c *Chunk) discard() { _ = c.Close() }
 
 // checkOpened checks the result of opening a chunk file, and returns the error for the reader. It corrects an
 // outdated catalog entry from the footer, and quarantines a damaged file.
@@ -202,7 +211,8 @@ func (c *Chunk) checkOpened(e inventory.Entry, foot chunkfile.Footer, err error)
 		return nil
 	case c.file == nil && disk.IsMissing(err):
 		return c.volume.fileVanished(c.ID, e)
-	case errors.As(err, &bad), errors.Is(err, disk.ErrNewer): // the format was known when the store was opened
+	// A newer format means damage here, because the file's format was a known one when the store was opened.
+	case errors.As(err, &bad), errors.Is(err, disk.ErrNewer):
 		return c.volume.condemn(c.ID, c.location, err)
 	case dfs.CodeOf(err) == dfs.Unavailable: // the store is being closed
 		return err
@@ -223,11 +233,11 @@ func (v *volume) fileVanished(id dfs.ChunkID, e inventory.Entry) error {
 	if err := v.quarantine(id, e.Location, "the file has vanished"); err != nil {
 		return err // removed meanwhile
 	}
-	return damaged(id, errors.New("the file has vanished"))
+	return damagedError(id, errors.New("the file has vanished"))
 }
 
-// Verify reads a chunk wholly and compares each block with its checksum. It
-// fails like OpenChunk, and always before Ready.
+// Verify reads a whole chunk and compares each block with its checksum. It fails like OpenChunk. Unlike OpenChunk,
+// it always fails before Ready.
 func (s *Store) Verify(id dfs.ChunkID) error {
 	if err := s.Ready(); err != nil {
 		return err
@@ -236,7 +246,7 @@ func (s *Store) Verify(id dfs.ChunkID) error {
 	if err != nil {
 		return err
 	}
-	if c.file == nil { // it has just been read
+	if c.file == nil { // a short record, which openChunk has verified
 		return c.Close()
 	}
 	v := c.volume
@@ -244,20 +254,20 @@ func (s *Store) Verify(id dfs.ChunkID) error {
 		return v.files.Check(c.file, c.start, chunkfile.Footer{Info: c.Info, Blocks: c.blocks}, t.Moved)
 	}, c.discard)
 	if errors.As(err, new(*disk.NoResponse)) {
-		return disk.Unanswered(id)
+		return disk.Unanswered(id) // the task discards c when it ends
 	}
-	defer c.Close() // only read from
+	defer c.discard()
 	var bad disk.Damage
 	switch {
 	case errors.As(err, &bad):
-		return c.volume.condemn(id, c.location, err) // quarantines it
+		return v.condemn(id, c.location, err) // quarantines it
 	case dfs.CodeOf(err) == dfs.Unavailable: // the store is being closed
 		return err
 	case err != nil:
 		v.readFailed(spotOf(id, c.location), err)
 		return readError(id, err)
 	}
-	c.volume.ReadWell() // resets the disk's count of failed reads
+	v.ReadWell() // resets the disk's count of failed reads
 	return nil
 }
 
@@ -278,7 +288,7 @@ func (s *Store) Reading(c *Chunk, limit time.Duration) (done func()) {
 		return func() {} // all of it is in memory
 	}
 	c.volume.requests.Add(1)
-	t := c.volume.NewReading("send a chunk")
+	t := c.volume.NewReading("send a chunk")                  // never begun: it stands for the caller's own read
 	timer := time.AfterFunc(limit, func() { _ = t.GiveUp() }) // marks the disk as stalled
 	return func() {
 		timer.Stop()
@@ -286,18 +296,22 @@ func (s *Store) Reading(c *Chunk, limit time.Duration) (done func()) {
 	}
 }
 
-// Steady tells why nobody should rely on a chunk although it can be read: nil,
-// NotFound when it is not held, or Internal or Unavailable when its disk has failed or hangs.
+// Steady returns nil if a chunk is held on a disk that can be relied on. It returns NotFound when the chunk is not
+// held, and Internal or Unavailable when its disk has failed or hangs, even if the chunk can still be read.
 func (s *Store) Steady(id dfs.ChunkID) error {
 	e, err := s.entry(id)
 	if err != nil {
 		return err
 	}
 	v := s.volumes()[e.Volume]
-	if err := v.Steady(); err != nil || !e.Packed() {
+	if err := v.Steady(); err != nil {
 		return err
 	}
-	// A segment stays open, and so can still be read when its directory is gone.
+	if !e.Packed() {
+		return nil
+	}
+	// A segment stays open, so it can be read even when its directory is gone. Hence check the directory itself:
+	// cheaply with Lstat, and with stillThere only if that fails.
 	err = v.Within(disk.HangTimeout, "look for the directory", func() error {
 		if _, err := os.Lstat(v.identityPath()); err != nil && !v.stillThere() {
 			return notHeld(id)
@@ -314,7 +328,7 @@ func notHeld(id dfs.ChunkID) error {
 	return dfs.Errorf(dfs.NotFound, "chunk %s is not on this DataNode", id)
 }
 
-func damaged(id dfs.ChunkID, why error) error {
+func damagedError(id dfs.ChunkID, why error) error {
 	return dfs.Errorf(dfs.Corrupt, "chunk %s is damaged on this DataNode (%w); read another replica", id, why)
 }
 

@@ -23,20 +23,25 @@ import (
 
 // absence is the state of a volume that is out of service. Store.managing guards all but away.
 type absence struct {
-	away    atomic.Bool
-	lookout *disk.Disk // runs the tasks that look for the directory, since the volume is closed
-	told    string     // the last reason for staying out of service that was logged
+	away         atomic.Bool // false: the directory has failed
+	searcher     *disk.Disk  // runs the tasks that look for the directory, since the volume's own Disk is closed
+	loggedReason string      // the last reason for staying out of service that was logged
 }
 
 // ReattachDirs takes the directories back into service whose disks have been mounted since they
 // were found missing. It is to be called every few seconds, and returns when they are loaded or ctx ends.
 func (s *Store) ReattachDirs(ctx context.Context) {
 	for _, v := range s.listed() {
-		if v.Serves() || s.Ready() != nil || s.managing.Acquire(ctx, 1) != nil {
+		if v.Serves() || s.Ready() != nil {
 			continue
 		}
-		if err := s.reattach(ctx, v); err != nil && ctx.Err() == nil && err.Error() != v.absence.told {
-			v.absence.told = err.Error()
+		if s.managing.Acquire(ctx, 1) != nil {
+			continue
+		}
+		err := s.reattach(ctx, v)
+		failed := err != nil && ctx.Err() == nil
+		if failed && err.Error() != v.absence.loggedReason {
+			v.absence.loggedReason = err.Error()
 			v.Log.Warn("the data directory stays out of service", "why", err)
 		}
 		s.managing.Release(1)
@@ -58,7 +63,7 @@ func (s *Store) reattach(ctx context.Context, old *volume) error {
 		old.absence.away.Store(true)
 		return err
 	}
-	if !old.absence.away.Load() {
+	if !old.absence.away.Load() { // the directory is there, but it has failed and has not been away since
 		return errors.New("it has failed; to try it again, unmount and mount its disk, or use 'dfs admin disk add'")
 	}
 	if len(s.volumes()) == MaxDirs {
@@ -68,7 +73,8 @@ func (s *Store) reattach(ctx context.Context, old *volume) error {
 	content, err := s.loadReturned(ctx, v, old)
 	if err != nil {
 		v.Close(v.segments.Close)
-		old.absence.away.Store(ctx.Err() != nil || disk.IsShortage(err)) // try again only if the disk is not at fault
+		tryAgain := ctx.Err() != nil || disk.IsShortage(err) // the disk is not at fault
+		old.absence.away.Store(tryAgain)
 		return err
 	}
 	v.compacting.Lock() // compaction would discard what is not held yet
@@ -81,27 +87,27 @@ func (s *Store) reattach(ctx context.Context, old *volume) error {
 		return err
 	}
 	v.Log.Info("the data directory is back in service", "chunks", s.tally(v.Index).Count, "second_copies", len(v.spare.spares))
-	v.refreshInventory(1) // rewrites the inventory file if it lacks even one chunk file
-	s.SweepPairs(true)    // a returned shard may share a disk with its partner
+	v.refreshInventory(anyUnlistedFile)
+	s.SweepPairs(markUnchecked) // a returned shard may share a disk with its partner
 	s.wakeDrain()
 	s.Hurry()
 	return nil
 }
 
-// lookFor says why the directory of a volume is not there, or cannot be used by this process.
+// lookFor returns nil if the directory of a volume is there and this process may use it, and else the reason why not.
 func (s *Store) lookFor(old *volume) error {
-	if old.absence.lookout == nil {
-		old.absence.lookout = disk.New(disk.Config{Dir: old.Dir, Hook: s.config.Hook, Logger: s.log})
+	if old.absence.searcher == nil {
+		old.absence.searcher = disk.New(disk.Config{Dir: old.Dir, Hook: s.config.Hook, Logger: s.log})
 	}
-	lookout := old.absence.lookout
-	if !lookout.Responds() {
+	searcher := old.absence.searcher
+	if !searcher.Responds() {
 		return errors.New("its disk does not respond")
 	}
-	return lookout.Within(disk.HangTimeout, "look for the directory", func() error {
+	return searcher.Within(disk.HangTimeout, "look for the directory", func() error {
 		if err := s.admitDir(old.Dir); err != nil {
 			return err
 		}
-		if err := lookout.Before(disk.OpStat, old.Dir); err != nil {
+		if err := searcher.Before(disk.OpStat, old.Dir); err != nil { // a hook by which tests inject faults
 			return err
 		}
 		document, err := ReadIdentity(old.Dir)
@@ -122,22 +128,25 @@ func (s *Store) admitDir(dir string) error {
 	return s.config.Admit(dir)
 }
 
-// checkReturned refuses any other directory than that of a volume. It also refuses one that knows a
-// newer leader or secret than this process, because its identity is about to be overwritten.
+// checkReturned fails unless document is the identity of the volume old. It also fails if the document knows a
+// newer leader, secret or cluster ID than this process, because the document is about to be overwritten.
 func (s *Store) checkReturned(old *volume, document IdentityDocument) error {
 	mine := s.Identity()
 	otherCluster := document.ClusterID != "" && mine.ClusterID != "" && document.ClusterID != mine.ClusterID
+	newerLeader := mine.Era().Before(document.Era())
+	newerTrust := mine.TrustRevision() < document.TrustRevision()
 	joinedLater := mine.ClusterID == "" && document.ClusterID != ""
 	switch {
 	case document.Instance != mine.Instance || document.Volume != old.id || otherCluster:
 		return errors.New("another directory has replaced it")
-	case mine.Era().Before(document.Era()) || mine.TrustRevision() < document.TrustRevision() || joinedLater:
+	case newerLeader || newerTrust || joinedLater:
 		return errors.New("it is newer than the directories in service; if that lasts, restart this DataNode")
 	}
 	return nil
 }
 
-// loadReturned makes v the successor of a volume, as a start would, and reads what it has.
+// loadReturned gives v the identity and settings of old, then locks, prepares and reads the directory as a start
+// would. It returns the chunks that it has found, which are not held yet.
 func (s *Store) loadReturned(ctx context.Context, v, old *volume) (volumeContent, error) {
 	mine := s.Identity()
 	v.Index = uint8(len(s.volumes()))
@@ -148,24 +157,26 @@ func (s *Store) loadReturned(ctx context.Context, v, old *volume) (volumeContent
 	v.SetDraining(old.Draining())
 	var content volumeContent
 	err := v.NewTask("read the directory").Run(disk.LoadTimeout, func(t *disk.Task) error {
-		if err := s.admitDir(v.Dir); err != nil { // lookFor may have admitted the mount point
+		// Repeat the checks of lookFor, which may have seen the bare mount point, and did not hold the lock.
+		if err := s.admitDir(v.Dir); err != nil {
 			return err
 		}
-		document, err := v.lookAt()
+		document, err := v.lockAndIdentify()
 		if err != nil {
 			return err
 		}
 		if err := s.checkReturned(old, document); err != nil {
 			return err
 		}
-		if err := v.prepare(false); err != nil {
+		if err := v.prepare(asOldDir); err != nil {
 			return err
 		}
-		if err := s.catchUp(v); err != nil && disk.Scarcity(err) == "" { // else a probe writes it later
+		// A full or read-only disk (Scarcity) may return without the current identity: a later probe writes it.
+		if err := s.catchUp(v); err != nil && disk.Scarcity(err) == "" {
 			return err
 		}
-		defer v.earlyPacked.Store(nil)
-		content, err = v.examineAll(ctx, t.Moved)
+		defer v.earlyPacked.Store(nil) // examine sets it, but only the loading after Open needs it
+		content, err = v.examine(ctx, t.Moved)
 		return err
 	}, nil)
 	if err != nil {
@@ -185,7 +196,7 @@ func (s *Store) holdReturned(ctx context.Context, content volumeContent) error {
 	s.quarantined.Add(int64(len(content.lost)))
 	kept.Ascend(0, func(id dfs.ChunkID, e inventory.Entry) bool {
 		if !s.addIfUnknown(id, e, v.Disk) {
-			v.addSpare(found{id, e})
+			v.addSpare(chunkCopy{id, e})
 		}
 		return true
 	})

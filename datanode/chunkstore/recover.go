@@ -19,16 +19,16 @@ import (
 // volumeContent is what a volume was found to have.
 type volumeContent struct {
 	volume *volume
-	packed []found       // sorted; a chunk may be there twice
-	files  []found       // sorted
+	packed []chunkCopy   // sorted; a chunk may be there twice
+	files  []chunkCopy   // sorted
 	lost   []dfs.ChunkID // found damaged
 }
 
-// Expect preallocates the list of packed chunks: growing a list of millions step by step would take twice the
-// memory.
-func (c *volumeContent) Expect(chunks int64) { c.packed = make([]found, 0, chunks) }
+// Expect is called by Segments.Load with an estimate of the number of packed chunks. It preallocates their list:
+// growing a list of millions step by step would take twice the memory.
+func (c *volumeContent) Expect(chunks int64) { c.packed = make([]chunkCopy, 0, chunks) }
 
-// Take takes in what a segment has.
+// Take is called by Segments.Load for each segment. It collects the segment's live records and damaged chunks.
 func (c *volumeContent) Take(number uint32, records, damaged []segment.Record) {
 	for _, r := range damaged {
 		c.lost = append(c.lost, r.ID)
@@ -36,21 +36,22 @@ func (c *volumeContent) Take(number uint32, records, damaged []segment.Record) {
 	c.packed = slices.Grow(c.packed, len(records))
 	for _, r := range records {
 		if !r.Removed {
-			c.packed = append(c.packed, found{r.ID, inventory.Entry{Size: r.Size, CRC32C: r.CRC32C, Segment: number, At: r.At, Volume: c.volume.Index}})
+			e := inventory.Entry{Size: r.Size, CRC32C: r.CRC32C, Segment: number, At: r.At, Volume: c.volume.Index}
+			c.packed = append(c.packed, chunkCopy{r.ID, e})
 		}
 	}
 }
 
-// found is one copy of a chunk on a volume: its ID and its location. It need not be the copy that is held.
-type found struct {
+// chunkCopy is one copy of a chunk on a volume: its ID and its location. It need not be the copy that is held.
+type chunkCopy struct {
 	id dfs.ChunkID
 	inventory.Entry
 }
 
 // compare orders chunks by their IDs, and those of one ID by their volumes; on
 // one volume the newest record comes first.
-func (f found) compare(other found) int {
-	if f.id != other.id { // nearly always, and millions of times
+func (f chunkCopy) compare(other chunkCopy) int {
+	if f.id != other.id { // the fast path: cmp.Or would evaluate all comparisons, for millions of chunks
 		return cmp.Compare(f.id, other.id)
 	}
 	return cmp.Or(cmp.Compare(f.Volume, other.Volume),
@@ -77,13 +78,14 @@ func (set *volumeSet) load(ctx context.Context) {
 	for _, content := range contents {
 		lost = append(lost, content.lost...)
 		if v := content.volume; v.Serves() {
-			on := held.On(v.Index)
-			v.Log.Info("the data directory is open", "chunks", on.Count, "bytes", on.Used, "quarantined", len(content.lost))
+			tally := held.On(v.Index)
+			v.Log.Info("the data directory is open", "chunks", tally.Count, "bytes", tally.Used,
+				"quarantined", len(content.lost))
 		}
 	}
 	set.chunks.install(held, lost, set.disks())
 	for _, v := range set.volumes() {
-		v.refreshInventory(1) // rewrites the inventory file if it lacks even one chunk file
+		v.refreshInventory(anyUnlistedFile)
 	}
 }
 
@@ -101,25 +103,22 @@ func (set *volumeSet) examineAll(ctx context.Context) ([]volumeContent, error) {
 	}
 	var failure error
 	for i, v := range set.volumes() {
-		if disk.IsShortage(errs[i]) {
-			return nil, errs[i] // of the process: the disk may be well
-		}
-		if errs[i] != nil {
-			failure = errs[i]
-		}
-		if errs[i] != nil && len(set.volumes()) > 1 {
-			v.lose(errs[i])
+		switch err := errs[i]; {
+		case err == nil:
+		case disk.IsShortage(err): // the process lacks resources; the disk may be well
+			return nil, err
+		case len(set.volumes()) == 1: // there is no other volume to work with
+			return nil, err
+		default:
+			failure = err
+			v.lose(err)
 			contents[i] = volumeContent{volume: v}
 		}
 	}
-	// One volume in service is enough. A node's only volume was not taken out of service above, so it must have no
-	// error.
-	for _, v := range set.volumes() {
-		if v.Serves() && (failure == nil || len(set.volumes()) > 1) {
-			return contents, nil
-		}
+	if slices.ContainsFunc(set.volumes(), (*volume).Serves) {
+		return contents, nil
 	}
-	if failure == nil {
+	if failure == nil { // all have gone out of service for other reasons than a failed read
 		failure = set.volumes()[0].Writable()
 	}
 	return nil, failure
@@ -129,7 +128,7 @@ func (set *volumeSet) examineAll(ctx context.Context) ([]volumeContent, error) {
 // makes no progress for disk.LoadTimeout, but only after another volume has been read successfully.
 func (set *volumeSet) awaitContents(ctx context.Context, contents []volumeContent, errs []error) error {
 	type result struct {
-		at      int
+		index   int // of the volume
 		content volumeContent
 		err     error
 	}
@@ -138,7 +137,7 @@ func (set *volumeSet) awaitContents(ctx context.Context, contents []volumeConten
 	for i, v := range set.volumes() {
 		t := v.NewTask("read the directory")
 		read := func(t *disk.Task) error {
-			content, err := v.examineAll(ctx, t.Moved)
+			content, err := v.examine(ctx, t.Moved)
 			if err != nil {
 				v.earlyPacked.Store(nil)
 			}
@@ -151,33 +150,37 @@ func (set *volumeSet) awaitContents(ctx context.Context, contents []volumeConten
 	}
 	ticker := time.NewTicker(disk.LoadTimeout)
 	defer ticker.Stop()
-	before := make(map[int]int64) // signs of life
-	for anyLoaded := false; len(waiting) > 0; {
+	lastProgress := make(map[int]int64) // the progress counter of each task at the previous tick
+	anyLoaded := false
+	for len(waiting) > 0 {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case r := <-results:
-			if _, awaited := waiting[r.at]; awaited {
-				delete(waiting, r.at)
-				contents[r.at], errs[r.at] = r.content, r.err
-				anyLoaded = anyLoaded || r.err == nil
+			if _, awaited := waiting[r.index]; !awaited {
+				continue // the volume was given up earlier
+			}
+			delete(waiting, r.index)
+			contents[r.index], errs[r.index] = r.content, r.err
+			if r.err == nil {
+				anyLoaded = true
 			}
 		case <-ticker.C:
 			for i, t := range waiting {
-				moves := t.Signs()
-				if anyLoaded && moves == before[i] {
+				progress := t.Signs()
+				if anyLoaded && progress == lastProgress[i] {
 					delete(waiting, i)
 					errs[i] = t.GiveUp()
 				}
-				before[i] = moves
+				lastProgress[i] = progress
 			}
 		}
 	}
 	return ctx.Err()
 }
 
-// examineAll finds out what a volume has.
-func (v *volume) examineAll(ctx context.Context, moved func()) (volumeContent, error) {
+// examine lists the chunks of a volume: first the packed ones, then the files. It calls moved to show progress.
+func (v *volume) examine(ctx context.Context, moved func()) (volumeContent, error) {
 	content := volumeContent{volume: v}
 	if err := v.FindTrash(); err != nil {
 		return content, err
@@ -185,26 +188,29 @@ func (v *volume) examineAll(ctx context.Context, moved func()) (volumeContent, e
 	if err := v.segments.Load(ctx, &content, moved); err != nil {
 		return content, err
 	}
-	slices.SortFunc(content.packed, found.compare)
-	v.earlyPacked.Store(new(content.packed))                            // enables the lookups of early.go
-	shards, err := v.files.LoadExcept(ctx, moved, v.chunks.wasAdmitted) // one for each subdirectory
+	slices.SortFunc(content.packed, chunkCopy.compare)
+	v.earlyPacked.Store(new(content.packed)) // enables the lookups of early.go
+
+	// Skip the files that were written since Open: the catalog has them already.
+	subdirs, err := v.files.LoadExcept(ctx, moved, v.chunks.wasAdmitted)
 	if err != nil {
 		return content, err
 	}
-	held := 0
-	for _, shard := range shards {
-		held += len(shard.Held)
+	count := 0
+	for _, subdir := range subdirs {
+		count += len(subdir.Held)
 	}
-	content.files = make([]found, 0, held) // there may be millions
-	for i, shard := range shards {
-		for _, info := range shard.Held {
-			content.files = append(content.files, found{info.ID, v.chunks.fileEntry(info, v.Disk)})
+	content.files = make([]chunkCopy, 0, count) // there may be millions
+	for i, subdir := range subdirs {
+		for _, info := range subdir.Held {
+			content.files = append(content.files, chunkCopy{info.ID, v.chunks.fileEntry(info, v.Disk)})
 		}
-		content.lost = append(content.lost, shard.Lost...)
-		shards[i] = chunkfile.Content{}
+		content.lost = append(content.lost, subdir.Lost...)
+		subdirs[i] = chunkfile.Content{} // frees its memory early
 	}
-	slices.SortFunc(content.files, found.compare)
-	if v.HasForbidden() && len(content.packed)+len(content.files) == 0 { // no file is readable, so the whole directory is at fault
+	slices.SortFunc(content.files, chunkCopy.compare)
+	// If files were denied to this user and no chunk at all was readable, the whole directory is at fault.
+	if v.HasForbidden() && len(content.packed)+len(content.files) == 0 {
 		return content, disk.Unreadable(v.Dir, fs.ErrPermission)
 	}
 	return content, nil

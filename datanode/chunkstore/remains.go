@@ -32,7 +32,11 @@ func (s *Store) Remains(id dfs.ChunkID, checksum dfs.Checksum, offset, length in
 	if len(all) == 0 {
 		return best, notHeld(id)
 	}
-	best = all[max(0, slices.IndexFunc(all, func(r chunkfile.Remnant) bool { return r.Blocks != nil }))]
+	// Start from the first copy that still has its block checksums, or else from the first copy.
+	best = all[0]
+	if i := slices.IndexFunc(all, func(r chunkfile.Remnant) bool { return r.Blocks != nil }); i >= 0 {
+		best = all[i]
+	}
 	for at := int64(0); at < length; at += dfs.BlockSize {
 		index := int((offset + at) / dfs.BlockSize)
 		for _, r := range all {
@@ -48,7 +52,8 @@ func (s *Store) Remains(id dfs.ChunkID, checksum dfs.Checksum, offset, length in
 // packedRemains reads a range from the record of a chunk, if the volume holds one with that checksum.
 func (v *volume) packedRemains(id dfs.ChunkID, checksum dfs.Checksum, offset, length int64) []chunkfile.Remnant {
 	e, err := v.chunks.entry(id)
-	if err != nil || !e.Packed() || e.Volume != v.Index || e.CRC32C != checksum || offset >= int64(e.Size) {
+	packedHere := err == nil && e.Packed() && e.Volume == v.Index
+	if !packedHere || e.CRC32C != checksum || offset >= int64(e.Size) {
 		return nil
 	}
 	foot, data, err := v.segments.Remains(e.Record(id), e.Segment)

@@ -13,10 +13,9 @@ import (
 // Removals are not followed by an fsync. If a power cut brings a chunk back, it is reported like any other, and
 // the NameNodes decide again whether it is needed.
 
-// Remove takes a chunk out of what is held and moves its file into the trash.
-// It fails with NotFound when the chunk is not held, Internal when the disk
-// refuses, Unavailable when it does not answer, and else like Ready. What the
-// disk does not answer in time is removed in the end, or held again.
+// Remove takes a chunk out of the catalog and moves its bytes into the trash. It fails with NotFound when the chunk
+// is not held, Internal when the disk refuses, Unavailable when the disk does not answer, and else like Ready. If the
+// disk answers late, the removal completes then, or the chunk is held again.
 func (s *Store) Remove(id dfs.ChunkID) error {
 	release, err := s.claim(id)
 	if err != nil {
@@ -24,25 +23,26 @@ func (s *Store) Remove(id dfs.ChunkID) error {
 	}
 	e, err := s.entry(id)
 	if err == nil && !s.volumes()[e.Volume].Responds() {
-		err = disk.Unanswered(id) // or it has just gone
+		err = disk.Unanswered(id) // the disk hangs, or has just gone out of service
 	}
 	if err != nil {
 		release()
 		return err
 	}
 	v := s.volumes()[e.Volume]
-	if !s.remove(id) { // from the catalog
+	if !s.catalog.remove(id) {
 		release()
 		return notHeld(id) // its directory went out of service this moment
 	}
 	err = v.Within(disk.HangTimeout, "remove a chunk", func() error {
 		defer release()
-		return s.removed(id, e, v.throwAway(id, e, s.keep))
+		diskErr := v.throwAway(id, e, s.keep)
+		return s.finishRemoval(id, e, diskErr)
 	})
-	return ended(id, err, release)
+	return releaseUnlessHanging(id, err, release)
 }
 
-// throwAway moves a chunk into the trash, or removes it for good.
+// throwAway moves a chunk into the trash for the time keep. With noTrash it deletes the chunk at once.
 func (v *volume) throwAway(id dfs.ChunkID, e inventory.Entry, keep time.Duration) error {
 	if e.Packed() {
 		return v.segments.ThrowAway(e.Location, e.Size, keep)
@@ -50,22 +50,24 @@ func (v *volume) throwAway(id dfs.ChunkID, e inventory.Entry, keep time.Duration
 	return v.files.ThrowAway(id, int64(e.Size), keep)
 }
 
-// removed turns the disk's result of a removal into the caller's. If the disk has refused, it puts the chunk
-// back into the catalog.
-func (s *Store) removed(id dfs.ChunkID, e inventory.Entry, err error) error {
+// finishRemoval takes the disk's result of a removal, and returns the error for the caller. If the disk has refused,
+// it puts the chunk back into the catalog.
+func (s *Store) finishRemoval(id dfs.ChunkID, e inventory.Entry, err error) error {
 	if err == nil || disk.IsMissing(err) || errors.Is(err, segment.ErrGone) {
 		return nil
 	}
-	if s.disks()[e.Volume].Draining() && disk.Scarcity(err) == disk.ReadOnly { // a read-only disk that is being drained
-		return nil // it leaves with its disk
+	d := s.disks()[e.Volume]
+	if d.Draining() && disk.Scarcity(err) == disk.ReadOnly {
+		return nil // the bytes cannot be deleted, but the whole disk is about to be removed
 	}
-	_ = s.add(id, e, s.disks()[e.Volume]) // fails when the disk is out of service, and the chunk is gone with it
+	_ = s.catalog.add(id, e, d) // fails when the disk is out of service, and the chunk is gone with it
 	return dfs.Errorf(dfs.Internal, "chunk %s could not be removed: %w", id, disk.Cause(err))
 }
 
-// ended releases the claim of a chunk after a disk task, and returns the error for the caller. If the task
-// still hangs, the claim stays: the task releases it.
-func ended(id dfs.ChunkID, err error, release func()) error {
+// releaseUnlessHanging releases the claim of a chunk after a disk task, and returns the error for the caller. If the
+// task still hangs, the claim stays: the task releases it. Otherwise release must be called here too, because a
+// closed disk never runs the task.
+func releaseUnlessHanging(id dfs.ChunkID, err error, release func()) error {
 	if errors.As(err, new(*disk.NoResponse)) {
 		return disk.Unanswered(id)
 	}
@@ -91,7 +93,7 @@ func (v *volume) quarantine(id dfs.ChunkID, where segment.Location, why string) 
 	if err != nil {
 		return err
 	}
-	e, removed := v.chunks.removeDamaged(id, v.Index, where) // whatever becomes of the file
+	e, removed := v.chunks.removeDamaged(id, v.Index, where) // it stays removed even if the move below fails
 	if !removed {
 		release()
 		return notHeld(id)
@@ -99,13 +101,13 @@ func (v *volume) quarantine(id dfs.ChunkID, where segment.Location, why string) 
 	v.Log.Error("a damaged chunk goes into quarantine", "chunk", id, "why", why)
 	err = v.Within(disk.HangTimeout, "put a chunk into quarantine", func() error {
 		defer release()
-		return v.moveAway(id, e)
+		return v.moveToQuarantine(id, e)
 	})
-	return ended(id, err, release)
+	return releaseUnlessHanging(id, err, release)
 }
 
-// moveAway puts the bytes of a chunk into quarantine.
-func (v *volume) moveAway(id dfs.ChunkID, e inventory.Entry) error {
+// moveToQuarantine puts the bytes of a chunk into quarantine.
+func (v *volume) moveToQuarantine(id dfs.ChunkID, e inventory.Entry) error {
 	if !e.Packed() {
 		return v.files.Quarantine(id)
 	}
@@ -117,5 +119,5 @@ func (v *volume) condemn(id dfs.ChunkID, where segment.Location, why error) erro
 	if err := v.quarantine(id, where, why.Error()); err != nil && dfs.CodeOf(err) != dfs.NotFound {
 		v.Log.Error("a damaged chunk could not be put into quarantine", "chunk", id, "error", err)
 	}
-	return damaged(id, why)
+	return damagedError(id, why)
 }

@@ -23,15 +23,14 @@ const (
 	maxScrubSize = 4 << 10 // bytes
 )
 
-// ScrubState is how far reading all chunks again has got. The zero state is
-// that of a directory where it has never begun.
+// ScrubState is the position of a scrub. The zero state means that no scrub has begun in the directory.
 type ScrubState struct {
 	Started time.Time   `json:"started"`        // when the latest pass began
 	After   dfs.ChunkID `json:"after,omitzero"` // the last chunk that was read; 0 at the beginning
 	Done    bool        `json:"done"`           // the pass has come to its end
 	Chunks  int64       `json:"chunks"`         // read in the pass so far
-	Bytes   int64       `json:"bytes"`          // likewise
-	Damaged int64       `json:"damaged"`        // of these chunks
+	Bytes   int64       `json:"bytes"`          // read in the pass so far
+	Damaged int64       `json:"damaged"`        // how many of these chunks were damaged
 }
 
 type scrubDocument struct {
@@ -39,11 +38,9 @@ type scrubDocument struct {
 	ScrubState
 }
 
-// LoadScrub returns the state that was saved last, in whichever directory. It
-// fails with Corrupt when a file makes no sense and there is no other; nothing
-// is lost with it but the position.
-//
-// Each directory has a position of its own: see ScrubDirs.
+// LoadScrub returns the most advanced state that any directory has saved. It fails, with Corrupt for a damaged file,
+// only if no directory has a usable state; then only the position is lost. For the position of a single directory,
+// see ScrubDirs.
 func (set *volumeSet) LoadScrub() (ScrubState, error) {
 	var newest ScrubState
 	var failure error
@@ -56,7 +53,7 @@ func (set *volumeSet) LoadScrub() (ScrubState, error) {
 			failure = err
 			continue
 		}
-		if state.after(newest) {
+		if state.isLaterThan(newest) {
 			newest = state
 		}
 	}
@@ -66,8 +63,8 @@ func (set *volumeSet) LoadScrub() (ScrubState, error) {
 	return ScrubState{}, failure
 }
 
-// after tells whether a state is a later one than another.
-func (s ScrubState) after(other ScrubState) bool {
+// isLaterThan tells whether s belongs to a later pass than other, or is further along in the same pass.
+func (s ScrubState) isLaterThan(other ScrubState) bool {
 	if !s.Started.Equal(other.Started) {
 		return s.Started.After(other.Started)
 	}
@@ -123,7 +120,8 @@ func (set *volumeSet) SaveScrub(state ScrubState) error {
 		if !v.Responds() {
 			continue
 		}
-		if failure = (ScrubDir{v}).Save(state); failure == nil {
+		failure = ScrubDir{v}.Save(state)
+		if failure == nil {
 			return nil
 		}
 	}

@@ -12,19 +12,19 @@ import (
 
 // Peers is the other DataNodes, for a drain whose chunks may not fit on the other disks.
 type Peers interface {
-	// Lacking returns those of the chunks of which no peer says that it has a copy. It gets at most
-	// dfs.MaxChunksPerReport at a time.
+	// Lacking returns the chunks for which no peer confirms a copy. It is given at most dfs.MaxChunksPerReport chunks
+	// at a time.
 	Lacking(context.Context, []Info) []Info
-	// Discard must Remove those of the chunks whose copy a peer has read again.
+	// Discard has peers read and verify their copies of the chunks, and calls Store.Remove for each verified chunk.
 	Discard(context.Context, []Info)
 }
 
 // shedState is what a drain that may give up replicas knows. Store.managing guards it.
 type shedState struct {
-	peers    Peers // nil if the drain gives up none
-	shedding bool  // this pass has found that the drain can end, and gives replicas up
+	peers    Peers // nil if the drain may not shed
+	shedding bool  // this pass has checked that shedding lets the drain end, and sheds now
 	progress bool  // this pass has moved or discarded a chunk
-	stuck    error // says that the last pass has lacked room and made no progress
+	stuck    error // set when a pass has tried to shed but made no progress; nil again after any progress
 }
 
 // endPass takes note that a pass has left some chunks behind.
@@ -36,8 +36,9 @@ func (d *shedState) endPass(left int64) {
 	d.progress = false
 }
 
-// shed gives up those of the chunks that are still on a volume, if that lets its drain end.
-func (s *Store) shed(ctx context.Context, v *volume, chunks []found) error {
+// shed deletes the given chunks of a volume as far as peers have copies. Once per pass it first checks that
+// shedding lets the drain end, and fails if not.
+func (s *Store) shed(ctx context.Context, v *volume, chunks []chunkCopy) error {
 	if !v.drain.shedding {
 		if err := s.checkSpaceForLastCopies(ctx, v); err != nil {
 			return err
@@ -47,20 +48,20 @@ func (s *Store) shed(ctx context.Context, v *volume, chunks []found) error {
 		}
 		v.drain.shedding = true
 	}
-	var left []Info
+	var unmoved []Info
 	for _, chunk := range chunks {
 		if !s.hasLeft(chunk.id, v.Index) {
-			left = append(left, chunk.Info(chunk.id))
+			unmoved = append(unmoved, chunk.Info(chunk.id))
 		}
 	}
 	v.drain.after = chunks[len(chunks)-1].id
-	v.drain.peers.Discard(ctx, left)
+	v.drain.peers.Discard(ctx, unmoved)
 	return nil
 }
 
 // checkSpaceForLastCopies fails if the chunks that cannot be given up do not fit on the other disks.
 func (s *Store) checkSpaceForLastCopies(ctx context.Context, leaving *volume) error {
-	freeSpace, err := s.spaceBeside(leaving)
+	freeSpace, err := s.freeSpaceWithout(leaving)
 	if err != nil {
 		return err
 	}

@@ -18,18 +18,21 @@ func (s *Store) CheckSizes(ctx context.Context, pace func(step func())) {
 		if s.Ready() != nil || !v.Responds() || v.sizesChecked.Load() {
 			continue
 		}
-		var page []found
+		var page []chunkCopy
+		var after dfs.ChunkID
 		var err error
-		for after, more := dfs.ChunkID(0), true; more && err == nil && ctx.Err() == nil; {
+		for more := true; more && err == nil && ctx.Err() == nil; {
 			page, after, more = s.pageOn(v.Index, after, nil)
-			pace(func() { err = s.checkSizes(v, page) })
+			pace(func() { err = s.checkPageSizes(v, page) })
 		}
-		v.sizesChecked.Store(err == nil && ctx.Err() == nil)
+		complete := err == nil && ctx.Err() == nil
+		v.sizesChecked.Store(complete)
 	}
 }
 
-// checkSizes fails only when the disk does not respond.
-func (s *Store) checkSizes(v *volume, chunks []found) error {
+// checkPageSizes opens each chunk whose file has an unexpected size, which quarantines the chunk if it is damaged.
+// It fails only when the disk does not respond.
+func (s *Store) checkPageSizes(v *volume, chunks []chunkCopy) error {
 	var suspects []dfs.ChunkID
 	err := v.NewReading("check the sizes of chunks").Run(disk.LoadTimeout, func(t *disk.Task) error {
 		for _, chunk := range chunks {
@@ -48,7 +51,7 @@ func (s *Store) checkSizes(v *volume, chunks []found) error {
 		return err
 	}
 	for _, id := range suspects {
-		if chunk, err := s.openChunk(id); err == nil { // else it has quarantined what is damaged
+		if chunk, err := s.openChunk(id); err == nil {
 			chunk.discard()
 		}
 	}

@@ -99,7 +99,7 @@ func TestARemovalWithoutRoomAdvisesToReleaseGarbage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := twoDisks(t)
 		m.ownDisk("a", 500<<20)
-		m.ownDisk("b", (1<<30)/100*drainSparePercent+dfs.BlockSize*3/2)
+		m.ownDisk("b", (1<<30)/100*drainHeadroomPercent+dfs.BlockSize*3/2)
 		if err := m.RemoveDirWith(t.Context(), m.path("a"), false, nil); err == nil || !strings.Contains(err.Error(), "dfs admin release-garbage") {
 			t.Fatalf("the refusal is %v", err)
 		}
@@ -111,7 +111,7 @@ func TestARemovalWithoutRoomAdvisesToReleaseGarbage(t *testing.T) {
 }
 
 func TestARemovalThatCannotEndGivesUpNoReplica(t *testing.T) {
-	const spare = (1 << 30) / 100 * drainSparePercent
+	const spare = (1 << 30) / 100 * drainHeadroomPercent
 	synctest.Test(t, func(t *testing.T) {
 		m := twoDisks(t)
 		m.ownDisk("a", 500<<20)

@@ -10,15 +10,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// A spare is a second copy of a chunk on this node, which is not in the catalog. A disk that returns
-// has one for each chunk that was repaired onto another disk meanwhile, and a crash leaves some of a
-// drain or a compaction. One copy is deleted after the other has been read and found good. That may take
-// hours for a whole disk, so it is done in the background, as the first part of compaction. A start finds
-// the remaining spares again.
+// A spare is a second copy of a chunk on this node, which is not in the catalog. Spares arise when a disk returns
+// whose chunks were repaired onto other disks meanwhile, and when a crash interrupts a drain or a compaction.
+//
+// To settle a spare is to verify one of the two copies, and then delete the other. That may take hours for a whole
+// disk, so it is done in the background, as the first part of compaction. The list of spares is not saved: a start
+// finds the remaining ones again.
 
-// sparesSpell is how long one volume settles spares before the next volume does. To settle a spare is to
-// decide which of the two copies stays, and to delete the other.
-const sparesSpell = 10 * time.Second
+// settleTimeSlice is how long one volume settles spares before the next volume gets its turn.
+const settleTimeSlice = 10 * time.Second
 
 // oldQuarantined matches the names that releases up to 0.8.0 gave to files in quarantine, where they
 // also put spares.
@@ -27,20 +27,20 @@ var oldQuarantined = regexp.MustCompile(`^([0-9a-f]{16})-[0-9]+-[0-9]+$`)
 // spareState is what a volume has yet to settle. It is guarded by volume.compacting, or belongs to
 // whoever loads the volume.
 type spareState struct {
-	spares      []found
+	spares      []chunkCopy
 	quarantined []string // names that match oldQuarantined
 	listed      bool     // the quarantine has been read
 }
 
 func (s *spareState) settled() bool { return s.listed && len(s.spares)+len(s.quarantined) == 0 }
 
-func (v *volume) addSpare(spare found) {
+func (v *volume) addSpare(spare chunkCopy) {
 	v.spare.spares = append(v.spare.spares, spare)
 	v.hasSpares.Store(true)
 }
 
-// compact gives back space on a volume. Segments wait for the spares, because their compaction
-// discards every record that is not held.
+// compact frees space on a volume: it settles the spares, and then compacts the segments. Compaction must wait
+// until all spares are settled, because it discards every record that is not held.
 func (set *volumeSet) compact(ctx context.Context, v *volume) {
 	if !set.settleSpares(ctx, v) {
 		return
@@ -50,13 +50,15 @@ func (set *volumeSet) compact(ctx context.Context, v *volume) {
 	v.segments.Compact(ctx)
 }
 
-// settleSpares works for sparesSpell at most, and tells whether all are settled.
+// settleSpares works for settleTimeSlice at most, and tells whether all are settled.
 func (set *volumeSet) settleSpares(ctx context.Context, v *volume) bool {
 	v.compacting.Lock()
 	defer v.compacting.Unlock()
-	for began := time.Now(); !v.spare.settled(); {
-		usable := v.Steady() == nil || v.Draining() && v.Responds() // a read-only disk must not leave with a copy that is needed
-		if ctx.Err() != nil || !usable || time.Since(began) > sparesSpell {
+	began := time.Now()
+	for !v.spare.settled() {
+		// A draining disk is settled even if it is read-only or has failed: it must not leave with the only good copy.
+		usable := v.Steady() == nil || (v.Draining() && v.Responds())
+		if !usable || ctx.Err() != nil || time.Since(began) > settleTimeSlice {
 			return false
 		}
 		if err := set.settleNext(v); err != nil {
@@ -64,7 +66,7 @@ func (set *volumeSet) settleSpares(ctx context.Context, v *volume) bool {
 			return false
 		}
 	}
-	v.spare = spareState{listed: true} // the lists may have been long
+	v.spare = spareState{listed: true} // frees the memory of the lists
 	v.hasSpares.Store(false)
 	return true
 }
@@ -97,7 +99,7 @@ func (set *volumeSet) settleNext(v *volume) error {
 
 // settleSpare keeps either a spare or the held copy of its chunk. If the chunk is not held any more, the spare
 // becomes the held copy, and the NameNodes decide whether it is still needed.
-func (set *volumeSet) settleSpare(spare found) error {
+func (set *volumeSet) settleSpare(spare chunkCopy) error {
 	release, err := set.chunks.claim(spare.id)
 	if err != nil {
 		return err
@@ -108,25 +110,26 @@ func (set *volumeSet) settleSpare(spare found) error {
 
 // settleClaimed is settleSpare for a caller who has claimed the chunk. It is the only place that
 // chooses between two copies for good.
-func (set *volumeSet) settleClaimed(spare found) error {
+func (set *volumeSet) settleClaimed(spare chunkCopy) error {
 	held, isHeld, err := set.heldCopy(spare.id)
 	if err != nil {
 		return err
 	}
-	if isHeld && held.Volume == spare.Volume && !held.Packed() && !spare.Packed() {
-		return nil // a writer has replaced the file
+	bothAreFiles := isHeld && !held.Packed() && !spare.Packed()
+	if bothAreFiles && held.Volume == spare.Volume {
+		return nil // they have the same path: a writer has replaced the spare's file with the held one
 	}
-	copies := []found{spare}
+	copies := []chunkCopy{spare}
 	if isHeld {
 		preferred, other := set.rank(held, spare)
-		copies = []found{preferred, other}
+		copies = []chunkCopy{preferred, other}
 	}
 	intact, err := set.firstIntact(copies)
 	if err != nil {
 		return err
 	}
-	if intact < 0 { // a reader or the scrubber reports the held copy
-		set.drop(spare, "it is damaged") // into quarantine
+	if intact < 0 { // no copy is intact; a held copy stays until a reader or the scrubber reports it
+		set.quarantineCopy(spare, "it is damaged")
 		return nil
 	}
 	kept := copies[intact]
@@ -134,7 +137,7 @@ func (set *volumeSet) settleClaimed(spare found) error {
 		if err := set.chunks.add(spare.id, spare.Entry, set.disks()[spare.Volume]); err != nil {
 			return err
 		}
-		if !isShortRecord(spare.Entry) { // it may lie beside its partner
+		if !isShortRecord(spare.Entry) { // it may be a shard on the disk of its partner
 			set.requestSweep(sweep{chunks: []dfs.ChunkID{spare.id}, doubtful: true})
 		}
 	}
@@ -143,36 +146,43 @@ func (set *volumeSet) settleClaimed(spare found) error {
 		switch {
 		case i == intact: // the copy that stays
 		case i < intact: // firstIntact has found it damaged
-			set.drop(other, "it is damaged, and the copy in "+keptIn+" is not")
+			set.quarantineCopy(other, "it is damaged, and the copy in "+keptIn+" is not")
 		case other.Info(other.id) != kept.Info(kept.id):
-			set.drop(other, "it differs from the copy in "+keptIn)
+			set.quarantineCopy(other, "it differs from the copy in "+keptIn)
 		default:
-			set.dropCopy(other) // an equal copy is simply deleted
+			set.deleteCopy(other) // an equal copy is simply deleted
 		}
 	}
 	return nil
 }
 
 // firstIntact reads copies until one is good, and returns its index, or -1.
-func (set *volumeSet) firstIntact(copies []found) (int, error) {
-	for i, f := range copies {
-		if !set.volumes()[f.Volume].Reads() {
-			return -1, disk.Unanswered(f.id)
+func (set *volumeSet) firstIntact(copies []chunkCopy) (int, error) {
+	for i, c := range copies {
+		if !set.volumes()[c.Volume].Reads() {
+			return -1, disk.Unanswered(c.id)
 		}
-		if damaged, err := set.damaged(f); err != nil || !damaged {
+		bad, err := set.isDamaged(c)
+		if err != nil {
 			return i, err
+		}
+		if !bad {
+			return i, nil
 		}
 	}
 	return -1, nil
 }
 
 // heldCopy returns the copy of a chunk that is in the catalog, if there is one.
-func (set *volumeSet) heldCopy(id dfs.ChunkID) (held found, isHeld bool, err error) {
+func (set *volumeSet) heldCopy(id dfs.ChunkID) (held chunkCopy, isHeld bool, err error) {
 	e, err := set.chunks.entry(id)
 	if dfs.CodeOf(err) == dfs.NotFound {
-		return found{}, false, nil
+		return chunkCopy{}, false, nil
 	}
-	return found{id, e}, err == nil, err
+	if err != nil {
+		return chunkCopy{}, false, err
+	}
+	return chunkCopy{id, e}, true, nil
 }
 
 func (v *volume) listOldQuarantine() ([]string, error) {
@@ -192,8 +202,8 @@ func (v *volume) listOldQuarantine() ([]string, error) {
 	return names, nil
 }
 
-// settleQuarantined turns a file that an earlier release has put into quarantine into a spare. One
-// that is damaged, differs from the held copy, or lies beside the held file, stays there.
+// settleQuarantined takes a file that an earlier release has put into quarantine, and settles it like a spare. The
+// file stays in quarantine if it is damaged, if it differs from the held copy, or if the held copy has its path.
 func (set *volumeSet) settleQuarantined(v *volume, name string) error {
 	path := filepath.Join(v.files.QuarantineDir(), name)
 	var info Info
@@ -201,8 +211,11 @@ func (set *volumeSet) settleQuarantined(v *volume, name string) error {
 		info, err = v.files.VerifyFile(path, t.Moved)
 		return err
 	}, nil)
-	if err != nil || info.ID.String() != oldQuarantined.FindStringSubmatch(name)[1] {
-		return shortage(v.Dir, err)
+	if err != nil {
+		return onlyIfShortage(v.Dir, err) // after any other error, the file stays in quarantine
+	}
+	if idInName := oldQuarantined.FindStringSubmatch(name)[1]; info.ID.String() != idInName {
+		return nil
 	}
 	release, err := set.chunks.claim(info.ID)
 	if err != nil {
@@ -213,11 +226,14 @@ func (set *volumeSet) settleQuarantined(v *volume, name string) error {
 	if err != nil {
 		return err
 	}
-	pathIsTaken := held.Volume == v.Index && !held.Packed()
-	if isHeld && (held.Info(held.id) != info || pathIsTaken) {
-		return nil
+	if isHeld {
+		differs := held.Info(held.id) != info
+		pathIsTaken := held.Volume == v.Index && !held.Packed()
+		if differs || pathIsTaken {
+			return nil
+		}
 	}
-	err = v.settling("take a chunk out of quarantine", func() error {
+	err = v.runIfResponding("take a chunk out of quarantine", func() error {
 		if err := v.Place(path, v.files.Path(info.ID)); err != nil {
 			return err
 		}
@@ -227,5 +243,5 @@ func (set *volumeSet) settleQuarantined(v *volume, name string) error {
 		v.Log.Warn("an intact chunk in quarantine is not used until the next start", "path", path, "error", err)
 		return nil
 	}
-	return set.settleClaimed(found{info.ID, set.chunks.fileEntry(info, v.Disk)})
+	return set.settleClaimed(chunkCopy{info.ID, set.chunks.fileEntry(info, v.Disk)})
 }

@@ -21,7 +21,7 @@ import (
 // MaxDirs is how many data directories a store can have.
 const MaxDirs = disk.MaxDisks
 
-// What a store tells of chunks.
+// The types in which a store describes its chunks.
 type (
 	Info   = chunkfile.Info
 	Totals = inventory.Totals
@@ -59,7 +59,7 @@ type Store struct {
 	*volumeSet     // the data directories, and their health and free space
 	*identityState // whose the directories are
 
-	keep     time.Duration // Config.TrashKeep
+	keep     time.Duration // how long removed chunks stay in the trash: Config.TrashKeep
 	unpacked bool          // Config.Unpacked
 	level    atomic.Uint64 // the cluster's feature level; 0 until SetLevel
 	buffers  *sync.Pool    // of *segment.Buffer
@@ -145,13 +145,12 @@ func (s *Store) Close() error {
 	return s.volumeSet.close()
 }
 
-// Probe looks after each directory: whether it is still there and this
-// node's, how full it is, and whether it takes a file. One that is not there is
-// taken out of service, and its chunks count as removed; one that takes no file
-// gets no new chunks. It is to be called every few seconds, and returns after
-// ten seconds even when a disk hangs.
-func (s *Store) Probe() { s.probeAll(s.catchUp, true) }
+// Probe checks each directory: whether it is still there and this node's, how full it is, and whether a test file
+// can be written. A directory that is not there is taken out of service, and its chunks count as removed. A
+// directory that refuses the test file gets no new chunks. Probe is to be called every few seconds, and returns
+// after ten seconds even when a disk hangs.
+func (s *Store) Probe() { s.probeAll(s.catchUp, withTestFile) }
 
 // ProbeLightly is Probe without the test file for directories that show no sign of trouble,
 // so that an idle disk is left alone.
-func (s *Store) ProbeLightly() { s.probeAll(s.catchUp, false) }
+func (s *Store) ProbeLightly() { s.probeAll(s.catchUp, testFileIfSuspect) }

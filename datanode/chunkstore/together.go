@@ -18,41 +18,39 @@ var ErrAlone = errors.New("the chunk is to be handled by itself")
 // removalBatch is packed chunks of one volume that are removed together.
 type removalBatch struct {
 	volume   *volume
-	claim    chan struct{} // shared by all its chunks; closed when it is released
-	removals []*leaving    // sorted by segment and offset
+	claim    chan struct{}    // shared by all its chunks; closed when it is released
+	removals []*packedRemoval // sorted by segment and offset
 	task     *disk.Task
-	begun    bool
+	begun    bool // false if the disk was closed, so that task never runs
 }
 
-// leaving is a chunk that is not held any more, and whose record is to be removed.
-type leaving struct {
+// packedRemoval is a chunk that is not held any more, and whose record is to be removed.
+type packedRemoval struct {
 	id    dfs.ChunkID
 	entry inventory.Entry
-	err   error
+	err   error // the result; set by the task of its batch
 }
 
-// RemoveTogether is Remove for many chunks, of which those that are packed need one
-// task, and one file to be opened for each segment. It says of each chunk what Remove
-// would, or ErrAlone when the chunk has a file of its own, is being changed by somebody
-// else, or lies on a disk that does not answer: it waits for nobody but the
-// disk.
+// RemoveTogether removes many packed chunks with one disk task per volume, which opens each segment once. For each
+// chunk it returns what Remove would, or ErrAlone if the caller must use Remove: the chunk has a file of its own, is
+// claimed, or lies on a disk that does not respond. It waits only for the disks, never for a claim.
 func (s *Store) RemoveTogether(ids []dfs.ChunkID) []error {
 	errs := make([]error, len(ids))
-	removals, batches := s.takeOut(ids, errs, s.volumeSet)
-	for _, p := range batches {
-		slices.SortFunc(p.removals, func(a, b *leaving) int {
+	removals, batches := s.claimForRemoval(ids, errs, s.volumeSet)
+	for _, batch := range batches {
+		slices.SortFunc(batch.removals, func(a, b *packedRemoval) int {
 			return cmp.Or(cmp.Compare(a.entry.Segment, b.entry.Segment), cmp.Compare(a.entry.At, b.entry.At))
 		})
-		p.task = p.volume.NewTask("remove small chunks")
-		p.begun = p.task.Begin(func(t *disk.Task) error { return s.throwAway(p, t) }, nil)
+		batch.task = batch.volume.NewTask("remove small chunks")
+		batch.begun = batch.task.Begin(func(t *disk.Task) error { return s.removeBatch(batch, t) }, nil)
 	}
 	results := make(map[*volume]error, len(batches))
-	for _, p := range batches {
-		if p.begun {
-			results[p.volume] = p.task.Wait(disk.HangTimeout)
+	for _, batch := range batches {
+		if batch.begun {
+			results[batch.volume] = batch.task.Wait(disk.HangTimeout)
 		} else {
-			s.letGo(p)
-			results[p.volume] = disk.ErrClosed()
+			s.releaseBatch(batch)
+			results[batch.volume] = disk.ErrClosed()
 		}
 	}
 	for i, r := range removals {
@@ -71,16 +69,16 @@ func (s *Store) RemoveTogether(ids []dfs.ChunkID) []error {
 	return errs
 }
 
-// throwAway removes the records of a batch and releases its claims. A chunk whose removal fails is held again.
-func (s *Store) throwAway(p *removalBatch, t *disk.Task) error {
-	defer s.letGo(p)
-	records := make([]*segment.Removal, len(p.removals))
-	for i, r := range p.removals {
+// removeBatch removes the records of a batch and releases its claims. A chunk whose removal fails is held again.
+func (s *Store) removeBatch(batch *removalBatch, t *disk.Task) error {
+	defer s.releaseBatch(batch)
+	records := make([]*segment.Removal, len(batch.removals))
+	for i, r := range batch.removals {
 		records[i] = &segment.Removal{Location: r.entry.Location, Size: r.entry.Size}
 	}
-	p.volume.segments.ThrowAwayAll(records, s.keep, t.Moved)
-	for i, r := range p.removals {
-		r.err = s.removed(r.id, r.entry, records[i].Err)
+	batch.volume.segments.ThrowAwayAll(records, s.keep, t.Moved)
+	for i, r := range batch.removals {
+		r.err = s.finishRemoval(r.id, r.entry, records[i].Err)
 	}
 	return nil
 }

@@ -22,34 +22,34 @@ type volume struct {
 	segments *segment.Segments
 	chunks   *catalog
 
-	id       string // of the directory; known after Open
-	instance string // of the node; likewise
+	id       string // the random ID of the directory; known after Open
+	instance string // Identity.Instance of the node; known after Open
 
-	givenKind disk.Kind // "" if the kernel is asked; guarded by volumeSet.managing
+	givenKind disk.Kind // the configured kind; "" if the kernel is asked; guarded by volumeSet.managing
 
-	saving       iolock.Mutex // of identity.json; guards the next two
-	saved        Identity     // what it says
-	savedRecords []VolumeRecord
+	saving       iolock.Mutex   // held while identity.json is replaced; guards the next two
+	saved        Identity       // the identity that was last written to the file
+	savedRecords []VolumeRecord // the list of volumes that was written with it
 
-	compacting iolock.Mutex
+	compacting iolock.Mutex // one compaction at a time; guards spare
 	spare      spareState
 	drain      drainState
-	retired    atomic.Bool // it has been removed
+	retired    atomic.Bool // the volume has been removed or replaced
 
-	hasSpares atomic.Bool  // spare.spares is not empty; for those without the lock
+	hasSpares atomic.Bool  // spare.spares is not empty; for readers that do not hold compacting
 	toBalance atomic.Int64 // see VolumeStatus
 
-	absence      absence     // once it is out of service
+	absence      absence     // used once the volume is out of service
 	sizesChecked atomic.Bool // see CheckSizes
 
 	listing    iolock.Mutex // one change of the inventory file at a time
 	refreshing atomic.Bool  // the inventory is being replaced in the background
 
-	// earlyPacked is the sorted packed chunks, from when the segments are loaded until the
-	// catalog is complete.
-	earlyPacked atomic.Pointer[[]found]
+	// earlyPacked lists the packed chunks, sorted, for lookups during loading (early.go). It is nil before the
+	// segments are loaded, and again once the catalog is complete.
+	earlyPacked atomic.Pointer[[]chunkCopy]
 
-	requests  atomic.Uint64       // reads and writes of chunks, to which the scrubber yields
+	requests  atomic.Uint64       // counts reads and writes of chunks, to which the scrubber yields
 	coldReads *semaphore.Weighted // limits readCold to maxColdReads
 }
 

@@ -27,7 +27,7 @@ type volumeSet struct {
 
 	managing *semaphore.Weighted    // one change of the directories, or step of a drain, at a time
 	drainDue chan struct{}          // holds a token when a drain has been asked for
-	erasing  atomic.Pointer[volume] // drained and retired, and still in the Registry; may be nil
+	erasing  atomic.Pointer[volume] // the drained volume that is being erased and is still in the Registry, or nil
 	probing  iolock.Mutex           // one Probe at a time
 	emptying iolock.Mutex           // one EmptyTrash at a time
 
@@ -39,8 +39,8 @@ type volumeSet struct {
 // Volume of an old catalog entry never comes to mean another volume.
 type slots struct {
 	volumes []*volume
-	disks   []*disk.Disk
-	current []*volume // without those whose directory has returned as another volume
+	disks   []*disk.Disk // parallel to volumes
+	current []*volume    // one for each directory: a volume that has returned takes the place of its predecessor
 }
 
 func newVolumeSet(config Config, chunks *catalog) *volumeSet {
@@ -83,11 +83,16 @@ func (set *volumeSet) replace(old, v *volume) {
 	old.retired.Store(true)
 }
 
+// addSlot publishes a snapshot with v at the next Index, and with a new list of current volumes.
 func (set *volumeSet) addSlot(v *volume, current []*volume) {
-	set.slots.Store(&slots{volumes: append(slices.Clip(set.volumes()), v), disks: append(slices.Clip(set.disks()), v.Disk), current: current})
+	set.slots.Store(&slots{
+		volumes: append(slices.Clip(set.volumes()), v), // Clip makes append copy, so old snapshots do not change
+		disks:   append(slices.Clip(set.disks()), v.Disk),
+		current: current,
+	})
 }
 
-// recordKinds tells each disk whether there is a hard disk.
+// recordKinds tells each disk whether any of the node's disks is a hard disk.
 func (set *volumeSet) recordKinds() {
 	listed := set.listed()
 	hasHDD := slices.ContainsFunc(listed, func(v *volume) bool { return v.Kind() == disk.HDD })
@@ -103,7 +108,7 @@ func (set *volumeSet) close() error {
 	var err error
 	for _, v := range set.volumes() {
 		select {
-		case <-v.Close(v.segments.Close):
+		case <-v.Close(v.segments.Close): // the segments are closed once the volume's tasks have ended
 			err = errors.Join(err, v.CloseError())
 		case <-ctx.Done():
 			err = errors.Join(err, dfs.Errorf(dfs.Internal, "the disk of the data directory %s does not respond; it stays in use until it does or this process ends", v.Dir))
@@ -121,15 +126,15 @@ func (set *volumeSet) onEach(what string, do func(*volume) error) []error {
 // in the trash counts packed chunks, too.
 type VolumeStatus struct {
 	disk.Status
-	ID           string // random, of the directory; "" when it could not be told
-	Used         int64  // by the data of chunks
+	ID           string // the random ID of the directory; "" if it is not known
+	Used         int64  // the size of the data of the held chunks
 	Chunks       int64
-	SegmentBytes int64 // of packed chunks, removed ones too
-	DeadBytes    int64 // of packed chunks that were removed, and are gone when their segment is compacted
+	SegmentBytes int64 // the size of the packed chunks, including removed ones
+	DeadBytes    int64 // the size of the removed packed chunks, which compaction will free
 
 	Kind          disk.Kind
 	Loading       bool   // the store does not know yet what it holds
-	LoadedPercent int    // of this directory, meanwhile
+	LoadedPercent int    // while Loading, how much of this directory has been read
 	Draining      bool   // it is being emptied for its removal
 	DrainProblem  string // why the drain is held up; "" while it is not
 	ToBalance     int64  // an estimate of the bytes that the disk balancer will still move to other disks
@@ -181,7 +186,8 @@ func (set *volumeSet) EmptyTrash(now time.Time) {
 // others: see segments.Compact. It is to be called every few seconds, and ends with ctx.
 func (set *volumeSet) Compact(ctx context.Context) {
 	for _, v := range set.volumes() {
-		if v.Responds() && v.Writable() == nil && !v.Draining() && set.chunks.Ready() == nil {
+		takesChunks := v.Responds() && v.Writable() == nil && !v.Draining()
+		if takesChunks && set.chunks.Ready() == nil {
 			set.compact(ctx, v)
 		}
 	}
