@@ -27,8 +27,8 @@ func reportOffsiteCommand(p *parser, r *protocol.OffsiteRequest) fsm.Command {
 	}
 }
 
-// getSettings returns what an off-site copy needs of a tree, and no listing shows: its snapshot schedules, its known
-// copies, and a page of its quotas.
+// getSettings returns the settings of a tree that an off-site copy needs, and that a listing does not show: its
+// snapshot schedules, its known copies, and a page of its quotas.
 func (n *Namespace) getSettings(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	if err != nil {
@@ -70,7 +70,8 @@ func (n *Namespace) getSettings(c *api.Request) (api.Reply, error) {
 func schedulesWithin(c *api.Request, v fsm.View, s *fsm.State, top dfs.Path) (shown []protocol.ScheduledDirectory, more bool) {
 	const maxPathBytes = 64 << 10
 	all := slices.DeleteFunc(s.Schedules(), func(dir fsm.ScheduledDirectory) bool {
-		return !dir.Path.Within(top) || v.Authorize(dfs.RightRead, dir.Path) != nil || !v.Sees(top, dir.Path)
+		visible := dir.Path.Within(top) && v.Authorize(dfs.RightRead, dir.Path) == nil && v.Sees(top, dir.Path)
+		return !visible
 	})
 	slices.SortFunc(all, func(a, b fsm.ScheduledDirectory) int { // the shallowest first
 		first := a.Path.String()
@@ -85,6 +86,7 @@ func schedulesWithin(c *api.Request, v fsm.View, s *fsm.State, top dfs.Path) (sh
 			return shown, true
 		}
 		row := protocol.ScheduledDirectory{Path: c.Shown(dir.Path.String()), Schedule: dir.Schedule}
+		// A scheduled snapshot is named after its time. Find the newest, skipping snapshots with other names.
 		for _, name := range slices.Backward(s.SnapshotNames(dir.Inode)) {
 			if taken, err := time.Parse(dfs.ScheduledSnapshotLayout, name); err == nil {
 				row.Newest = taken
@@ -107,7 +109,8 @@ func (n *Namespace) listAliases(c *api.Request) (api.Reply, error) {
 	reply, size := protocol.AliasesReply{Aliases: []protocol.Alias{}}, 0
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 		return v.Aliases(path, c.Query.Get(protocol.QueryCursor), func(name, key string) bool {
-			reply.Aliases, size = append(reply.Aliases, protocol.Alias{Name: name, Key: key}), size+len(name)+len(key)
+			reply.Aliases = append(reply.Aliases, protocol.Alias{Name: name, Key: key})
+			size += len(name) + len(key)
 			return size < pageBytes && len(reply.Aliases) < protocol.DefaultListLimit
 		})
 	})

@@ -2,6 +2,7 @@ package namespace
 
 import (
 	"cmp"
+
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
@@ -57,7 +58,8 @@ func (n *Namespace) setBucketAccess(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	if command.Setting == iam.SettingPolicy && !c.Mode.HasSecret() {
-		if policy, _ := iam.ParseBucketPolicy(command.Value, path.Name()); policy.HasDeny() { // Apply names other faults
+		policy, _ := iam.ParseBucketPolicy(command.Value, path.Name()) // Apply reports an invalid policy
+		if policy.HasDeny() {
 			return api.Reply{}, dfs.Errorf(dfs.Invalid, "the cluster has no keys, so everybody may do everything and a deny would bind nobody; secure it first")
 		}
 	}

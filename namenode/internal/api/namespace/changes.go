@@ -16,7 +16,8 @@ import (
 // copyStep is how many names one log entry of a copy handles. That holds up other requests for a millisecond or two.
 const copyStep = 1000
 
-// parser reads the fields of a request as its caller means them, and keeps the first fault.
+// parser checks the fields of a request, and resolves its paths against the root of the caller's key. Its methods
+// return the value to use, and keep the first error in err, so that a command can be built in one expression.
 type parser struct {
 	request *api.Request
 	err     error
@@ -28,6 +29,7 @@ func (p *parser) path(text string) dfs.Path {
 	return path
 }
 
+// text checks the length of a field. The parameter what names the field in the error.
 func (p *parser) text(what, text string, limit int) string {
 	if len(text) > limit {
 		p.err = cmp.Or(p.err, dfs.Errorf(dfs.Invalid, "%s has %d bytes; at most %d are allowed", what, len(text), limit))
@@ -42,12 +44,13 @@ func (p *parser) names(what string, names []string) []string {
 	return names
 }
 
+// conditions checks the conditions of a request, which may be nil, and notes their S3 key for the audit log.
 func (p *parser) conditions(given *dfs.Conditions) *dfs.Conditions {
 	if given != nil && given.Object != nil {
 		p.err = cmp.Or(p.err, given.Object.Check())
 		p.request.RecordObject(given.Object.Key, 0)
 	}
-	// Consume is a path as the caller means it, so it needs the same translation as other paths.
+	// Consume is a path, so it is resolved like all others.
 	if given == nil || given.Consume.IsZero() {
 		return given
 	}
@@ -57,22 +60,23 @@ func (p *parser) conditions(given *dfs.Conditions) *dfs.Conditions {
 }
 
 // change makes the handler of a request that becomes exactly one command. If reply is nil, the response is {}.
-func change[Q any](n *Namespace, command func(*parser, *Q) fsm.Command, reply func(*Q, fsm.Result) any) api.Handler {
+func change[Q any](n *Namespace, build func(*parser, *Q) fsm.Command, reply func(*Q, fsm.Result) any) api.Handler {
 	return func(c *api.Request) (api.Reply, error) {
-		request, p := new(Q), parser{request: c}
-		if err := c.Decode(request); err != nil {
+		body := new(Q)
+		if err := c.Decode(body); err != nil {
 			return api.Reply{}, err
 		}
-		requested := command(&p, request)
+		p := parser{request: c}
+		command := build(&p, body)
 		if p.err != nil {
 			return api.Reply{}, p.err
 		}
-		result, err := n.State.Propose(c.Context(), requested, c.RequestInfo())
+		result, err := n.State.Propose(c.Context(), command, c.RequestInfo())
 		c.RecordObject("", result.Version)
 		if err != nil || reply == nil {
 			return api.OK(protocol.Empty{}), err
 		}
-		return api.OK(reply(request, result)), nil
+		return api.OK(reply(body, result)), nil
 	}
 }
 
@@ -85,7 +89,8 @@ func copyCommand(p *parser, r *protocol.CopyRequest) fsm.Command {
 }
 
 func copyReply(_ *protocol.CopyRequest, result fsm.Result) any {
-	if result.More { // the copy is not finished: the client continues it with this job
+	// result.ID is the job with which the client continues an unfinished copy, or the version of a finished one.
+	if result.More {
 		return protocol.CopyReply{Job: result.ID}
 	}
 	return protocol.CopyReply{Version: result.ID}
@@ -138,9 +143,9 @@ func tokenReply(_ *protocol.LeaseRequest, result fsm.Result) any {
 	return protocol.Token{Token: result.ID}
 }
 
-// renewLeaseCommand builds the renewal of a lease. If locks of that session were revoked, it first ends the session,
-// so that the renewal fails. Only KeepOpen reports revoked locks, so a caller that renews here would go on relying on
-// them. The caller can reclaim its other locks.
+// renewLeaseCommand builds the renewal of a lease, which may be the session of a mount. If file locks of that session
+// were revoked, it first ends the session, so that the renewal fails. The response to a renewal cannot report revoked
+// locks (only KeepOpen can), so the caller would otherwise go on relying on them. It can reclaim its other locks.
 func (n *Namespace) renewLeaseCommand(p *parser, r *protocol.Token) fsm.Command {
 	renewal := &fsm.RenewLease{Token: r.Token}
 	var revoked bool
@@ -148,7 +153,12 @@ func (n *Namespace) renewLeaseCommand(p *parser, r *protocol.Token) fsm.Command 
 		revoked = len(s.RevokedLocks(r.Token)) > 0 && v.Permit(renewal) == nil
 		return nil
 	})
-	if l := n.Leading(); revoked && (l == nil || !l.Expire(r.Token)) {
+	if !revoked {
+		return renewal
+	}
+	l := n.Leading()
+	ended := l != nil && l.Expire(r.Token)
+	if !ended {
 		p.err = dfs.Errorf(dfs.Unavailable, "session %d has lost locks, and could not be ended yet; try again", r.Token)
 	}
 	return renewal

@@ -20,8 +20,9 @@ import (
 // commitPart is how many chunks of a commit go into one log entry.
 const commitPart = 1500
 
-// commitOnce returns the remembered result of a request, or else the result of propose. With an upload, it holds that
-// upload's lock, so that a retry waits for the first try, whose parts it would undo. An upload of 0 means none.
+// commitOnce returns the remembered result of a request, or else the result of propose. The command only tells which
+// kind of result to look for. Unless upload is 0, commitOnce holds the lock of that upload. A retry thus waits for the
+// first try, and cannot undo the parts of the commit that the first try has proposed.
 func (n *Namespace) commitOnce(c *api.Request, upload dfs.UploadID, command fsm.Command, propose func() (fsm.Result, error)) (fsm.Result, error) {
 	if upload != 0 {
 		unlock, err := n.commits.lock(c.Context(), upload)
@@ -38,7 +39,7 @@ func (n *Namespace) commitOnce(c *api.Request, upload dfs.UploadID, command fsm.
 	if err == nil {
 		return result, nil
 	}
-	// The first try may have been under way with an earlier leader.
+	// Look once more: an earlier leader may have proposed the first try, which may have succeeded in the meantime.
 	if first, rejection, known := n.State.Remembered(c.RequestInfo(), command); known && rejection == nil {
 		return first, nil
 	}
@@ -46,9 +47,9 @@ func (n *Namespace) commitOnce(c *api.Request, upload dfs.UploadID, command fsm.
 }
 
 // sealUpload verifies the chunks of an upload, and proposes all parts of its commit but the last,
-// which it returns. Short says that some chunks lack replicas.
+// which it returns. The result short says that some chunks have fewer replicas than the upload wants.
 func (n *Namespace) sealUpload(c *api.Request, id dfs.UploadID, request *protocol.CommitRequest) (last *fsm.Commit, short bool, err error) {
-	upload, nodes, err := n.committing(c, id, request.Chunks)
+	upload, nodes, err := n.checkCommit(c, id, request.Chunks)
 	if err != nil {
 		return nil, false, err
 	}
@@ -74,19 +75,21 @@ func (n *Namespace) sealUpload(c *api.Request, id dfs.UploadID, request *protoco
 // preallocated is a chunk that a request commits from a pool: chunk IDs that the leader has reserved in advance, so
 // that a small file needs no upload of its own (see leader.Stock).
 //
-// A rejection must hold for all tries of a request: the client then stores the bytes in another way, and a try that
-// is still in flight must not succeed. Only Apply remembers its results, so only Apply may reject the chunk. A chunk
-// that is not what the request says is therefore proposed without DataNodes, which Apply rejects. So is a chunk whose
-// DataNodes do not respond to a retry, because its client can give up only after such a final rejection.
+// A client whose chunk is rejected stores the bytes in another way, so no other try of its request may succeed later.
+// Only Apply can promise that, because only its results are remembered. To have a chunk rejected, the handler therefore
+// proposes it with an empty list of DataNodes, which Apply never accepts. It does so in these cases:
+//
+//   - The chunk is not the caller's, or is not stored as the request says.
+//   - The request is a retry, and the DataNodes do not respond. That client needs a final rejection to give up.
 type preallocated struct {
-	named       *protocol.CommittedChunk
+	named       *protocol.CommittedChunk // as the request describes it
 	replication int
 	maxSize     int64
-	badClaim    error // why the chunk is not the caller's; a claim is the proof that it was handed out to it
+	badClaim    error // nil if the request's claim proves that the chunk was handed out to this caller
 	retried     bool  // the caller does not know the result of an earlier try
 
 	stored fsm.StoredChunk // names DataNodes once they have confirmed it
-	err    error           // why nothing is to be proposed
+	err    error           // if set, nothing is proposed, and the caller gets this error
 }
 
 func newPreallocated(c *api.Request, pool dfs.UploadID, claim string, named *protocol.CommittedChunk, replication int, maxSize int64) *preallocated {
@@ -98,30 +101,36 @@ func newPreallocated(c *api.Request, pool dfs.UploadID, claim string, named *pro
 	}
 }
 
+// verified tells whether DataNodes have confirmed the chunk. The receiver may be nil.
 func (p *preallocated) verified() bool { return p != nil && len(p.stored.Nodes) > 0 }
 
 // rejection returns the error to show the caller for an error of Apply. If the chunk is not the caller's, it returns
 // badClaim, so as to reveal nothing about the chunk of another key. The receiver may be nil.
 func (p *preallocated) rejection(err error) error {
-	if code := dfs.CodeOf(err); p != nil && p.badClaim != nil && (code == dfs.Invalid || code == dfs.Conflict) {
+	if p == nil || p.badClaim == nil {
+		return err
+	}
+	if code := dfs.CodeOf(err); code == dfs.Invalid || code == dfs.Conflict {
 		return p.badClaim
 	}
 	return err
 }
 
 // verifyPreallocated asks each DataNode once about all the chunks, sets stored or err of each chunk, and returns the
-// nodes that the chunks name. The context asking bounds the wait for the DataNodes. If it is not ctx and expires, the
-// chunks of DataNodes that have not responded get frame.ErrAlone, so that the client sends them outside the batch.
-func (n *Namespace) verifyPreallocated(ctx, asking context.Context, ask asker, chunks []*preallocated) map[dfs.NodeID]fsm.Node {
+// nodes that the chunks name. A batch passes a shorter askCtx to bound the wait for the DataNodes. When that expires,
+// the chunks of DataNodes that have not responded get frame.ErrAlone, so that the client sends them outside the batch.
+// A plain request passes ctx twice.
+func (n *Namespace) verifyPreallocated(ctx, askCtx context.Context, ask asker, chunks []*preallocated) map[dfs.NodeID]fsm.Node {
 	nodes := make(map[dfs.NodeID]fsm.Node)
-	var plausible []*preallocated
-	var named []protocol.CommittedChunk
-	var needed []int // replicas of each
+	var plausible []*preallocated       // the chunks about which the DataNodes are asked
+	var named []protocol.CommittedChunk // of each plausible chunk
+	var needed []int                    // replicas of each plausible chunk
 	for _, p := range chunks {
 		if p.badClaim != nil {
-			continue // for Apply to refuse: an earlier try may have come before the claim's secret was dropped
+			// An earlier try may have passed this check, before the secret that signed the claim was dropped.
+			continue // for Apply to refuse, unless it remembers the success of that try
 		}
-		err := checkChunk(p.named, p.maxSize) // whether it is one of the pool's, Apply knows
+		err := checkChunk(p.named, p.maxSize) // Apply checks that the chunk belongs to the pool
 		if err == nil {
 			err = n.State.Confirmed(ctx, func() error { return n.lookUp(nodes, p.named.Nodes) })
 		}
@@ -133,16 +142,17 @@ func (n *Namespace) verifyPreallocated(ctx, asking context.Context, ask asker, c
 		named = append(named, *p.named)
 		needed = append(needed, dfs.MinReplicas(n.durable(p.replication, nil)))
 	}
-	seen := ask(asking, nodes, named, func(i int) int { return needed[i] })
+	responses := ask(askCtx, nodes, named, func(i int) int { return needed[i] })
+	inBatch := askCtx != ctx
 	late := func(id dfs.NodeID) bool {
-		return asking != ctx && errors.Is(seen.unreachable[id], context.DeadlineExceeded)
+		return inBatch && errors.Is(responses.unreachable[id], context.DeadlineExceeded)
 	}
 	for _, p := range plausible {
 		if slices.ContainsFunc(p.named.Nodes, late) {
 			p.err = frame.ErrAlone
 			continue
 		}
-		stored, err := seen.confirm(p.named, n.durable(p.replication, nil))
+		stored, err := responses.confirm(p.named, n.durable(p.replication, nil))
 		switch {
 		case err == nil:
 			p.stored = stored
@@ -155,8 +165,8 @@ func (n *Namespace) verifyPreallocated(ctx, asking context.Context, ask asker, c
 	return nodes
 }
 
-// notVerified notes err, unless it says that the chunk is not where it should be: that is left for
-// Apply to refuse.
+// notVerified handles the error of a failed verification. An invalid chunk gets no p.err, so it is proposed without
+// DataNodes, and Apply rejects it for good. Any other error goes to the caller, and nothing is proposed.
 func (n *Namespace) notVerified(p *preallocated, err error) {
 	if dfs.CodeOf(err) == dfs.Invalid {
 		n.Logger.Debug("a preallocated chunk is not where it is said to be", "chunk", p.named.ID, "error", err)
@@ -169,35 +179,47 @@ func (n *Namespace) notVerified(p *preallocated, err error) {
 // triggers a repair scan, and looks for slow DataNodes.
 func (n *Namespace) repairIfShort(p *preallocated) {
 	if p.verified() && len(p.stored.Nodes) < p.replication {
-		n.unsettle()
+		n.requestRepairScan()
 		n.lookForSlow(*p.named)
 	}
 }
 
 // commitParts cuts a commit into commands of bounded size; last makes the file appear. The file consists of the
 // upload's own chunks in stored, with the adoptions in between. An adoption is a run of chunks of an existing file,
-// which goes before stored[a.Before].
+// which is inserted before the own chunk with the index Before.
 func commitParts(c *api.Request, id dfs.UploadID, request *protocol.CommitRequest, stored []fsm.StoredChunk) (parts []fsm.Command, last *fsm.Commit, err error) {
-	p, position, done := parser{request: c}, 0, 0 // chunks placed so far: in the file, and of stored
-	own := func(end int) {                        // adds parts for stored[done:end]
-		for some := range slices.Chunk(stored[done:end], commitPart) {
-			parts, position = append(parts, &fsm.Commit{Upload: id, Position: position, Chunks: some}), position+len(some)
+	p := parser{request: c}
+	position := 0 // how many chunks the parts have so far, own and adopted
+	nextOwn := 0  // the index in stored of the first chunk that is in no part yet
+	addOwnUpTo := func(end int) {
+		for chunks := range slices.Chunk(stored[nextOwn:end], commitPart) {
+			parts = append(parts, &fsm.Commit{Upload: id, Position: position, Chunks: chunks})
+			position += len(chunks)
 		}
-		done = end
+		nextOwn = end
 	}
 	for i, a := range request.Adopt {
-		if a.Before < done || a.Before > len(stored) || a.From < 0 || a.Count < 1 || a.Count > dfs.MaxChunksPerFile-max(a.From, position+len(stored)-done) {
+		inOrder := nextOwn <= a.Before && a.Before <= len(stored)
+		namesChunks := a.From >= 0 && a.Count >= 1
+		// The limit holds both for the source file, where a.From chunks precede the run, and for the new file.
+		otherChunks := position + len(stored) - nextOwn
+		withinLimit := a.Count <= dfs.MaxChunksPerFile-max(a.From, otherChunks)
+		if !inOrder || !namesChunks || !withinLimit {
 			return nil, nil, dfs.Errorf(dfs.Invalid, "adoption %d is out of order, names no chunk, or leads beyond the %d chunks that a file may have", i, dfs.MaxChunksPerFile)
 		}
-		own(a.Before)
+		addOwnUpTo(a.Before)
 		source := fsm.Target{Path: p.path(a.Path), Inode: a.Inode}
 		for from, end := a.From, a.From+a.Count; from < end; from += fsm.MaxAdopt {
 			count := min(fsm.MaxAdopt, end-from)
-			parts, position = append(parts, &fsm.Adopt{Upload: id, Position: position, Source: source, Version: a.Version, From: from, Count: count}), position+count
+			parts = append(parts, &fsm.Adopt{
+				Upload: id, Position: position, Source: source, Version: a.Version, From: from, Count: count,
+			})
+			position += count
 		}
 	}
-	own(max(done, len(stored)-commitPart)) // leaves at most commitPart chunks for the last command
-	last = &fsm.Commit{Upload: id, Position: position, Chunks: stored[done:], Final: true, Conditions: p.conditions(request.Conditions)}
+	addOwnUpTo(max(nextOwn, len(stored)-commitPart)) // leaves at most commitPart chunks for the last command
+	conditions := p.conditions(request.Conditions)
+	last = &fsm.Commit{Upload: id, Position: position, Chunks: stored[nextOwn:], Final: true, Conditions: conditions}
 	return parts, last, p.err
 }
 
@@ -205,29 +227,30 @@ func commitParts(c *api.Request, id dfs.UploadID, request *protocol.CommitReques
 // ready.
 type commitLocks struct {
 	mu   sync.Mutex
-	held map[dfs.UploadID]chan struct{} // closed when let go
+	held map[dfs.UploadID]chan struct{} // each channel is closed when its lock is released
 }
 
 // lock waits until no other commit of the upload is under way.
 func (l *commitLocks) lock(ctx context.Context, id dfs.UploadID) (unlock func(), err error) {
 	for {
-		held, mine := l.take(id)
-		if mine {
-			return func() { l.letGo(id, held) }, nil
+		released, acquired := l.tryLock(id)
+		if acquired {
+			return func() { l.unlock(id, released) }, nil
 		}
 		select {
-		case <-held:
+		case <-released:
 		case <-ctx.Done():
 			return nil, dfs.Errorf(dfs.Timeout, "another commit of upload %s is still under way: %w", id, ctx.Err())
 		}
 	}
 }
 
-func (l *commitLocks) take(id dfs.UploadID) (held chan struct{}, mine bool) {
+// tryLock takes the lock of an upload if it is free. Either way, it returns the channel that the holder will close.
+func (l *commitLocks) tryLock(id dfs.UploadID) (released chan struct{}, acquired bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if held, taken := l.held[id]; taken {
-		return held, false
+	if released, taken := l.held[id]; taken {
+		return released, false
 	}
 	if l.held == nil {
 		l.held = make(map[dfs.UploadID]chan struct{})
@@ -236,9 +259,9 @@ func (l *commitLocks) take(id dfs.UploadID) (held chan struct{}, mine bool) {
 	return l.held[id], true
 }
 
-func (l *commitLocks) letGo(id dfs.UploadID, held chan struct{}) {
+func (l *commitLocks) unlock(id dfs.UploadID, released chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.held, id)
-	close(held)
+	close(released)
 }

@@ -25,10 +25,11 @@ import (
 // deepest directory that sets either. It returns nil if no directory does.
 func (n *Namespace) reductionAt(c *api.Request, path dfs.Path) (r *protocol.Reduction) {
 	var policy dfs.StoragePolicy
-	depth := -1 // of the deepest directory that sets either; -1 for none
+	depth := -1 // of the deepest directory that sets compression or deduplication; -1 for none
 	n.State.Read(func(s *fsm.State) {
 		s.Policies(path, func(at int, own dfs.StoragePolicy) {
-			if policy = own.Over(policy); own[dfs.SettingCompression] != "" || own[dfs.SettingDedup] != "" {
+			policy = own.Over(policy)
+			if own[dfs.SettingCompression] != "" || own[dfs.SettingDedup] != "" {
 				depth = at
 			}
 		})
@@ -69,15 +70,22 @@ func (n *Namespace) examineChunk(c *api.Request) (api.Reply, error) {
 	if own.Scoped { // the file will lie in a scope, so the chunk needs a digest
 		content, err = n.agreedContent(c.Context(), chunk, nodes, own.Targets)
 	}
-	if err == nil && content.Length == 0 && chunk.Form == protocol.FormCompressed { // no digest, but its length is needed
-		contents, errs := n.contentsOf(c.Context(), []*protocol.CommittedChunk{chunk}, nodes)
-		content, err = contents[0], errs[0]
-	}
-	if err == nil && content.Length > 0 {
-		_, err = n.State.Propose(c.Context(), &fsm.RecordContents{Chunks: []storage.Examined{examined(id, chunk, content)}}, fsm.RequestInfo{})
-	}
 	if err != nil {
 		return api.Reply{}, err
+	}
+	// A compressed chunk that has got no digest must still be read, for its uncompressed length.
+	if content.Length == 0 && chunk.Form == protocol.FormCompressed {
+		contents, errs := n.contentsOf(c.Context(), []*protocol.CommittedChunk{chunk}, nodes)
+		if errs[0] != nil {
+			return api.Reply{}, errs[0]
+		}
+		content = contents[0]
+	}
+	if content.Length > 0 { // else the chunk is plain and has no digest, so there is nothing to record
+		command := &fsm.RecordContents{Chunks: []storage.Examined{examined(id, chunk, content)}}
+		if _, err := n.State.Propose(c.Context(), command, fsm.RequestInfo{}); err != nil {
+			return api.Reply{}, err
+		}
 	}
 	return api.OK(n.recorded(chunk.ID)), nil
 }
@@ -86,6 +94,7 @@ func examined(upload dfs.UploadID, chunk *protocol.CommittedChunk, content dfs.C
 	return storage.Examined{Upload: upload, ID: chunk.ID, Size: chunk.Size, Checksum: chunk.CRC32C, Content: content}
 }
 
+// recorded returns the content that the state has recorded for a chunk, or the zero Content.
 func (n *Namespace) recorded(id dfs.ChunkID) (content dfs.Content) {
 	n.State.Read(func(s *fsm.State) { content = s.ContentOf(id) })
 	return content
@@ -108,7 +117,7 @@ func (n *Namespace) agreedContent(ctx context.Context, chunk *protocol.Committed
 	var all sync.WaitGroup
 	for i, node := range holders {
 		all.Go(func() {
-			found, failed := n.askContents(ctx, node, []*protocol.CommittedChunk{chunk}, true)
+			found, failed := n.askContents(ctx, node, []*protocol.CommittedChunk{chunk}, withDigest)
 			contents[i], errs[i] = found[0], failed[0]
 		})
 	}
@@ -123,32 +132,37 @@ func (n *Namespace) agreedContent(ctx context.Context, chunk *protocol.Committed
 	return contents[0], nil
 }
 
-// contentsOf has each of at most protocol.MaxContents chunks decompressed by one of its DataNodes.
+// contentsOf returns the content, without a digest, or an error for each of at most protocol.MaxContents chunks. It
+// tries the DataNodes of a chunk one after the other, until one has read it.
 func (n *Namespace) contentsOf(ctx context.Context, chunks []*protocol.CommittedChunk, nodes map[dfs.NodeID]fsm.Node) ([]dfs.Content, []error) {
 	contents, errs := make([]dfs.Content, len(chunks)), make([]error, len(chunks))
 	for i, chunk := range chunks {
 		errs[i] = dfs.Errorf(dfs.Invalid, "chunk %s names no DataNode", chunk.ID)
 	}
 	for id, node := range nodes { // in random order, which spreads the work
-		var at []int
 		var requested []*protocol.CommittedChunk
+		var positions []int // of each requested chunk in chunks
 		for i, chunk := range chunks {
-			if errs[i] != nil && slices.Contains(chunk.Nodes, id) {
-				at, requested = append(at, i), append(requested, chunk)
+			if errs[i] != nil && slices.Contains(chunk.Nodes, id) { // no DataNode has read it yet, and this one may
+				requested = append(requested, chunk)
+				positions = append(positions, i)
 			}
 		}
 		if len(requested) == 0 {
 			continue
 		}
-		found, failed := n.askContents(ctx, node, requested, false)
-		for j, i := range at {
+		found, failed := n.askContents(ctx, node, requested, withoutDigest)
+		for j, i := range positions {
 			contents[i], errs[i] = found[j], failed[j]
 		}
 	}
 	return contents, errs
 }
 
-// askContents has one DataNode read chunks, which it must hold as the client says.
+const withDigest, withoutDigest = true, false // for the parameter digest of askContents
+
+// askContents has one DataNode read chunks, and returns the content or an error for each. A chunk fails unless it is
+// stored with the size and the checksum that it names.
 func (n *Namespace) askContents(ctx context.Context, node fsm.Node, chunks []*protocol.CommittedChunk, digest bool) ([]dfs.Content, []error) {
 	request := protocol.ContentRequest{Digest: digest}
 	for _, chunk := range chunks {
@@ -187,7 +201,8 @@ func (n *Namespace) checkForms(chunks []protocol.CommittedChunk) (err error) {
 	return err
 }
 
-// checkForm makes sure that a chunk is read as its client means it to be.
+// checkForm checks that the form in which a chunk is committed is valid, and agrees with its recorded content. Readers
+// go by that content: they decompress a chunk exactly if the content is longer than the stored bytes.
 func checkForm(chunk *protocol.CommittedChunk, content dfs.Content) error {
 	switch compressed := int64(content.Length) > chunk.Size; {
 	case !slices.Contains([]protocol.Form{"", protocol.FormPlain, protocol.FormCompressed}, chunk.Form):
@@ -202,35 +217,39 @@ func checkForm(chunk *protocol.CommittedChunk, content dfs.Content) error {
 // policy asks for, its list of DataNodes is cleared. Apply then rejects it, and its client starts again by asking for
 // the policy.
 func (n *Namespace) examineSmall(ctx context.Context, files []*smallFile, nodes map[dfs.NodeID]fsm.Node) {
-	var packed []*smallFile
-	var chunks []*protocol.CommittedChunk
+	var compressed []*smallFile
+	var chunks []*protocol.CommittedChunk // of the compressed files
 	for _, f := range files {
 		if !f.chunk.verified() {
 			continue
 		}
-		chunk := f.req.Chunk
-		switch r := orZero(n.reductionAt(f.request, f.command.Conditions.Target(f.command.Path))); {
-		case chunk.Form == "" && !knowsExtents(f.request): // a caller that knows no storage policies
-		// Reject: the policy wants deduplication, the client has assumed another policy on compression, or the form is
-		// invalid.
-		case r.Dedup, r.Compress != (chunk.Form != ""), chunk.Form != protocol.FormCompressed && checkForm(chunk, dfs.Content{}) != nil:
+		chunk := f.body.Chunk
+		policy := orZero(n.reductionAt(f.request, f.command.Conditions.Target(f.command.Path)))
+		triedCompression := chunk.Form != ""
+		if !triedCompression && !knowsExtents(f.request) {
+			continue // a client that is too old for extents knows no storage policies either, and is exempt from them
+		}
+		invalidForm := chunk.Form != protocol.FormCompressed && checkForm(chunk, dfs.Content{}) != nil
+		if policy.Dedup || policy.Compress != triedCompression || invalidForm { // deduplication needs an upload
 			f.chunk.stored.Nodes = nil
-		case chunk.Form == protocol.FormCompressed:
-			packed, chunks = append(packed, f), append(chunks, chunk)
+		} else if chunk.Form == protocol.FormCompressed {
+			compressed = append(compressed, f)
+			chunks = append(chunks, chunk)
 		}
 	}
-	if len(packed) == 0 {
+	if len(compressed) == 0 {
 		return
 	}
 	var command fsm.RecordContents
 	contents, errs := n.contentsOf(ctx, chunks, nodes)
-	for i, f := range packed {
+	for i, f := range compressed {
 		if errs[i] == nil && contents[i].Length <= dfs.BlockSize {
 			command.Chunks = append(command.Chunks, examined(f.command.Pool, chunks[i], contents[i]))
 		}
 	}
 	_, err := n.State.Propose(ctx, &command, fsm.RequestInfo{})
-	for i, f := range packed {
+	// Whichever step has failed for a chunk, its content is now missing from the state, and checkForm notices that.
+	for i, f := range compressed {
 		if bad := checkForm(chunks[i], n.recorded(chunks[i].ID)); bad != nil {
 			n.Logger.Debug("a small file cannot be stored compressed", "path", f.command.Path, "error", cmp.Or(errs[i], err, bad))
 			f.chunk.stored.Nodes = nil
@@ -259,21 +278,24 @@ func (n *Namespace) claimChunk(c *api.Request) (api.Reply, error) {
 	var scope fsm.Scope
 	err = n.State.Confirmed(c.Context(), func() error {
 		return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
-			if scope, err = v.ScopeOf(id); dfs.CodeOf(err) == dfs.Forbidden {
+			scope, err = v.ScopeOf(id)
+			if dfs.CodeOf(err) == dfs.Forbidden { // respond as if there were no scope
 				scope, err = fsm.Scope{}, nil
 			}
 			return err
 		})
 	})
-	l, unknown := n.Leading(), api.OK(protocol.ClaimReply{})
+	l := n.Leading()
+	noMatch := api.OK(protocol.ClaimReply{})
 	switch {
 	case err != nil:
 		return api.Reply{}, err
 	case l == nil:
 		return api.Reply{}, api.NotLeader()
 	case scope.ID == 0: // no scope, or none that the caller may use
-		return unknown, nil
+		return noMatch, nil
 	}
+	// Find calls back with each candidate. The one that passes leaves command and chunk filled in.
 	command := &fsm.ClaimChunk{Upload: id, Digest: request.Digest}
 	var chunk protocol.CommittedChunk
 	_, found := l.Digests.Find(c.Context(), scope.ID, request.Digest, func(e leader.DedupEntry) (err error) {
@@ -288,20 +310,20 @@ func (n *Namespace) claimChunk(c *api.Request) (api.Reply, error) {
 		return err
 	})
 	if !found || !n.intact(c.Context(), &chunk) {
-		return unknown, nil
+		return noMatch, nil
 	}
 	// Without a request ID: a retry that claims the chunk once more does no harm.
 	_, err = n.State.Propose(c.Context(), command, fsm.RequestInfo{By: c.RequestInfo().By})
 	switch dfs.CodeOf(err) {
-	case "":
+	case "": // no error
 		return api.OK(protocol.ClaimReply{Chunk: &chunk}), nil
 	case dfs.NotFound, dfs.Conflict, dfs.TooLarge, dfs.Forbidden:
-		return unknown, nil
+		return noMatch, nil
 	}
 	return api.Reply{}, err
 }
 
-// intact has the holders of a chunk read it. An upload must not discard its good bytes in favour of
+// intact tells whether all holders of a chunk can read it. An upload must not discard its good bytes in favour of
 // damage that the scrubber has yet to find.
 func (n *Namespace) intact(ctx context.Context, chunk *protocol.CommittedChunk) bool {
 	holders := make(map[dfs.NodeID]fsm.Node)
@@ -311,7 +333,7 @@ func (n *Namespace) intact(ctx context.Context, chunk *protocol.CommittedChunk) 
 	var reads errgroup.Group
 	for _, node := range holders {
 		reads.Go(func() error {
-			_, errs := n.askContents(ctx, node, []*protocol.CommittedChunk{chunk}, false)
+			_, errs := n.askContents(ctx, node, []*protocol.CommittedChunk{chunk}, withoutDigest)
 			return errs[0]
 		})
 	}
@@ -322,7 +344,8 @@ func (n *Namespace) intact(ctx context.Context, chunk *protocol.CommittedChunk) 
 	return err == nil
 }
 
-// claimable refuses a chunk that is less safe than a fresh upload with a replication would be.
+// claimable describes a stored chunk, with its live DataNodes, for an upload that claims it. It fails if the chunk is
+// less safe than a fresh one with the upload's replication would be.
 func claimable(s *fsm.State, id dfs.ChunkID, replication int) (protocol.CommittedChunk, error) {
 	known, _ := s.Chunk(id)
 	chunk := protocol.CommittedChunk{ID: id, Size: known.Size, CRC32C: known.Checksum, Form: protocol.FormClaimed}
@@ -341,18 +364,24 @@ func claimable(s *fsm.State, id dfs.ChunkID, replication int) (protocol.Committe
 	return chunk, nil
 }
 
-// inWholeStripe tells whether a code protects the chunk as well as a replication would, with all its shards in reach.
+// inWholeStripe tells whether an erasure code protects the chunk as well as the replication would, and every shard of
+// its stripe is on a live DataNode.
 func inWholeStripe(s *fsm.State, id dfs.ChunkID, replication int) bool {
 	stripe := s.StripeOf(id)
 	if stripe == nil || stripe.Phase != fsm.Sealed || stripe.Code().Replication() < replication {
 		return false
 	}
 	up := func(num fsm.NodeNum) bool { node, _ := s.NodeByNum(num); return node.Liveness == fsm.Up }
-	return !slices.ContainsFunc(s.ShardsOf(stripe), func(shard fsm.Chunk) bool { return !slices.ContainsFunc(shard.Replicas, up) })
+	for _, shard := range s.ShardsOf(stripe) {
+		if !slices.ContainsFunc(shard.Replicas, up) {
+			return false
+		}
+	}
+	return true
 }
 
-// index records the digests of a file that has just been written, so that later uploads can deduplicate against it.
-func (n *Namespace) index(name string) {
+// indexDigests records the digests of a file that has just been written, so that later uploads can share its chunks.
+func (n *Namespace) indexDigests(name string) {
 	if path, err := dfs.ParsePath(name); err == nil {
 		if l := n.Leading(); l != nil {
 			l.Digests.Record(path)

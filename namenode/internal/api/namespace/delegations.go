@@ -39,20 +39,22 @@ func (n *Namespace) delegate(c *api.Request) (api.Reply, error) {
 			return api.Reply{}, member.Final{Err: err}
 		}
 		result, err = n.State.Propose(c.Context(), command, c.RequestInfo())
-	} else if err == nil { // the reply is a renewal, which only a confirmed leader may give
+	} else if err == nil { // the reply to a retry renews the delegation, which only a confirmed leader may do
 		err = n.State.ReadIndex(c.Context())
 	}
 	if err != nil {
 		return api.Reply{}, err
 	}
-	reply := protocol.Delegation{Token: result.ID, Index: result.Index, Recalled: isClosed(l.Delegations.Renew(result.ID))}
+	token := result.ID
+	recalled := l.Delegations.Renew(token)
+	reply := protocol.Delegation{Token: token, Index: result.Index, Recalled: isClosed(recalled)}
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 		if r.Write {
-			conditions := v.DelegationConditions(dir) // the reserved inode numbers follow the token
-			reply.FirstInode, reply.Quota, reply.Snapshots = result.ID+1, conditions.Quota, conditions.Snapshots
-			reply.Replay = conditions.Replay
+			reply.FirstInode = token + 1 // the inode numbers that are reserved for the mount follow the token
+			conditions := v.DelegationConditions(dir)
+			reply.Quota, reply.Snapshots, reply.Replay = conditions.Quota, conditions.Snapshots, conditions.Replay
 		}
-		_, err := v.OperationsApplied(result.ID) // fails if the delegation has ended meanwhile
+		_, err := v.OperationsApplied(token) // fails if the delegation has ended meanwhile
 		return err
 	})
 	return api.OK(reply), err
@@ -73,14 +75,12 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// operationsApplied returns how many queued operations of a delegation are applied. It fails if the delegation has
-// ended, so it also serves as that check.
-func (n *Namespace) operationsApplied(c *api.Request, token uint64) (applied uint64, err error) {
-	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
-		applied, err = v.OperationsApplied(token)
+// checkDelegation fails if a delegation has ended.
+func (n *Namespace) checkDelegation(c *api.Request, token uint64) error {
+	return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
+		_, err := v.OperationsApplied(token)
 		return err
 	})
-	return applied, err
 }
 
 // renewDelegation renews a delegation as the request arrives, and then long-polls for a recall.
@@ -91,7 +91,7 @@ func (n *Namespace) renewDelegation(c *api.Request) (api.Reply, error) {
 	if err := cmp.Or(err, bad, badFlag); err != nil {
 		return api.Reply{}, err
 	}
-	if _, err := n.operationsApplied(c, token); err != nil {
+	if err := n.checkDelegation(c, token); err != nil {
 		return api.Reply{}, err
 	}
 	if audited {
@@ -109,7 +109,7 @@ func (n *Namespace) renewDelegation(c *api.Request) (api.Reply, error) {
 	case <-waiting.Done():
 	}
 	reply := protocol.DelegationState{Recalled: isClosed(recalled)}
-	_, err = n.operationsApplied(c, token)
+	err = n.checkDelegation(c, token) // it may have ended during the wait
 	return api.OK(reply), err
 }
 
@@ -136,16 +136,17 @@ func (n *Namespace) operationsCommand(c *api.Request, r *protocol.Operations) (*
 		command.Conditions = &conditions
 	}
 	return command, n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
-		dirs := make(map[uint64]dfs.Path)
+		// Find the path of each operation for the audit log. Errors are ignored here, and left for Apply to report.
+		dirs := make(map[uint64]dfs.Path) // by inode; zero if it is not found
 		for _, o := range command.Operations {
 			if _, known := dirs[o.At.Dir]; !known {
-				dirs[o.At.Dir], _ = v.Locate(dfs.Ref{Dir: o.At.Dir}) // Apply refuses one that is missing
+				dirs[o.At.Dir], _ = v.Locate(dfs.Ref{Dir: o.At.Dir})
 			}
 			path := dirs[o.At.Dir]
 			if !path.IsZero() && o.At.Name != "" {
-				path, _ = path.Join(o.At.Name) // likewise
+				path, _ = path.Join(o.At.Name)
 			}
-			if o.Kind == fsm.OperationMkdir {
+			if o.Kind == fsm.OperationMkdir { // the state lacks this directory yet, but later operations may name it
 				dirs[o.At.Inode] = path
 			}
 			if !path.IsZero() {
@@ -180,8 +181,9 @@ func (n *Namespace) recordProgress(token uint64) {
 	}
 }
 
-// proposeAfter proposes a write together with the operations that come before it, which may be nil. They share a log
-// entry. The write does not depend on their result, which the holder learns from completeForMount.
+// proposeAfter proposes a write together with the queued operations that come before it, which may be nil. They share
+// a log entry. It returns only the result of the write, which does not depend on that of the operations. The mount
+// learns how many of them were applied from the reply (see completeForMount).
 func (n *Namespace) proposeAfter(c *api.Request, before *protocol.Operations, write *fsm.Write) (_ fsm.Result, err error) {
 	defer func() {
 		if err == nil {
@@ -204,7 +206,8 @@ func (n *Namespace) proposeAfter(c *api.Request, before *protocol.Operations, wr
 // operations have been applied.
 func completeForMount(c *api.Request, v fsm.View, s *fsm.State, request *protocol.WriteRequest, target fsm.Target, reply *protocol.WriteReply) {
 	if request.Before != nil {
-		reply.Applied, _ = v.OperationsApplied(request.Before.Delegation) // else the holder sends them again, and is told
+		// After an error, Applied is 0. The mount then sends the operations again, and gets the error there.
+		reply.Applied, _ = v.OperationsApplied(request.Before.Delegation)
 	}
 	ref := fsm.RefOf(target.Path)
 	ref.Inode = target.Inode

@@ -8,8 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
-// recordDownload has the leader remember that a caller gets the chunks of a file. The reads of mounts
-// are left out, or all that a database overwrites would be held back.
+// recordDownload has the leader remember that a caller is told the chunks of a file, so that it delays their deletion
+// if the file is replaced. The reads of mounts are left out: else every chunk that a database overwrites would be kept.
 func (n *Namespace) recordDownload(c *api.Request, file *fsm.File) {
 	isMount := c.Header.Get(protocol.HeaderPins) != "" || c.By.Session.Token != 0
 	if l := n.Leading(); l != nil && !isMount {
@@ -43,7 +43,7 @@ func (n *Namespace) relocate(c *api.Request) (api.Reply, error) {
 	}
 	reader := leader.Downloader{Key: c.By.Key, Path: path.String()}
 	locate := n.locatorForReaders(nil)
-	var rest fsm.File
+	var rest fsm.File // not a real file: it only collects the chunks that the caller may have, for the locator
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		if err := v.Authorize(dfs.RightRead, path); err != nil {
 			return err

@@ -15,7 +15,7 @@ import (
 // asker asks the DataNodes that the chunks name which of those chunks they hold. For needed, see askNodes.
 type asker func(ctx context.Context, nodes map[dfs.NodeID]fsm.Node, chunks []protocol.CommittedChunk, needed func(int) int) *holdings
 
-// askerFor returns how the chunk of a pool that a request commits is verified.
+// askerFor returns the asker that verifies the preallocated chunk of a request.
 func (n *Namespace) askerFor(c *api.Request) asker {
 	if c.Header.Get(protocol.HeaderEarly) != "" {
 		return n.askEarly
@@ -23,10 +23,10 @@ func (n *Namespace) askerFor(c *api.Request) asker {
 	return n.askNodes
 }
 
-// askEarly is askNodes for a chunk that was sent together with its commit. The DataNodes wait for
-// it, so their requests are not shared with other commits. The caller has named its targets
-// without knowing which will fail: unless all of them confirm, none counts. Apply then refuses the
-// commit, and the caller sends another with what it has learned.
+// askEarly is askNodes for a chunk that is still on its way to the DataNodes when its commit arrives. The DataNodes
+// wait for the chunk, so these requests are not shared with other commits. The client had to name the DataNodes before
+// it knew which of them would fail. So unless all of them confirm the chunk, askEarly reports that none holds it. Apply
+// then refuses the commit, and the client sends another, which names the DataNodes that did store the chunk.
 func (n *Namespace) askEarly(ctx context.Context, nodes map[dfs.NodeID]fsm.Node, chunks []protocol.CommittedChunk, needed func(int) int) *holdings {
 	if len(chunks) != 1 {
 		return n.askNodes(ctx, nodes, chunks, needed)
@@ -36,11 +36,12 @@ func (n *Namespace) askEarly(ctx context.Context, nodes map[dfs.NodeID]fsm.Node,
 	ctx, cancel := context.WithTimeout(ctx, protocol.MaxAwait+slowAfter)
 	defer cancel()
 	group, ctx := errgroup.WithContext(ctx)
+	announced := protocol.ChunkInfo{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}
 	responses := make([]Holding, len(ids))
 	for i, id := range ids {
 		group.Go(func() (err error) {
 			responses[i], err = n.DataNodes.Await(ctx, nodes[id], chunk.ID)
-			if err == nil && responses[i][chunk.ID] != (protocol.ChunkInfo{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}) {
+			if err == nil && responses[i][chunk.ID] != announced {
 				err = dfs.Errorf(dfs.NotFound, "DataNode %s does not hold the chunk as it was announced", id)
 			}
 			return err

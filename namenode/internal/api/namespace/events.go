@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	eventWait  = time.Second           // for an event, before a watcher is told that there is none
-	eventPause = 10 * time.Millisecond // between two looks, so that watchers cost little however much happens elsewhere
+	// eventWait is how long a watcher waits for an event, before it is told that there is none.
+	eventWait = time.Second
+	// eventPause lies between two looks at the events, so that a watcher costs little however much happens elsewhere.
+	eventPause = 10 * time.Millisecond
 )
 
 // watcher is one caller's position in the event feed. It holds no lock and no buffer, so a slow one delays nobody.
@@ -28,8 +30,8 @@ type watcher struct {
 	guarded bool // some paths may be hidden from the caller, so each event is checked
 }
 
-// watch returns a watcher that begins after the index that the caller names, and then resumed is true. Without an
-// index it begins now.
+// watch returns a watcher for a request. If the caller names the index of an event, the watcher resumes after that
+// event. Otherwise it begins with the next event.
 func (n *Namespace) watch(c *api.Request) (w *watcher, resumed bool, err error) {
 	w = &watcher{n: n, request: c}
 	w.dir, err = c.ParsePath(cmp.Or(c.Query.Get(protocol.QueryPath), "/"))
@@ -42,7 +44,7 @@ func (n *Namespace) watch(c *api.Request) (w *watcher, resumed bool, err error) 
 	} else if w.index, err = strconv.ParseUint(since, 10, 64); err != nil {
 		return nil, false, dfs.Errorf(dfs.Invalid, "since is the index of an event, not %.40q", since)
 	}
-	_, err = w.unread()
+	_, err = w.unread() // only to check the caller's rights and the index
 	return w, since != "", err
 }
 
@@ -56,39 +58,50 @@ func (w *watcher) unread() (events []event.Event, err error) {
 	return events, err
 }
 
-// take makes a page of the first of the events that concern the watcher, and moves on.
+// take fills a page with those of the events that the watcher may see, and advances w.index past the events that it
+// has looked at. With no events, the page only reports w.index.
 func (w *watcher) take(ctx context.Context, events []event.Event) (protocol.EventPage, error) {
 	page, size := protocol.EventPage{Events: []protocol.Event{}}, 0
 	for ; len(events) > 0 && size < shortPage; events = events[1:] {
 		w.index++
-		e, seen, err := w.see(events[0])
+		e, visible, err := w.filter(events[0])
 		if err != nil {
 			return page, err
 		}
-		if !seen {
+		if !visible {
 			continue
 		}
-		shown := protocol.Event{Index: w.index, Type: e.Type.String(), Path: w.request.Shown(e.Path.String()), To: w.request.Shown(e.To.String()), Tree: e.Tree && e.Type == event.Mkdir}
-		shown.Directory = e.Tree && e.Type == event.Delete
+		shown := protocol.Event{
+			Index: w.index, Type: e.Type.String(),
+			Path: w.request.Shown(e.Path.String()), To: w.request.Shown(e.To.String()),
+			// The protocol has two fields for e.Tree, depending on the type of the event.
+			Tree:      e.Tree && e.Type == event.Mkdir,
+			Directory: e.Tree && e.Type == event.Delete,
+		}
+		page.Events = append(page.Events, shown)
 		// Each event counts a fixed share of shortPage besides its paths, which bounds a page to about MaxEvents.
-		page.Events, size = append(page.Events, shown), size+shortPage/protocol.MaxEvents+len(shown.Path)+len(shown.To)
+		size += shortPage/protocol.MaxEvents + len(shown.Path) + len(shown.To)
 	}
 	page.Index = w.index
 	return page, w.request.Account.Take(ctx, 2*int64(size)) // the events, and their JSON
 }
 
-// see returns an event as the watcher may know it, and whether that is anything.
-func (w *watcher) see(whole event.Event) (e event.Event, seen bool, err error) {
-	if e, seen = whole.SeenFrom(w.dir); !seen || !w.guarded {
-		return e, seen, nil
+// filter returns an event as it looks from within the watched tree, without the paths that are hidden from the caller.
+// If nothing of the event is left, visible is false.
+func (w *watcher) filter(whole event.Event) (e event.Event, visible bool, err error) {
+	e, visible = whole.SeenFrom(w.dir)
+	if !visible || !w.guarded {
+		return e, visible, nil
 	}
+	// Start again from the whole event: first remove what is hidden, and then what lies outside the tree.
 	err = w.n.State.ReadAs(w.request.By, func(v fsm.View, _ *fsm.State) error {
-		if e, seen = v.Watched(w.dir, whole); seen {
-			e, seen = e.SeenFrom(w.dir)
+		e, visible = v.Watched(w.dir, whole)
+		if visible {
+			e, visible = e.SeenFrom(w.dir)
 		}
 		return nil
 	})
-	return e, seen, err
+	return e, visible, err
 }
 
 // next waits for events, eventWait at most.
@@ -96,7 +109,7 @@ func (w *watcher) next(ctx context.Context) (protocol.EventPage, error) {
 	waiting, cancel := context.WithTimeout(ctx, eventWait)
 	defer cancel()
 	for {
-		news := w.n.State.News()
+		news := w.n.State.News() // taken before the read, so that no event is missed
 		events, err := w.unread()
 		if err != nil {
 			return protocol.EventPage{}, err

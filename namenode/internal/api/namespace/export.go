@@ -13,7 +13,8 @@ import (
 // These handlers serve off-site copies: they export a snapshot with its S3 versions and bucket settings, restore
 // those, and record how a run of the copy has ended.
 
-// export returns a page of a snapshot or, with a bucket, of the versions that the snapshot misses.
+// export returns a page of the entries of a snapshot. If the query names a bucket (QueryVersionsOf), it instead returns
+// a page of that bucket's versions and delete markers that the snapshot does not contain.
 func (n *Namespace) export(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	before, badVersion := dfs.ParseVersionID(c.Query.Get(protocol.QueryVersion))
@@ -52,7 +53,7 @@ func (n *Namespace) export(c *api.Request) (api.Reply, error) {
 	return api.OK(page), err
 }
 
-// exportedOf also returns about how many bytes the entry takes.
+// exportedOf converts an entry for the response, and returns about how many bytes it takes.
 func exportedOf(c *api.Request, e *fsm.Exported) (protocol.Exported, int64) {
 	shown := protocol.Exported{Entry: entryOf(e.Entry), Key: e.Key, Object: e.Object, Bucket: e.Bucket, Schedule: e.Schedule, Modified: e.Modified}
 	if e.Unlisted != nil {
@@ -77,14 +78,15 @@ func exportedOf(c *api.Request, e *fsm.Exported) (protocol.Exported, int64) {
 func (n *Namespace) restoreVersionCommand(p *parser, r *protocol.RestoreVersionRequest) fsm.Command {
 	p.err = cmp.Or(dfs.CheckKey(r.Key), r.Version.Check(), n.checkRetention(r.Version.Lock.Retention))
 	command := &fsm.RestoreVersion{Bucket: p.path(r.Path), Key: r.Key, Version: r.Version, ACL: p.text("the ACL", r.ACL, iam.MaxSetting), Replace: r.Replace}
-	if r.Staged != "" { // "" for none
+	if r.Staged != "" { // a delete marker has no staged file
 		command.Staged = p.path(r.Staged)
 	}
 	return command
 }
 
 func (n *Namespace) restoreSettingsCommand(p *parser, r *protocol.RestoreSettingsRequest) fsm.Command {
-	p.err = cmp.Or(r.Bucket.Config.Check(), n.checkRetention(r.Bucket.Config.Default.From(n.ClusterTime().UnixMilli())))
+	retention := r.Bucket.Config.Default.From(n.ClusterTime().UnixMilli()) // of an object that is stored now
+	p.err = cmp.Or(r.Bucket.Config.Check(), n.checkRetention(retention))
 	p.names("a name", []string{r.Bucket.Name, r.Bucket.Owner})
 	for _, setting := range r.Bucket.Settings {
 		p.text("the name of a setting", setting.Name, dfs.MaxNameLength)

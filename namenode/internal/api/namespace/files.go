@@ -23,11 +23,11 @@ func (n *Namespace) mkdir(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	command := &fsm.Mkdir{Path: path, Parents: request.Parents}
-	if request.Attributes != "" || !request.If.IsZero() {
+	if request.Attributes != "" || !request.If.IsZero() || request.Anchor != 0 { // a plain Mkdir has nil Conditions
 		command.Conditions = &fsm.MkdirConditions{If: request.If, Attributes: request.Attributes}
 	}
 	if request.Anchor != 0 {
-		command.Conditions = &fsm.MkdirConditions{If: request.If, Attributes: request.Attributes, Anchor: &request.Anchor}
+		command.Conditions.Anchor = &request.Anchor
 	}
 	if _, err := n.State.Propose(c.Context(), command, c.RequestInfo()); err != nil {
 		return api.Reply{}, err
@@ -193,8 +193,8 @@ func (n *Namespace) list(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	if len(entries) <= fewEntries {
-		err = c.Bill(len(response)) // else it is charged already
+	if len(entries) <= fewEntries { // n.entries has charged the account only for a longer page
+		err = c.Bill(len(response))
 	}
 	return api.OK(response), err
 }
@@ -210,12 +210,14 @@ func (n *Namespace) listAll(c *api.Request, items []api.Item[frame.Page, protoco
 			item.Err = cmp.Or(err, frame.ErrAlone)
 			continue
 		}
-		charged := c.Account.Used()
+		// n.entries charges the account with an estimate. Give that back, and charge the real size instead.
+		usedBefore := c.Account.Used()
 		entries, more, err := n.entries(c, path, item.Args.Cursor, protocol.DefaultListLimit, api.PageBytes)
-		c.Account.Give(c.Account.Used() - charged) // replace the estimate of entries by the real size
+		c.Account.Give(c.Account.Used() - usedBefore)
 		c.Account.Owe(sizeOf(entries))
 		left -= sizeOf(entries)
-		item.Err, item.Response.Entries = cmp.Or(err, aloneIfClosed(entries)), make([]protocol.Entry, len(entries))
+		item.Err = cmp.Or(err, aloneIfClosed(entries))
+		item.Response.Entries = make([]protocol.Entry, len(entries))
 		for j, entry := range entries {
 			entry.Path = c.Shown(entry.Path)
 			item.Response.Entries[j] = entryOf(entry)
@@ -239,10 +241,10 @@ func aloneIfClosed(entries []fsm.Entry) error {
 // fewEntries are listed without asking whether there is memory for them.
 const fewEntries = 16
 
-// entries returns the next entries of a directory, of about page bytes at most, and whether there are more. It
-// charges the request's memory account before it makes them. While memory is short it returns a shorter page, and
-// does not wait for those who hold the memory.
-func (n *Namespace) entries(c *api.Request, path dfs.Path, cursor string, limit int, page int64) (entries []fsm.Entry, more bool, err error) {
+// entries returns the next entries of a directory, of about pageBytes at most, and whether there are more. It first
+// lists fewEntries, which need no charge. If the page is longer, it charges the request's memory account and lists
+// again. While memory is short it returns a shorter page instead of waiting.
+func (n *Namespace) entries(c *api.Request, path dfs.Path, cursor string, limit int, pageBytes int64) (entries []fsm.Entry, more bool, err error) {
 	if cursor != "" {
 		if err := dfs.CheckName(cursor); err != nil {
 			return nil, false, dfs.Errorf(dfs.Invalid, "the cursor is not one that a listing gave: %w", err)
@@ -250,8 +252,9 @@ func (n *Namespace) entries(c *api.Request, path dfs.Path, cursor string, limit 
 	}
 	var wanted int64 // bytes of the whole page; 0 if the first few entries are all of it
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
-		if entries, more, err = v.List(path, cursor, min(limit, fewEntries)); more && len(entries) < limit {
-			wanted, err = listingBytes(v, path, cursor, limit, page)
+		entries, more, err = v.List(path, cursor, min(limit, fewEntries))
+		if more && len(entries) < limit {
+			wanted, err = listingBytes(v, path, cursor, limit, pageBytes)
 		}
 		return err
 	})
@@ -272,13 +275,13 @@ func (n *Namespace) entries(c *api.Request, path dfs.Path, cursor string, limit 
 	return entries, more, err
 }
 
-// listingBytes returns the bytes that the next entries take, with as much again to spare, and page at most. It goes
-// by what is there and not by the limit: while memory is short, a small directory must not wait for as much memory as
-// a large one needs.
+// listingBytes estimates the memory for the next page of a directory: twice the size of its entries, to have some to
+// spare, but no more than page bytes. It measures the actual names, and does not assume limit entries, so that a small
+// directory needs little memory while memory is short.
 func listingBytes(v fsm.View, path dfs.Path, after string, limit int, page int64) (bytes int64, err error) {
-	above := len(path.String()) + 1
+	prefixBytes := len(path.String()) + 1 // the directory and a slash, in the path of each entry
 	err = v.Names(path, after, func(name string, attributes dfs.Attributes) bool {
-		bytes += 2 * entrySize(above+len(name), name, attributes)
+		bytes += 2 * entrySize(prefixBytes+len(name), name, attributes)
 		limit--
 		return limit > 0 && bytes < page
 	})
@@ -300,10 +303,13 @@ func entrySize(pathBytes int, name string, attributes dfs.Attributes) int64 {
 	return int64(entryBytes + pathBytes + 2*len(name) + len(attributes))
 }
 
-// listUpTo lists entries until they take so many bytes.
-func listUpTo(v fsm.View, path dfs.Path, after string, limit int, bytes int64) (entries []fsm.Entry, more bool, err error) {
-	entries, more = make([]fsm.Entry, 0, min(int64(limit), bytes/entryBytes)), true
-	for size := int64(0); more && size < bytes && len(entries) < limit; {
+// listUpTo lists the entries of a directory that follow the name after, until it has limit of them or they take
+// maxBytes. It also tells whether more follow.
+func listUpTo(v fsm.View, path dfs.Path, after string, limit int, maxBytes int64) (entries []fsm.Entry, more bool, err error) {
+	entries = make([]fsm.Entry, 0, min(int64(limit), maxBytes/entryBytes))
+	more = true
+	size := int64(0)
+	for more && size < maxBytes && len(entries) < limit {
 		var some []fsm.Entry
 		some, more, err = v.List(path, after, min(limit-len(entries), fewEntries))
 		if err != nil || len(some) == 0 {
@@ -316,10 +322,12 @@ func listUpTo(v fsm.View, path dfs.Path, after string, limit int, bytes int64) (
 	return entries, more, nil
 }
 
-// encodeListing encodes entries as a protocol.Listing. It stops, and sets the cursor, after the entry with which the
-// JSON reaches bytes. It encodes entry by entry, because escaping can make a name six times as long.
+// encodeListing encodes entries as a protocol.Listing, and ends the page early once the JSON has reached the size
+// bytes. It sets the cursor if entries are left over, or if more says that the directory has further ones. It encodes
+// entry by entry, because escaping can make a name six times as long.
 func encodeListing(entries []fsm.Entry, more bool, bytes int) (api.JSON, error) {
-	encoded := append(make(api.JSON, 0, min(int64(bytes), 64+sizeOf(entries))), `{"entries":[`...)
+	encoded := make(api.JSON, 0, min(int64(bytes), 64+sizeOf(entries)))
+	encoded = append(encoded, `{"entries":[`...)
 	cursor := ""
 	var next protocol.Entry // reused, because what is marshalled escapes to the heap
 	for i := range entries {
@@ -332,19 +340,25 @@ func encodeListing(entries []fsm.Entry, more bool, bytes int) (api.JSON, error) 
 			return nil, dfs.Errorf(dfs.Internal, "an entry could not be encoded: %w", err)
 		}
 		encoded = append(encoded, entry...)
-		if last := i == len(entries)-1; last && more || !last && len(encoded) >= bytes {
+		last := i == len(entries)-1
+		if last && more {
+			cursor = entries[i].Name
+		}
+		if !last && len(encoded) >= bytes { // the page is full
 			cursor = entries[i].Name
 			break
 		}
 	}
-	last, err := json.Marshal(cursor)
+	quotedCursor, err := json.Marshal(cursor)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Internal, "a cursor could not be encoded: %w", err)
 	}
-	encoded = append(append(encoded, `],"cursor":`...), last...)
+	encoded = append(encoded, `],"cursor":`...)
+	encoded = append(encoded, quotedCursor...)
 	return append(encoded, '}'), nil
 }
 
+// getFile describes a file, or a part of it, with the places where its chunks can be read.
 func (n *Namespace) getFile(c *api.Request) (api.Reply, error) {
 	target, err := targetOf(c)
 	wanted, bad := partOf(c)
@@ -356,17 +370,17 @@ func (n *Namespace) getFile(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	// An extent maps a part of a chunk into an edited file. An older client knows none, and getLargeFile converts
-	// them.
-	if file.Chunks > min(fewChunks, wanted.limit) || file.Extents != nil && !knowsExtents(c) {
+	manyChunks := file.Chunks > min(fewChunks, wanted.limit)
+	needsPlainCopy := file.Extents != nil && !knowsExtents(c) // the file was edited in place, and the client is older
+	if manyChunks || needsPlainCopy {
 		return n.getLargeFile(c, target, wanted, min(file.Chunks, wanted.limit))
 	}
 	n.recordDownload(c, &file)
 	return api.OK(locate.file(c, &file)), nil
 }
 
-// getFiles serves a batch of GetFile. It leaves these to plain requests: large files, those with extents or with a
-// chunk that has no replica, and what comes after batchChunks chunks.
+// getFiles serves a batch of GetFile. All items together get at most batchChunks chunks. A file that does not fit gets
+// frame.ErrAlone, which has the client send it as a plain request.
 func (n *Namespace) getFiles(_ *api.Request, items []api.Item[string, protocol.File]) error {
 	locate := n.locatorForReaders(nil)
 	left := batchChunks
@@ -377,23 +391,31 @@ func (n *Namespace) getFiles(_ *api.Request, items []api.Item[string, protocol.F
 		if err == nil {
 			file, err = n.fileUpTo(&item.Request, fsm.Target{Path: path}, min(left, frame.MaxLocated), locate)
 		}
-		if item.Err = err; len(file.Contents) < file.Chunks || file.Extents != nil || hasDigests(&file) || len(file.Attributes) > batchAttributes {
-			item.Err = frame.ErrAlone
-		}
-		if slices.ContainsFunc(file.Contents, hasNoReplica) {
+		item.Err = err
+		if !fitsBatch(&file) {
 			item.Err = frame.ErrAlone
 		}
 		n.recordDownload(&item.Request, &file)
-		item.Response, left = locate.file(&item.Request, &file), left-len(file.Contents)
+		item.Response = locate.file(&item.Request, &file)
+		left -= len(file.Contents)
 	}
 	return nil
 }
 
-// fileUpTo returns a file, with its Contents if it has at most so many chunks. It adds their
-// DataNodes to locate.
-func (n *Namespace) fileUpTo(c *api.Request, target fsm.Target, chunks int, locate locator) (file fsm.File, err error) {
+// fitsBatch tells whether the response to a batch can describe a file that fileUpTo has returned.
+func fitsBatch(file *fsm.File) bool {
+	if len(file.Contents) < file.Chunks || len(file.Attributes) > batchAttributes {
+		return false // too many chunks, or too many bytes of attributes
+	}
+	// The encoding of a batch has no fields for extents, digests, or lost chunks.
+	return file.Extents == nil && !hasDigests(file) && !slices.ContainsFunc(file.Contents, hasNoReplica)
+}
+
+// fileUpTo returns a file. Its Contents are filled in only if it has at most maxChunks chunks, whose DataNodes are then
+// added to locate.
+func (n *Namespace) fileUpTo(c *api.Request, target fsm.Target, maxChunks int, locate locator) (file fsm.File, err error) {
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
-		if file.Entry, err = v.Entry(target); err == nil && file.Chunks <= chunks {
+		if file.Entry, err = v.Entry(target); err == nil && file.Chunks <= maxChunks {
 			file, err = v.File(target)
 		}
 		locate.add(s, &file)
@@ -403,13 +425,14 @@ func (n *Namespace) fileUpTo(c *api.Request, target fsm.Target, chunks int, loca
 }
 
 const (
-	fewChunks       = 64      // are described without asking whether there is memory for them
-	batchChunks     = 256     // likewise, in all files of a batch
-	batchAttributes = 4 << 10 // bytes of them that an item of a batch may have
-	bytesPerChunk   = 128     // that an fsm.Chunk takes with its lists
+	fewChunks       = 64      // how many chunks of a file are described without a charge to the memory account
+	batchChunks     = 256     // the same for all files of a batch together
+	batchAttributes = 4 << 10 // how many bytes of attributes an item of a batch may have
+	bytesPerChunk   = 128     // the memory that an fsm.Chunk takes with its lists
 )
 
-// getLargeFile describes a file while the response is written.
+// getLargeFile is getFile for a file with many chunks, or one whose extents the client cannot read. It charges the
+// memory account for the expected number of chunks, and streams the response.
 func (n *Namespace) getLargeFile(c *api.Request, target fsm.Target, wanted part, chunks int) (api.Reply, error) {
 	if err := c.Account.Take(c.Context(), int64(chunks)*bytesPerChunk); err != nil {
 		return api.Reply{}, err
@@ -440,12 +463,14 @@ func (n *Namespace) getLargeFile(c *api.Request, target fsm.Target, wanted part,
 	}}), nil
 }
 
+// describeFile returns the description of a file, still without its chunks.
 func describeFile(c *api.Request, f *fsm.File) protocol.File {
 	file := protocol.File{
 		Path: c.Shown(f.Path), Type: protocol.TypeFile, Size: f.Size, MTime: f.Attributes.MTime(f.MTime), Inode: f.Inode,
 		Attributes: f.Attributes, Replication: f.Replication, ChunkSize: f.ChunkSize, Chunks: []protocol.LocatedChunk{}, GrownFrom: f.GrownFrom,
 	}
-	if file.Version, file.Edited = versionsOf(&f.Entry); f.Extents != nil {
+	file.Version, file.Edited = versionsOf(&f.Entry)
+	if f.Extents != nil {
 		file.Window = &protocol.Window{From: f.From, To: f.To, FirstChunk: f.FirstChunk}
 	}
 	return file

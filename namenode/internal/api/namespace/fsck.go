@@ -35,7 +35,7 @@ func (n *Namespace) fsck(c *api.Request) (api.Reply, error) {
 	defer leave()
 	state := n.State.Freeze()
 	view := repair.ViewOf(state)
-	d := n.describer(state, &view)
+	d := n.describer(state, &view) // comes first, because it adds the leader's knowledge to the view
 	report := repair.Survey(view, protocol.MaxProblems, nil)
 	d.report = report
 	kept, _ := state.KeptAside()
@@ -60,7 +60,8 @@ func (n *Namespace) fsck(c *api.Request) (api.Reply, error) {
 	size := 0
 	for i := range report.Problems {
 		problem := d.problem(&report.Problems[i])
-		if size += problemSize(&problem); size > api.PageBytes && i > 0 {
+		size += problemSize(&problem)
+		if size > api.PageBytes && i > 0 {
 			response.Truncated = true
 			break
 		}
@@ -84,7 +85,9 @@ func addPairs(response *protocol.FsckReply, view *repair.View, report *repair.Re
 			response.SharedPairs += view.Pairs.Nodes[n.Num].SharedPairs
 		}
 	}
-	response.Healthy = response.Healthy && response.SharedPairs == 0 && len(response.PairsUnchecked) == 0
+	if response.SharedPairs != 0 || len(response.PairsUnchecked) > 0 {
+		response.Healthy = false
+	}
 }
 
 // problemSize is about how many bytes a problem takes.
@@ -98,13 +101,15 @@ func problemSize(p *protocol.Problem) int {
 
 // describer puts problems, and what is done about them, into words.
 type describer struct {
-	report   *repair.Report
-	locate   locator
-	nodes    []plan.Node                                            // what the leader knows; nil elsewhere
-	random   *rand.Rand                                             // for trial placements; its seed is fixed
-	targets  map[dfs.ChunkID][]fsm.NodeNum                          // of copies under way
-	copies   int64                                                  // how many are under way
-	obstacle func(*repair.Problem) (repair.Obstacle, []fsm.NodeNum) // of the leader
+	report *repair.Report
+	locate locator
+	random *rand.Rand // for trial placements; its seed is fixed
+
+	// The rest is what only the leader knows. On other NameNodes it is empty.
+	nodes    []plan.Node
+	targets  map[dfs.ChunkID][]fsm.NodeNum                          // of the copies that are under way
+	copies   int64                                                  // how many copies are under way
+	obstacle func(*repair.Problem) (repair.Obstacle, []fsm.NodeNum) // what delays the removal of an excess replica
 }
 
 // describer returns a describer. On the leader it also adds the leader's own knowledge to the view.
@@ -149,7 +154,7 @@ func (d *describer) action(p *repair.Problem) (action string, stuck bool) {
 		return d.trimming(p), false
 	case p.Kind == repair.Missing && len(p.Lost) > 0:
 		return "no live replica: bring back " + d.list(p.Lost, " or "), false
-	case p.Kind == repair.Missing && len(d.locate.ids(p.Chunk.Damaged)) > 0:
+	case p.Kind == repair.Missing && d.hasDamagedReplica(p):
 		return "no good replica is left: the damaged ones are in quarantine on " + d.list(p.Chunk.Damaged, " and "), false
 	case p.Kind == repair.Missing:
 		return "no replica is left: restore the file from elsewhere", false
@@ -158,14 +163,21 @@ func (d *describer) action(p *repair.Problem) (action string, stuck bool) {
 	switch {
 	case p.Kind == repair.Draining:
 		action = "moving off " + d.list(d.leaving(p), " and ") + "; " + action
-	case p.Kind == repair.Under && len(d.locate.ids(p.Chunk.Damaged)) > 0:
+	case p.Kind == repair.Under && d.hasDamagedReplica(p):
 		action = "a replica on " + d.list(p.Chunk.Damaged, " and ") + " was damaged; " + action
 	}
 	return action, stuck
 }
 
-// coded is action for a chunk that parity protects, and that can be read.
+// hasDamagedReplica tells whether the chunk has a damaged replica on a DataNode that is not forgotten.
+func (d *describer) hasDamagedReplica(p *repair.Problem) bool {
+	return len(d.locate.ids(p.Chunk.Damaged)) > 0
+}
+
+// coded returns the action for an erasure-coded chunk that can still be read. Its margin is how many more DataNodes
+// may be lost.
 func (d *describer) coded(p *repair.Problem) (action string, stuck bool) {
+	urgent := p.Kind == repair.Under && p.Margin <= 0
 	action = fmt.Sprintf("coded %s, margin %d: ", p.Stripe.Code(), p.Margin)
 	if p.DiskMargin > p.Margin {
 		action = fmt.Sprintf("coded %s, margin %d in servers and %d in disks: ", p.Stripe.Code(), p.Margin, p.DiskMargin)
@@ -177,7 +189,7 @@ func (d *describer) coded(p *repair.Problem) (action string, stuck bool) {
 		return action + "too many shards of its stripe are on " + d.list(p.Overloaded, " and ") + "; they are moved, or it is re-encoded if there is space; see 'dfs policy show'", false
 	case d.nodes == nil: // this NameNode does not lead
 		return action + "the leader handles this", false
-	case d.report.MassLoss() && (p.Kind != repair.Under || p.Margin > 0): // only a stripe without margin is repaired then
+	case d.report.MassLoss() && !urgent: // during a suspected partition, only urgent repairs go on
 		return action + d.partition(), false
 	case p.Kind == repair.Over:
 		return action + "its excess replicas will be removed soon", false
@@ -194,15 +206,16 @@ func (d *describer) leaving(p *repair.Problem) []fsm.NodeNum {
 	return slices.DeleteFunc(slices.Clone(p.Live), func(num fsm.NodeNum) bool { return d.locate.nodes[num].Service == fsm.InService })
 }
 
-// copying is action for a chunk that has a live replica, and needs another.
+// copying returns the action for a chunk that has a live replica, and needs another.
 func (d *describer) copying(p *repair.Problem) (action string, stuck bool) {
 	targets := d.targets[p.Chunk.ID]
+	urgent := p.Kind == repair.Under && len(p.Live) <= 1
 	switch {
 	case len(targets) == 1:
 		return "a copy to " + d.list(targets, "") + " is under way", false
 	case len(targets) > 1:
 		return "copies to " + d.list(targets, " and ") + " are under way", false
-	case d.report.MassLoss() && (p.Kind != repair.Under || len(p.Live) > 1):
+	case d.report.MassLoss() && !urgent:
 		return d.partition() + "; until it clears only chunks with a single live replica are copied", false
 	case d.nodes == nil: // this NameNode does not lead
 		return "the leader handles this", false
@@ -250,6 +263,7 @@ func (d *describer) trimming(p *repair.Problem) string {
 	return "a replica will be removed soon"
 }
 
+// list names DataNodes in prose, such as "a, b and c".
 func (d *describer) list(nums []fsm.NodeNum, conjunction string) string {
 	names := make([]string, 0, len(nums))
 	for _, id := range d.locate.ids(nums) {

@@ -9,7 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// namingTrash adds to a rejection for lack of space what the trash holds. Only an admin learns whose it is.
+// namingTrash extends a NoSpace error with advice: how much the trash holds, and how to empty it. Only an admin is told
+// whose deletions those are. Other errors are returned unchanged.
 func (n *Namespace) namingTrash(c *api.Request, rejection error) error {
 	if dfs.CodeOf(rejection) != dfs.NoSpace {
 		return rejection

@@ -9,6 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
+// getHistory returns the recorded deletions and moves for a path. It leaves out those outside the caller's root.
 func (n *Namespace) getHistory(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	if err != nil {

@@ -13,14 +13,19 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// refOf reads the parameters dir, path and inode. The handlers in this file serve mounts, which name things by a
-// dfs.Ref: the inode of a directory, and a name in it. Without dir, the path is an absolute one.
+// The handlers in this file serve mounts, which name things by a dfs.Ref: the inode of a directory, and a name in it.
+// An inode can lie outside the root of the caller's key. The handlers notice that when c.Shown returns "" for its path.
+
+// refOf reads the parameters dir, path and inode. With dir, path is a name in that directory. Without, it is absolute.
 func (n *Namespace) refOf(c *api.Request) (dfs.Ref, error) {
 	dir, err := c.Index(protocol.QueryDir)
 	inode, bad := c.Index(protocol.QueryInode)
 	ref := dfs.Ref{Dir: dir, Name: c.Query.Get(protocol.QueryPath), Inode: inode}
-	if err := cmp.Or(err, bad); err != nil || dir != 0 {
+	if err := cmp.Or(err, bad); err != nil {
 		return ref, err
+	}
+	if dir != 0 {
+		return ref, nil
 	}
 	path, err := c.Path()
 	ref = fsm.RefOf(path)
@@ -32,13 +37,15 @@ func outsideRoot() error {
 	return dfs.Errorf(dfs.Conflict, "that inode is not below the root of this key; look its name up again")
 }
 
-func inodeOf(c *api.Request, n fsm.Inode) protocol.Inode {
-	n.Path = c.Shown(n.Path)
-	whole := protocol.Inode{Entry: entryOf(n.Entry), Changed: n.Changed, Modified: n.Modified, Deleted: n.Deleted}
-	if n.Directory {
-		whole.Subdirectories = n.Subdirectories
+func inodeOf(c *api.Request, inode fsm.Inode) protocol.Inode {
+	inode.Path = c.Shown(inode.Path)
+	shown := protocol.Inode{
+		Entry: entryOf(inode.Entry), Changed: inode.Changed, Modified: inode.Modified, Deleted: inode.Deleted,
 	}
-	return whole
+	if inode.Directory {
+		shown.Subdirectories = inode.Subdirectories
+	}
+	return shown
 }
 
 func (n *Namespace) getInode(c *api.Request) (api.Reply, error) {
@@ -48,6 +55,7 @@ func (n *Namespace) getInode(c *api.Request) (api.Reply, error) {
 	}
 	var response protocol.Inodes
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
+		// Check both the name and the inode against the caller's root: an open file is found by its inode alone.
 		if path, err := v.Locate(ref); err == nil {
 			if c.Shown(path.String()) == "" {
 				return outsideRoot()
@@ -76,8 +84,11 @@ func (n *Namespace) listInodes(c *api.Request) (api.Reply, error) {
 	var response protocol.Inodes
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		path, err := v.Locate(ref)
-		if err != nil || c.Shown(path.String()) == "" {
-			return cmp.Or(err, outsideRoot())
+		if err != nil {
+			return err
+		}
+		if c.Shown(path.String()) == "" {
+			return outsideRoot()
 		}
 		c.Reads(path)
 		dir, err := v.Inode(ref)
@@ -85,8 +96,9 @@ func (n *Namespace) listInodes(c *api.Request) (api.Reply, error) {
 			return err
 		}
 		entries, more, err := listUpTo(v, path, c.Query.Get(protocol.QueryCursor), protocol.DefaultListLimit, shortPage)
-		response = protocol.Inodes{Inodes: append(make([]protocol.Inode, 0, 1+len(entries)), inodeOf(c, dir)), Index: s.AppliedIndex()}
-		if c.By.Session.Token != 0 {
+		response = protocol.Inodes{Inodes: make([]protocol.Inode, 0, 1+len(entries)), Index: s.AppliedIndex()}
+		response.Inodes = append(response.Inodes, inodeOf(c, dir))
+		if c.By.Session.Token != 0 { // a mount with a session is also told the replication of new files here
 			policy, _ := s.PolicyIn(dir.Inode)
 			response.Replication = policy.Redundancy().Replication()
 		}
@@ -110,7 +122,8 @@ func (n *Namespace) admitRefs(c *api.Request, refs ...dfs.Ref) error {
 				return dfs.CheckName(ref.Name)
 			}
 			if path, err := v.Locate(ref); err == nil {
-				if c.Paths = append(c.Paths, path); c.Shown(path.String()) == "" {
+				c.Paths = append(c.Paths, path)
+				if c.Shown(path.String()) == "" {
 					return outsideRoot()
 				}
 			}
@@ -119,10 +132,10 @@ func (n *Namespace) admitRefs(c *api.Request, refs ...dfs.Ref) error {
 	})
 }
 
-// changeNames is changeInodes for a caller that has resolved the expected paths from its cache. It checks that they
-// still lead to their inodes before the command enters the log. A rename that is applied in between is concurrent
-// with the request, as it could be on a local disk. A retry skips a failed check, so that it gets its remembered
-// result.
+// changeNames is changeInodes after a check of the mount's cache. The mount has resolved its paths from that cache, and
+// expected lists the names that it has relied on. Each must still lead to the same inode. The check comes before the
+// command enters the log, so a rename may be applied in between. Such a rename is concurrent with the request, as it
+// could be on a local disk. A retry goes on even if the check fails, so that it gets its remembered result.
 func (n *Namespace) changeNames(c *api.Request, command fsm.Command, expected []dfs.Ref, refs ...dfs.Ref) (api.Reply, error) {
 	check := func() error {
 		return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
@@ -143,8 +156,8 @@ func (n *Namespace) changeNames(c *api.Request, command fsm.Command, expected []
 	return n.changeInodes(c, command, refs...)
 }
 
-// changeInodes proposes a command that names refs, of which the last is its target. It responds with what the refs and
-// their directories are afterwards, and the inode that the result names.
+// changeInodes proposes a command that names refs, of which the last is its target. It responds with the new state of
+// the inodes that the command has touched.
 func (n *Namespace) changeInodes(c *api.Request, command fsm.Command, refs ...dfs.Ref) (api.Reply, error) {
 	if err := n.admitRefs(c, refs...); err != nil {
 		return api.Reply{}, err
@@ -154,37 +167,48 @@ func (n *Namespace) changeInodes(c *api.Request, command fsm.Command, refs ...df
 		return api.Reply{}, err
 	}
 	response := protocol.Inodes{Inodes: []protocol.Inode{}, Inode: result.ID}
-	last := refs[len(refs)-1]
-	wanted := []dfs.Ref{{Dir: last.Dir, Name: last.Name, Inode: result.ID}}
-	switch command.(type) {
-	case *fsm.ExchangeNames: // also the other name, and both directories
-		wanted = append(wanted, dfs.Ref{Dir: refs[0].Dir, Name: refs[0].Name}, dfs.Ref{Dir: last.Dir}, dfs.Ref{Dir: refs[0].Dir})
-	case *fsm.MoveName: // result.ID was replaced; also what was moved, and both directories
-		wanted = append(wanted, dfs.Ref{Dir: last.Dir, Name: last.Name}, dfs.Ref{Dir: last.Dir}, dfs.Ref{Dir: refs[0].Dir})
-	case *fsm.MakeNode, *fsm.LinkName, *fsm.RemoveName:
-		wanted = append(wanted, dfs.Ref{Dir: last.Dir})
-	}
-	var opensIn dfs.Path // the directory of a file that is made and opened; else zero
-	// The change has happened, also if the key is gone by now.
+	target := refs[len(refs)-1]
+	touched := touchedRefs(command, refs[0], target, result.ID)
+	var openedIn dfs.Path // if the command makes and opens a file, its directory; else zero
+	// An error is ignored: the change has happened, even if the caller's key is gone by now.
 	_ = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		response.Index = s.AppliedIndex()
 		seen := make(map[uint64]bool)
-		for _, ref := range wanted {
-			if found, err := v.Inode(ref); err == nil && !seen[found.Inode] && c.Shown(found.Path) != "" {
-				response.Inodes, seen[found.Inode] = append(response.Inodes, inodeOf(c, found)), true
+		for _, ref := range touched {
+			found, err := v.Inode(ref)
+			if err != nil || seen[found.Inode] || c.Shown(found.Path) == "" {
+				continue
 			}
+			seen[found.Inode] = true
+			response.Inodes = append(response.Inodes, inodeOf(c, found))
 		}
-		if made, is := command.(*fsm.MakeNode); is && made.Session != 0 {
-			if dir, err := v.Locate(dfs.Ref{Dir: last.Dir}); err == nil {
-				opensIn = dir
+		if made, ok := command.(*fsm.MakeNode); ok && made.Session != 0 {
+			if dir, err := v.Locate(dfs.Ref{Dir: target.Dir}); err == nil {
+				openedIn = dir
 			}
 		}
 		return nil
 	})
-	if !opensIn.IsZero() {
-		response.FreeSpace = n.spaceToWrite(c, opensIn)
+	if !openedIn.IsZero() {
+		response.FreeSpace = n.spaceToWrite(c, openedIn)
 	}
 	return api.OK(response), nil
+}
+
+// touchedRefs returns what a command has changed. The first is resultInode, the inode that the command's result names:
+// the one that was made at target, or that has lost that name. Only a move and an exchange use source.
+func touchedRefs(command fsm.Command, source, target dfs.Ref, resultInode uint64) []dfs.Ref {
+	result := dfs.Ref{Dir: target.Dir, Name: target.Name, Inode: resultInode}
+	sourceDir, targetDir := dfs.Ref{Dir: source.Dir}, dfs.Ref{Dir: target.Dir}
+	switch command.(type) {
+	case *fsm.ExchangeNames:
+		return []dfs.Ref{result, {Dir: source.Dir, Name: source.Name}, targetDir, sourceDir}
+	case *fsm.MoveName: // result is what was replaced; what was moved now has the target's name
+		return []dfs.Ref{result, {Dir: target.Dir, Name: target.Name}, targetDir, sourceDir}
+	case *fsm.MakeNode, *fsm.LinkName, *fsm.RemoveName:
+		return []dfs.Ref{result, targetDir}
+	}
+	return []dfs.Ref{result}
 }
 
 func (n *Namespace) makeNode(c *api.Request) (api.Reply, error) {
@@ -193,7 +217,8 @@ func (n *Namespace) makeNode(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	p := parser{request: c}
-	if p.text("the target", r.Target, dfs.MaxPathLength); p.err != nil {
+	p.text("the target", r.Target, dfs.MaxPathLength)
+	if p.err != nil {
 		return api.Reply{}, p.err
 	}
 	command := &fsm.MakeNode{At: r.At, Directory: r.Directory, Target: r.Target, Attributes: r.Attributes, Session: r.Session}
@@ -248,7 +273,8 @@ func (n *Namespace) changeNode(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	p := parser{request: c}
-	if p.names("the name of an attribute", r.Remove); p.err != nil {
+	p.names("the name of an attribute", r.Remove)
+	if p.err != nil {
 		return api.Reply{}, p.err
 	}
 	return n.changeInodes(c, &fsm.ChangeNode{At: r.At, Set: r.Set, Remove: r.Remove}, r.At)
@@ -256,7 +282,8 @@ func (n *Namespace) changeNode(c *api.Request) (api.Reply, error) {
 
 // waitingFor returns a context that ends after so many milliseconds, or eventWait at most.
 func waitingFor(c *api.Request, milliseconds uint64) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(c.Context(), time.Duration(min(milliseconds, uint64(eventWait.Milliseconds())))*time.Millisecond)
+	milliseconds = min(milliseconds, uint64(eventWait.Milliseconds()))
+	return context.WithTimeout(c.Context(), time.Duration(milliseconds)*time.Millisecond)
 }
 
 // lockFile sets or tests a file lock. It looks for a conflict before it proposes, so that waiting costs no log
@@ -272,33 +299,36 @@ func (n *Namespace) lockFile(c *api.Request) (api.Reply, error) {
 	}
 	waiting, cancel := waitingFor(c, r.Wait)
 	defer cancel()
-	var revoked uint64 // the session last revoked; not tried twice, as a renewal may have saved its locks
+	// The session whose locks were last revoked. That is not tried twice, because a renewal may have saved the locks.
+	var revoked uint64
 	for {
 		var conflict *dfs.FileLock
-		look := func() error {
+		findConflict := func() error {
 			return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
 				conflict, err = v.ConflictingLock(r.At, &r.Lock)
 				return err
 			})
 		}
-		unlocks := n.State.Unlocks() // taken before the look, so that no unlock is missed
-		err := look()
-		// Nothing is known to be in the way, so let Apply grant the lock or report the error.
-		if !r.Test && (err != nil || conflict == nil) {
+		unlocks := n.State.Unlocks() // taken before findConflict, so that no unlock is missed
+		err := findConflict()
+		blocked := err == nil && conflict != nil
+		if !r.Test && !blocked { // let Apply grant the lock or report the error
 			return n.changeInodes(c, &fsm.LockFile{At: r.At, Lock: r.Lock}, r.At)
 		}
-		if conflict != nil && conflict.Session != revoked && n.revokeIfUnresponsive(c, r.At, conflict.Session) {
+		mayRevoke := conflict != nil && conflict.Session != revoked
+		if mayRevoke && n.revokeIfUnresponsive(c, r.At, conflict.Session) {
 			revoked = conflict.Session
 			continue
 		}
-		if r.Test || waiting.Err() != nil {
+		if r.Test || waiting.Err() != nil { // it is time to respond
 			if err := n.State.ReadIndex(c.Context()); err != nil {
 				return api.Reply{}, err
 			}
-			if err := look(); err != nil || r.Test || conflict != nil {
-				return api.OK(protocol.Inodes{Inodes: []protocol.Inode{}, Conflict: conflict}), err
+			err := findConflict()
+			if err == nil && conflict == nil && !r.Test {
+				continue // the conflict has just ended, so the lock can be taken after all
 			}
-			continue // the conflict has just ended
+			return api.OK(protocol.Inodes{Inodes: []protocol.Inode{}, Conflict: conflict}), err
 		}
 		select {
 		case <-unlocks:
@@ -307,19 +337,23 @@ func (n *Namespace) lockFile(c *api.Request) (api.Reply, error) {
 	}
 }
 
-// revokeIfUnresponsive revokes the locks of a session on a file if that session is unresponsive, and tells whether it
-// was.
+// revokeIfUnresponsive revokes the locks of a session on a file if that session is unresponsive. It tells whether it
+// has proposed the revocation.
 func (n *Namespace) revokeIfUnresponsive(c *api.Request, at dfs.Ref, session uint64) bool {
 	var file fsm.Inode
 	err := n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
 		file, err = v.Inode(at)
 		return err
 	})
+	if err != nil {
+		return false // lockFile meets the same error when it looks at the file again
+	}
 	l := n.Leading()
-	return err == nil && l != nil && l.RevokeIfUnresponsive(session, file.Inode) // the caller meets the error itself
+	return l != nil && l.RevokeIfUnresponsive(session, file.Inode)
 }
 
-// asLease shows a lock of a mount among those of paths. Its token is that of the session.
+// asLease presents the file lock of a mount as a lease, so that listLocks can list both kinds together. Its token is
+// that of the mount's session.
 func asLease(held *fsm.HeldFileLock) *lease.Lease {
 	what := fmt.Sprintf("fcntl of bytes %d to %d", held.Start, held.End)
 	if held.Flock {
@@ -336,9 +370,9 @@ func asLease(held *fsm.HeldFileLock) *lease.Lease {
 // for the first. Without since it returns the index to begin with.
 func (n *Namespace) invalidations(c *api.Request) (api.Reply, error) {
 	top, err := c.Index(protocol.QueryDir)
-	since, bad := c.Index(protocol.QuerySince)
-	wait, worse := c.Index(protocol.QueryWait)
-	if err := cmp.Or(err, bad, worse); err != nil {
+	since, badSince := c.Index(protocol.QuerySince)
+	wait, badWait := c.Index(protocol.QueryWait)
+	if err := cmp.Or(err, badSince, badWait); err != nil {
 		return api.Reply{}, err
 	}
 	page := protocol.InvalidationPage{Changes: []protocol.Invalidation{}, Index: since}
@@ -353,10 +387,11 @@ func (n *Namespace) invalidations(c *api.Request) (api.Reply, error) {
 		if err != nil {
 			return api.Reply{}, err
 		}
-		if page.Changes, err = n.concerning(c, top, all); err != nil {
+		if page.Changes, err = n.changesBelow(c, top, all); err != nil {
 			return api.Reply{}, err
 		}
-		if page.Index = through; len(page.Changes) > 0 || waiting.Err() != nil {
+		page.Index = through
+		if len(page.Changes) > 0 || waiting.Err() != nil {
 			// A change takes about 64 bytes.
 			return api.OK(page), c.Account.Take(c.Context(), 64*int64(len(page.Changes)))
 		}
@@ -368,9 +403,9 @@ func (n *Namespace) invalidations(c *api.Request) (api.Reply, error) {
 	}
 }
 
-// concerning returns the latest change of each inode below top, which the caller must be allowed to
+// changesBelow returns the latest change of each inode below the directory top, which the caller must be allowed to
 // read.
-func (n *Namespace) concerning(c *api.Request, top uint64, all []fsm.Invalidation) ([]protocol.Invalidation, error) {
+func (n *Namespace) changesBelow(c *api.Request, top uint64, all []fsm.Invalidation) ([]protocol.Invalidation, error) {
 	changes := []protocol.Invalidation{}
 	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		path, err := v.Locate(dfs.Ref{Dir: top})
@@ -380,18 +415,21 @@ func (n *Namespace) concerning(c *api.Request, top uint64, all []fsm.Invalidatio
 		if err := v.Authorize(dfs.RightRead, path); err != nil {
 			return err
 		}
-		// below caches whether a directory lies under top; place is the position of an inode in changes.
-		below, place := make(map[uint64]bool), make(map[uint64]int)
+		below := make(map[uint64]bool)   // caches whether a directory lies under top
+		position := make(map[uint64]int) // of each inode in changes
 		for _, change := range all {
-			concerns, known := below[change.Dir]
-			if !known {
-				concerns = s.Concerns(top, change.Dir)
-				below[change.Dir] = concerns
+			isBelow, cached := below[change.Dir]
+			if !cached {
+				isBelow = s.Concerns(top, change.Dir)
+				below[change.Dir] = isBelow
 			}
-			if i, listed := place[change.Inode]; concerns && listed {
+			if !isBelow {
+				continue
+			}
+			if i, listed := position[change.Inode]; listed {
 				changes[i].Index = change.Index
-			} else if concerns {
-				place[change.Inode] = len(changes)
+			} else {
+				position[change.Inode] = len(changes)
 				changes = append(changes, protocol.Invalidation{Inode: change.Inode, Index: change.Index})
 			}
 		}

@@ -7,8 +7,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// keepOpen changes the pins of a session, which keep its open files alive after a deletion, and then describes the
-// file that the caller opens for writing.
+// keepOpen changes the pins of a session, which keep its open files alive after a deletion. If the request opens a file
+// for writing, the reply describes that file. Otherwise it lists the files on which the session has lost its locks.
 func (n *Namespace) keepOpen(c *api.Request) (api.Reply, error) {
 	var r protocol.KeepOpenRequest
 	if err := c.Decode(&r); err != nil {
@@ -18,8 +18,9 @@ func (n *Namespace) keepOpen(c *api.Request) (api.Reply, error) {
 	for _, ref := range r.Pin {
 		p.text("a name", ref.Name, dfs.MaxNameLength)
 	}
+	opensForWriting := r.Edit != ""
 	var edited dfs.Path
-	if r.Edit != "" { // the path of the file that is opened for writing
+	if opensForWriting {
 		edited = p.path(r.Edit)
 	}
 	if p.err != nil {
@@ -27,7 +28,8 @@ func (n *Namespace) keepOpen(c *api.Request) (api.Reply, error) {
 	}
 	var result fsm.Result
 	var err error
-	if r.Edit != "" && len(r.Pin) == 0 && len(r.Unpin) == 0 { // a file that is pinned already costs no log entry
+	changesPins := len(r.Pin) > 0 || len(r.Unpin) > 0
+	if opensForWriting && !changesPins { // opening a file that is pinned already costs no log entry
 		err = n.State.ReadIndex(c.Context())
 	} else {
 		command := &fsm.KeepOpen{Session: r.Session, Unpin: r.Unpin, Pin: r.Pin}
@@ -37,22 +39,25 @@ func (n *Namespace) keepOpen(c *api.Request) (api.Reply, error) {
 		result, err = n.State.Propose(c.Context(), command, c.RequestInfo())
 	}
 	reply := protocol.KeepOpenReply{Pinned: result.Count}
-	if err == nil && r.Edit == "" { // Apply has found the session to be the caller's
-		n.State.Read(func(s *fsm.State) {
-			reply.Revoked = s.RevokedLocks(r.Session)
-			if s.Level() >= dfs.Level012 { // the clock tells the mount that its writes may carry Late terms
-				reply.Clock = s.Clock().UnixMilli()
-			}
-		})
-		reply.Revoked = reply.Revoked[:min(len(reply.Revoked), protocol.MaxRevoked)]
+	if err != nil {
+		return api.OK(reply), err
 	}
-	if err == nil && r.Edit != "" {
+	if opensForWriting {
 		reply.File, reply.FreeSpace, err = n.describeEditable(c, edited)
+		return api.OK(reply), err
 	}
-	return api.OK(reply), err
+	n.State.Read(func(s *fsm.State) { // no check of rights: Apply has found the session to be the caller's
+		reply.Revoked = s.RevokedLocks(r.Session)
+		if s.Level() >= dfs.Level012 { // with the clock, the mount can put conditions on a delayed write (fsm.Late)
+			reply.Clock = s.Clock().UnixMilli()
+		}
+	})
+	reply.Revoked = reply.Revoked[:min(len(reply.Revoked), protocol.MaxRevoked)]
+	return api.OK(reply), nil
 }
 
-// describeEditable refuses a file that the caller could not both read and edit.
+// describeEditable returns a file with its first chunks, and the free space of its directory. It fails unless the
+// caller may both read and edit the file.
 func (n *Namespace) describeEditable(c *api.Request, path dfs.Path) (*protocol.File, *dfs.FreeSpace, error) {
 	var file fsm.File
 	locate := n.locatorForReaders(nil)
@@ -86,7 +91,8 @@ func (n *Namespace) spaceToWrite(c *api.Request, dir dfs.Path) *dfs.FreeSpace {
 		return nil
 	}
 	if l := n.Leading(); l != nil {
-		freeSpace.Full = l.Flights.Full(n.durable(policy.Redundancy().Replication(), nil))
+		replication := n.durable(policy.Redundancy().Replication(), nil)
+		freeSpace.Full = l.Flights.Full(replication)
 	}
 	return &freeSpace
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-const dropBatch = 8192 // chunks that are let go by one entry
+const dropBatch = 8192 // how many chunks one log entry releases
 
 // listKept returns a page of the chunks that are kept aside: DataNodes hold them, but the namespace lost track of
 // them in a restore or recovery.

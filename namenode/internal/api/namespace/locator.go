@@ -21,8 +21,8 @@ const cachedAge = 10 * time.Minute
 // locator turns node numbers into addresses.
 type locator struct {
 	nodes map[fsm.NodeNum]fsm.Node
-	lot   uint64        // orders the replicas; random for each request or batch; see chunk
-	disks *leader.Disks // nil if they are not known
+	lot   uint64        // the seed for the order of replicas (plan.ByLot); random for each request or batch
+	disks *leader.Disks // the leader's knowledge of the DataNodes' disks; nil unless it is for readers, on the leader
 }
 
 func newLocator(nodes []fsm.Node) locator {
@@ -42,9 +42,9 @@ func (n *Namespace) locatorForReaders(nodes []fsm.Node) locator {
 	return l
 }
 
-// add looks up the DataNodes of a file.
+// add copies the DataNodes that hold the chunks of a file from the state into the locator.
 func (l locator) add(s *fsm.State, file *fsm.File) {
-	if slices.ContainsFunc(file.Contents, hasNoReplica) { // see isLost
+	if slices.ContainsFunc(file.Contents, hasNoReplica) { // isLost has to look at all DataNodes
 		for _, node := range s.Nodes() {
 			l.nodes[node.Num] = node
 		}
@@ -60,8 +60,9 @@ func (l locator) add(s *fsm.State, file *fsm.File) {
 
 func hasNoReplica(c fsm.Chunk) bool { return len(c.Replicas) == 0 }
 
-// isLost tells whether a chunk has no replica, and neither a disk that is away nor a DataNode that is down could help.
-// The replicas of a disk that is away are not listed, so that disk may hold any chunk.
+// isLost tells whether a chunk has no replica, and cannot be expected to come back. It may come back while any disk is
+// away, because the replicas on such a disk are not listed. A chunk with parity may also come back while any DataNode
+// is not up. Without l.disks, isLost cannot tell, and returns false.
 func (l locator) isLost(c *fsm.Chunk) bool {
 	if !hasNoReplica(*c) || l.disks == nil {
 		return false
@@ -70,7 +71,8 @@ func (l locator) isLost(c *fsm.Chunk) bool {
 		if node.URL == "" { // it is forgotten
 			continue
 		}
-		if l.disks.IsAway(num) || len(c.Parity) > 0 && node.Liveness != fsm.Up {
+		shardMayReturn := len(c.Parity) > 0 && node.Liveness != fsm.Up
+		if l.disks.IsAway(num) || shardMayReturn {
 			return false
 		}
 	}
@@ -95,7 +97,7 @@ func (l locator) replicas(nums []fsm.NodeNum) []protocol.Target {
 	return targets
 }
 
-// file says of a file where its chunks can be read.
+// file describes a file, with the places where its chunks can be read.
 func (l locator) file(c *api.Request, file *fsm.File) protocol.File {
 	response := describeFile(c, file)
 	for i := range file.Contents {
@@ -104,26 +106,29 @@ func (l locator) file(c *api.Request, file *fsm.File) protocol.File {
 	return response
 }
 
-// chunk says where a chunk of a file can be read. A number, the lot, orders the replicas; it is random, to spread
-// readers. The small chunks of a batch share one lot, so that few requests fetch them. For a large chunk of a new
-// file the lot is its ID, as in targets: the first DataNode of the write pipeline comes first, because only that one
-// keeps the chunk in memory.
+// chunk says where the i-th chunk of a file can be read. The replicas are in a random order, to spread the readers.
 func (l locator) chunk(file *fsm.File, i int, accessTokens *accesstoken.Mint) protocol.LocatedChunk {
-	c, lot := &file.Contents[i], l.lot
+	c := &file.Contents[i]
+	lot := l.lot // the small chunks of a batch share one order, so that few requests fetch them
 	switch {
 	case c.Size >= dfs.LargeChunk && time.Since(file.MTime) < cachedAge:
+		// Use the order of the write pipeline (see targets), because only its first DataNode has the chunk in memory.
 		lot = uint64(c.ID)
-	case c.Size > frame.MaxChunk: // too large for a batch, so it need not share the lot
+	case c.Size > frame.MaxChunk: // too large for a batch, so it need not share the order
 		lot = rand.Uint64()
 	}
-	locations := accessTokens.Targets(l.replicas(plan.ByLot(c.Replicas, lot)), accesstoken.Scope{Operation: accesstoken.Read, Chunk: c.ID})
-	if len(c.Parity) > 0 { // those who hold parity reconstruct the chunk for a reader whom its replicas fail
-		decoders := slices.DeleteFunc(slices.Compact(plan.ByLot(c.Parity, lot)), func(num fsm.NodeNum) bool { return slices.Contains(c.Replicas, num) })
+	replicas := l.replicas(plan.ByLot(c.Replicas, lot))
+	locations := accessTokens.Targets(replicas, accesstoken.Scope{Operation: accesstoken.Read, Chunk: c.ID})
+	if len(c.Parity) > 0 { // if all replicas fail, the reader asks a holder of parity to reconstruct the chunk
+		parityHolders := slices.Compact(plan.ByLot(c.Parity, lot))
+		holdsReplica := func(num fsm.NodeNum) bool { return slices.Contains(c.Replicas, num) }
+		decoders := slices.DeleteFunc(parityHolders, holdsReplica)
 		locations = append(locations, accessTokens.Decoders(l.replicas(decoders), c.ID)...)
 	}
 	located := protocol.LocatedChunk{Locations: locations, Extent: extentOf(file, i)}
 	located.NoReplica = l.isLost(c)
-	if located.ID, located.Size, located.CRC32C = c.ToRead(); c.Content != nil {
+	located.ID, located.Size, located.CRC32C = c.ToRead()
+	if c.Content != nil {
 		located.SHA256 = c.Content.Digest
 	}
 	return located

@@ -10,7 +10,8 @@ import (
 const (
 	// lostPageBytes is larger than other pages, because each costs a walk of all files.
 	lostPageBytes = 4 << 20
-	mendTargets   = 3
+	// mendTargets is how many DataNodes are offered for a lost chunk at most.
+	mendTargets = 3
 )
 
 // listLost says which chunks are lost, and which parts of which files they were.
@@ -29,8 +30,8 @@ func (n *Namespace) listLost(c *api.Request) (_ api.Reply, err error) {
 	return api.OK(striping.Lost(n.State.Freeze(), after, lostPageBytes)), nil
 }
 
-// mendChunk lets the caller store a lost chunk again. The caller gets no chunk access token, but the
-// signature of one request. So the DataNode takes only the size and the checksum that the namespace knows.
+// mendChunk returns DataNodes on which the caller may store a lost chunk again. Instead of a chunk access token, the
+// caller gets a signature for that one request, so a DataNode accepts only the size and checksum that the state has.
 func (n *Namespace) mendChunk(c *api.Request) (api.Reply, error) {
 	var offered protocol.ChunkInfo
 	if err := c.Decode(&offered); err != nil {

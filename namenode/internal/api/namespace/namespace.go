@@ -146,9 +146,8 @@ func (n *Namespace) Endpoints() []api.Endpoint {
 	}
 }
 
-// unsettle has the next round of repair look at all chunks, if this NameNode
-// leads.
-func (n *Namespace) unsettle() {
+// requestRepairScan has the next round of repair look at all chunks, if this NameNode leads.
+func (n *Namespace) requestRepairScan() {
 	if l := n.Leading(); l != nil {
 		l.Repair.Unsettle()
 	}

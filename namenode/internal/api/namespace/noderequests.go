@@ -43,7 +43,7 @@ type nodeRequestQueue struct {
 }
 
 type nodeResponse struct {
-	held Holding // of all who share the request
+	held Holding // covers the chunks of all commits that share the request
 	err  error
 }
 
@@ -54,7 +54,8 @@ func (q *nodeRequests) begin(ctx context.Context, node fsm.Node, ids []dfs.Chunk
 		ids = nil // a node without an address has taken no chunk
 	}
 	queue := q.take(node)
-	parts := queue.Submit(ctx, slices.Collect(slices.Chunk(ids, dfs.MaxChunksPerReport))...)
+	lists := slices.Collect(slices.Chunk(ids, dfs.MaxChunksPerReport)) // each fits into one request
+	parts := queue.Submit(ctx, lists...)
 	return func() (Holding, error) {
 		defer q.giveBack(node, queue)
 		all := make(Holding)
@@ -84,9 +85,9 @@ func (q *nodeRequests) take(node fsm.Node) *nodeRequestQueue {
 	if queue == nil {
 		queue = new(nodeRequestQueue)
 		queue.Start, queue.Limit, queue.Fit = q.start, maxNodeRequests, fittingChunks
-		queue.Carry = func(batch [][]dfs.ChunkID) []nodeResponse {
-			held, err := q.ask(node, slices.Concat(batch...))
-			return slices.Repeat([]nodeResponse{{held, err}}, len(batch))
+		queue.Carry = func(lists [][]dfs.ChunkID) []nodeResponse { // one request for all lists; all share its response
+			held, err := q.ask(node, slices.Concat(lists...))
+			return slices.Repeat([]nodeResponse{{held, err}}, len(lists))
 		}
 		if q.queues == nil {
 			q.queues = make(map[nodeAddress]*nodeRequestQueue)
@@ -110,7 +111,8 @@ func (q *nodeRequests) giveBack(node fsm.Node, queue *nodeRequestQueue) {
 func fittingChunks(lists [][]dfs.ChunkID) int {
 	total := 0
 	for i, ids := range lists {
-		if total += len(ids); total > dfs.MaxChunksPerReport && i > 0 {
+		total += len(ids)
+		if total > dfs.MaxChunksPerReport && i > 0 {
 			return i
 		}
 	}

@@ -25,6 +25,7 @@ func (n *Namespace) getLevel(*api.Request) (api.Reply, error) {
 	return api.OK(reply), nil
 }
 
+// getBucket returns the path and the settings of the versioned bucket in which a path lies, if there is one.
 func (n *Namespace) getBucket(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	if err != nil {
@@ -32,24 +33,28 @@ func (n *Namespace) getBucket(c *api.Request) (api.Reply, error) {
 	}
 	var reply protocol.Bucket
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
-		if reply.BucketConfig, path, err = v.Bucket(path); !path.IsZero() {
-			reply.Path = cmp.Or(c.Shown(path.String()), "/") // the caller's root may lie in the bucket
+		var bucket dfs.Path
+		reply.BucketConfig, bucket, err = v.Bucket(path)
+		if !bucket.IsZero() {
+			reply.Path = cmp.Or(c.Shown(bucket.String()), "/") // the caller's root may lie in the bucket
 		}
 		return err
 	})
 	return api.OK(reply), err
 }
 
-// checkRetention applies the operator's bound: nobody can free the space that a retention takes.
+// checkRetention rejects a retention that lasts longer than the setting max-retention. The bound exists because nobody
+// can free the space of a retained object.
 func (n *Namespace) checkRetention(r dfs.Retention) error {
-	if longest := n.Settings().Duration(clusterconfig.MaxRetention); r.Until > n.ClusterTime().Add(longest).UnixMilli() {
+	longest := n.Settings().Duration(clusterconfig.MaxRetention)
+	if r.Until > n.ClusterTime().Add(longest).UnixMilli() {
 		return dfs.Errorf(dfs.Invalid, "a retention may last %s at most in this cluster; that is its setting max-retention", longest)
 	}
 	return nil
 }
 
-// checkLock is checkRetention for the object lock in the conditions of a request, which may be nil.
-func (n *Namespace) checkLock(conditions *dfs.Conditions) error {
+// checkObjectLock is checkRetention for the object lock in the conditions of a request, which may be nil.
+func (n *Namespace) checkObjectLock(conditions *dfs.Conditions) error {
 	if conditions == nil || conditions.Object == nil {
 		return nil
 	}
@@ -57,7 +62,8 @@ func (n *Namespace) checkLock(conditions *dfs.Conditions) error {
 }
 
 func (n *Namespace) setBucketCommand(p *parser, r *protocol.Bucket) fsm.Command {
-	p.err = cmp.Or(r.Check(), n.checkRetention(r.Default.From(n.ClusterTime().UnixMilli())))
+	retention := r.Default.From(n.ClusterTime().UnixMilli()) // of an object that is stored now
+	p.err = cmp.Or(r.Check(), n.checkRetention(retention))
 	return &fsm.SetBucket{Path: p.path(r.Path), BucketConfig: r.BucketConfig}
 }
 
@@ -122,7 +128,8 @@ func (n *Namespace) getObject(c *api.Request) (api.Reply, error) {
 // getObjects serves a batch of GetObject. It leaves out the content of large objects, and all content after
 // batchChunks chunks.
 func (n *Namespace) getObjects(_ *api.Request, items []api.Item[frame.WantedObject, protocol.Object]) error {
-	locate, left := n.locatorForReaders(nil), batchChunks
+	locate := n.locatorForReaders(nil)
+	left := batchChunks
 	for i := range items {
 		item := &items[i]
 		item.Response, item.Err = n.object(&item.Request, item.Args, min(left, frame.MaxLocated), locate)
@@ -136,8 +143,9 @@ func (n *Namespace) getObjects(_ *api.Request, items []api.Item[frame.WantedObje
 	return nil
 }
 
-// object returns a version, with its content if that is wanted and is at most so many whole chunks.
-func (n *Namespace) object(c *api.Request, wanted *frame.WantedObject, chunks int, locate locator) (protocol.Object, error) {
+// object returns a version of an object, and reports the read to the audit log and to webhooks. If the content is
+// wanted, it is included unless it has extents or more than maxChunks chunks.
+func (n *Namespace) object(c *api.Request, wanted *frame.WantedObject, maxChunks int, locate locator) (protocol.Object, error) {
 	p := parser{request: c}
 	ref := p.object(wanted.ObjectRef)
 	if p.err != nil {
@@ -152,7 +160,8 @@ func (n *Namespace) object(c *api.Request, wanted *frame.WantedObject, chunks in
 			return err
 		}
 		read = v.WithListeners(n.Webhooks.Listened).ReadOf(ref, &found, wanted.Content)
-		if wanted.Content && !found.Directory && !found.Marker && found.Chunks <= chunks {
+		hasContent := !found.Directory && !found.Marker
+		if wanted.Content && hasContent && found.Chunks <= maxChunks {
 			file, err = s.Content(&found)
 			locate.add(s, &file)
 		}
@@ -170,7 +179,7 @@ func (n *Namespace) object(c *api.Request, wanted *frame.WantedObject, chunks in
 	if file.Path != "" && file.Extents == nil { // the content was read, and consists of whole chunks
 		n.recordDownload(c, &file)
 		object.Content = new(locate.file(c, &file))
-		object.Content.Attributes = ""
+		object.Content.Attributes = "" // the object has them already
 	}
 	return object, nil
 }
@@ -185,23 +194,27 @@ func (n *Namespace) listObjects(c *api.Request) (api.Reply, error) {
 	if err := c.Account.Take(c.Context(), 3*objectPage); err != nil { // the entries, and their JSON
 		return api.Reply{}, err
 	}
-	page, _, err := n.objectPage(c, &frame.ObjectQuery{
+	page, _, err := n.readObjectPage(c, &frame.ObjectQuery{
 		Path: c.Query.Get(protocol.QueryPath), Prefix: c.Query.Get(protocol.QueryPrefix), Delimiter: c.Query.Get(protocol.QueryDelimiter),
 		Versions: versions, AfterKey: c.Query.Get(protocol.QueryKey), AfterVersion: after, Limit: limit,
 	})
 	return api.OK(page), err
 }
 
-// listObjectPages gives a batch as many bytes as one page has, and leaves the rest to plain requests.
+// listObjectPages serves a batch of ListObjects. All items together get about the bytes of one page. The remaining
+// items get frame.ErrAlone, and so does a page with a Closed object, for which the encoding of a batch has no field.
 func (n *Namespace) listObjectPages(c *api.Request, items []api.Item[frame.ObjectQuery, protocol.ObjectPage]) error {
 	if err := c.Account.Take(c.Context(), 2*objectPage); err != nil { // the last item may add a whole page
 		return err
 	}
 	used := int64(0)
 	for i := range items {
-		item, size := &items[i], int64(0)
-		if item.Err = frame.ErrAlone; used < objectPage {
-			item.Response, size, item.Err = n.objectPage(&item.Request, item.Args)
+		item := &items[i]
+		var size int64
+		if used < objectPage {
+			item.Response, size, item.Err = n.readObjectPage(&item.Request, item.Args)
+		} else {
+			item.Err = frame.ErrAlone
 		}
 		if slices.ContainsFunc(item.Response.Objects, func(o protocol.Object) bool { return o.Closed }) {
 			item.Err = frame.ErrAlone
@@ -211,7 +224,8 @@ func (n *Namespace) listObjectPages(c *api.Request, items []api.Item[frame.Objec
 	return nil
 }
 
-func (n *Namespace) objectPage(c *api.Request, q *frame.ObjectQuery) (page protocol.ObjectPage, size int64, err error) {
+// readObjectPage returns a page of the objects of a bucket, and about how many bytes it takes.
+func (n *Namespace) readObjectPage(c *api.Request, q *frame.ObjectQuery) (page protocol.ObjectPage, size int64, err error) {
 	bucket, err := c.ParsePath(q.Path)
 	if err != nil {
 		return page, 0, err
@@ -227,7 +241,8 @@ func (n *Namespace) objectPage(c *api.Request, q *frame.ObjectQuery) (page proto
 			if q.Versions && !o.Prefix {
 				shown.Stored, shown.Superseded = o.MTime.UTC(), o.Since.UTC()
 			}
-			page.Objects, size = append(page.Objects, shown), size+entrySize(0, o.Name, o.Attributes)
+			page.Objects = append(page.Objects, shown)
+			size += entrySize(0, o.Name, o.Attributes) // an object in a listing has no path
 			return true
 		})
 		if next != nil {

@@ -18,11 +18,12 @@ import (
 // deduplication. It holds for all below that directory, unless a deeper one overrides it.
 
 // defaultReplication returns the replication of an upload that names none: that of the storage policy at its path.
-// New content for an existing file (by inode, or appended) gets dfs.DefaultReplication instead, because for such
-// content a client names none only if the file has that replication.
+// New content for an existing file (by inode, or appended) gets dfs.DefaultReplication instead. A client names the
+// replication of such a file whenever it differs from that default, so naming none means the default.
 func (n *Namespace) defaultReplication(path dfs.Path, conditions *dfs.Conditions) (replication int) {
 	replication = dfs.DefaultReplication
-	if path.IsZero() || conditions != nil && conditions.Inode != 0 {
+	byInode := conditions != nil && conditions.Inode != 0
+	if path.IsZero() || byInode {
 		return replication
 	}
 	if conditions != nil && conditions.Object != nil {
@@ -33,7 +34,9 @@ func (n *Namespace) defaultReplication(path dfs.Path, conditions *dfs.Conditions
 		if policy == nil {
 			return
 		}
-		if _, missing := s.Stat(path); missing != nil || conditions == nil || !conditions.Append {
+		_, err := s.Stat(path)
+		appendsToExisting := err == nil && conditions != nil && conditions.Append
+		if !appendsToExisting {
 			replication = policy.Redundancy().Replication()
 		}
 	})
@@ -80,7 +83,7 @@ func (n *Namespace) getPolicy(c *api.Request) (api.Reply, error) {
 // there take, and their margin, which is how many DataNodes may be lost. A pair is two shards of one stripe on one
 // server.
 func policyReply(c *api.Request, l *leader.Leader, state *fsm.State, path dfs.Path) protocol.PolicyReply {
-	sources := make(map[string]string)
+	sources := make(map[string]string) // for each setting, the deepest directory that sets it
 	state.Policies(path, func(depth int, own dfs.StoragePolicy) {
 		for name := range own {
 			sources[name] = "/" + strings.Join(path.Names()[:depth], "/")
@@ -97,13 +100,13 @@ func policyReply(c *api.Request, l *leader.Leader, state *fsm.State, path dfs.Pa
 	if account.Pairs {
 		reply.ServerLosses = striping.PairLosses
 	}
-	if known := l.Pairs(state); known.Used && reply.Margin != nil {
-		counted := repair.WorstDiskMargin(state, path, &known)
-		reply.DiskMargin = new(known.Promise(state.Nodes(), *reply.Margin, *counted))
+	if pairs := l.Pairs(state); pairs.Used && reply.Margin != nil {
+		diskMargin := repair.WorstDiskMargin(state, path, &pairs)
+		reply.DiskMargin = new(pairs.Promise(state.Nodes(), *reply.Margin, *diskMargin))
 	}
 	saved := state.SavingsAt(path)
 	reply.SavedByCompression, reply.SavedByDedup = saved.Compression, saved.Dedup
-	if scope, ok := state.ScopeAt(path); ok {
+	if scope, ok := state.ScopeAt(path); ok { // deduplication is on, but finds matches only for an authorized caller
 		view, err := state.As(c.By)
 		reply.NoMatches = err != nil || view.AuthorizeScope(scope) != nil
 	}
@@ -145,10 +148,11 @@ func (n *Namespace) setPolicy(c *api.Request) (api.Reply, error) {
 			return api.Reply{}, err
 		}
 	}
-	// Validation ends here. Without Inherit, the directory's other settings stay; an unreadable policy counts as none.
-	if own, _ := entry.Attributes.StoragePolicy(); !request.Inherit {
+	if !request.Inherit { // keep the directory's other settings
+		own, _ := entry.Attributes.StoragePolicy() // an unreadable policy counts as none
 		set = set.Over(own)
 	}
+	// Apply removes attributes before it sets any, so this replaces the policy, or deletes it if no setting is left.
 	command := &fsm.SetAttributes{Path: path, Remove: []string{dfs.AttrStorage}}
 	if len(set) > 0 {
 		if command.Set, err = dfs.NewAttributes(map[string]string{dfs.AttrStorage: set.String()}); err != nil {
@@ -160,7 +164,7 @@ func (n *Namespace) setPolicy(c *api.Request) (api.Reply, error) {
 	}
 	l.Stripes.Changed()
 	more := false
-	if request.Inherit || request.Set[dfs.SettingRedundancy] != "" {
+	if request.Inherit || request.Set[dfs.SettingRedundancy] != "" { // the redundancy may have changed
 		if more, err = applyPolicy(c, l, path, request.AllowWeaker); err != nil {
 			return api.Reply{}, err
 		}
@@ -184,7 +188,8 @@ func applyPolicy(c *api.Request, l *leader.Leader, dir dfs.Path, lower bool) (mo
 	return more, nil
 }
 
-// withReplication returns the command for an upload whose request may name a replication.
+// withReplication returns what to propose for a BeginUpload or a PutFile. If the request has named a replication, that
+// may be a variant of the command, which marks the replication as the file's own and not that of the storage policy.
 func (n *Namespace) withReplication(command fsm.Command, named *int) fsm.Command {
 	if named != nil {
 		n.State.Read(func(s *fsm.State) { command = s.WithNamedReplication(command) })
@@ -198,11 +203,13 @@ func checkRedundancy(r dfs.Redundancy, account striping.Account, allowWeaker boo
 		return dfs.Errorf(dfs.Invalid, "redundancy %s is to survive the loss of %d DataNodes, which takes %d at least, and %d are in service: add DataNodes or ask for less",
 			r, r.Parity, r.Replication(), account.DataNodes)
 	}
-	var all, weakened int64
-	highest := 0
+	var all, weakened int64 // bytes of the files that follow the policy, and of those that would lose replicas
+	highest := 0            // the highest replication of a file that would lose replicas; 0 if there is none
 	for replication, bytes := range account.Sizes {
-		if all += bytes; replication > r.Replication() {
-			weakened, highest = weakened+bytes, max(highest, replication)
+		all += bytes
+		if replication > r.Replication() {
+			weakened += bytes
+			highest = max(highest, replication)
 		}
 	}
 	if highest > 0 && !allowWeaker {
@@ -212,8 +219,11 @@ func checkRedundancy(r dfs.Redundancy, account striping.Account, allowWeaker boo
 	if account.Bytes == 0 {
 		return nil
 	}
-	now := float64(account.Stored) / float64(account.Bytes) // bytes on disk for each byte of data
-	if more := int64(float64(min(all, account.Bytes)) * (account.InUse.Cost() - now)); more > account.Free {
+	// A cost is the bytes on disk for each byte of data.
+	oldCost := float64(account.Stored) / float64(account.Bytes)
+	newCost := account.InUse.Cost()
+	affected := min(all, account.Bytes) // all counts a shared chunk once for each of its files
+	if more := int64(float64(affected) * (newCost - oldCost)); more > account.Free {
 		return dfs.Errorf(dfs.NoSpace, "redundancy %s would take %s more on this cluster, and %s are free: add a DataNode or a disk, or delete files",
 			r, health.Size(more), health.Size(account.Free))
 	}

@@ -8,12 +8,15 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// preflight checks changes without making them. It locks the state for one at a time.
+// preflight checks planned changes without making them, and returns a rejection for each that would fail. It locks the
+// state for one change at a time.
 func (n *Namespace) preflight(c *api.Request) (api.Reply, error) {
 	var request protocol.PreflightRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
 	}
+	// pending is how much the changes checked so far would add to each directory with a quota, by inode. The caller
+	// passes it from one request of a series to the next.
 	pending := make(map[uint64]dfs.Usage)
 	for _, g := range request.Pending {
 		pending[g.Directory] = g.Size
@@ -50,7 +53,8 @@ func (n *Namespace) checkPlanned(c *api.Request, change dfs.Planned, pending map
 	return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Preflight(change, pending) })
 }
 
-// addSpace says how much lies in a directory, and how much more fits.
+// addSpace adds to the reply how much lies in a directory, and how much more fits, by its quotas and by the free space
+// of the DataNodes.
 func (n *Namespace) addSpace(c *api.Request, dir string, reply *protocol.PreflightReply) error {
 	path, err := c.ParsePath(dir)
 	if err != nil {
@@ -69,7 +73,7 @@ func (n *Namespace) addSpace(c *api.Request, dir string, reply *protocol.Preflig
 	}
 	reply.Space = &space
 	if c.By.Key == dfs.Anonymous {
-		return nil
+		return nil // an anonymous caller learns nothing about the capacity of the cluster
 	}
 	described := n.DescribeNodes()
 	reply.FreeSpace.ClusterBytes = described.UsableSpace()
@@ -82,6 +86,6 @@ func (n *Namespace) addSpace(c *api.Request, dir string, reply *protocol.Preflig
 		fits, _ = l.Fits(nodes, policy)
 		reply.FreeSpace.Full = l.Flights.Full(n.durable(policy.Redundancy().Replication(), nil))
 	}
-	space.Free = min(space.Free, fits)
+	reply.Space.Free = min(reply.Space.Free, fits)
 	return nil
 }

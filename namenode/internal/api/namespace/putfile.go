@@ -21,12 +21,12 @@ import (
 // proves that an ID was handed out to this caller.
 
 // handOut serves an upload of a single chunk from leader.Stock, the chunk IDs that the leader has reserved in
-// advance. That needs no log entry. It rejects what Apply would reject. Done is false if the stock is empty; the
-// caller then proposes an ordinary upload.
-func (n *Namespace) handOut(c *api.Request, command *fsm.BeginUpload) (response api.Reply, done bool, err error) {
+// advance. That needs no log entry. It rejects what Apply would reject. If the stock is empty, inStock is false, and
+// the caller proposes an ordinary upload.
+func (n *Namespace) handOut(c *api.Request, command *fsm.BeginUpload) (_ protocol.Allocation, inStock bool, err error) {
 	l := n.Leading()
 	if l == nil {
-		return api.Reply{}, true, api.NotLeader()
+		return protocol.Allocation{}, false, api.NotLeader()
 	}
 	targets := command.Targets[0]
 	var base uint64 // the version of the file that will be replaced; 0 for none
@@ -35,23 +35,26 @@ func (n *Namespace) handOut(c *api.Request, command *fsm.BeginUpload) (response 
 	var nodes []fsm.Node
 	err = n.State.Confirmed(c.Context(), func() error {
 		return n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
-			if base, err = v.Base(command); err == nil {
-				pool, id, done = l.Stock.Take(s, targets, command.ChunkSize)
-				nodes = s.Nodes()
+			if base, err = v.Base(command); err != nil {
+				return err
 			}
-			return err
+			pool, id, inStock = l.Stock.Take(s, targets, command.ChunkSize)
+			nodes = s.Nodes()
+			return nil
 		})
 	})
-	if err != nil || !done {
-		return api.Reply{}, err != nil, err
+	if err != nil || !inStock {
+		return protocol.Allocation{}, false, err
 	}
-	allocation := n.describe(c, &fsm.Upload{
-		Path: command.Path.String(), Target: command.Conditions.Target(command.Path), Replication: command.Replication, ChunkSize: command.ChunkSize,
+	allocation := n.describe(c, &fsm.Upload{ // the upload that the command would have begun
+		Path: command.Path.String(), Target: command.Conditions.Target(command.Path),
+		Replication: command.Replication, ChunkSize: command.ChunkSize,
 		Allocated: []fsm.Allocation{{ID: id, Targets: targets}},
 	}, nodes)
-	allocation.Pool, allocation.Base, allocation.Claim = pool, base, c.AccessTokens.Claim(c.Claimant(), pool, id)
+	allocation.Pool, allocation.Base = pool, base
+	allocation.Claim = c.AccessTokens.Claim(c.Claimant(), pool, id)
 	allocation.ExpiresIn = max(1, int64(l.Stock.Life().Seconds()))
-	return api.Created(allocation), true, nil
+	return allocation, true, nil
 }
 
 // handOutAhead hands out chunks in stock for files whose paths are not known yet. Whether a file may be made is
@@ -73,7 +76,8 @@ func (n *Namespace) handOutAhead(c *api.Request, items []api.Item[int, frame.Res
 		return err
 	}
 	for i := range items {
-		items[i].Response, items[i].Err = n.reserve(c, l, locate, cmp.Or(*items[i].Args, dfs.DefaultReplication))
+		replication := cmp.Or(*items[i].Args, dfs.DefaultReplication)
+		items[i].Response, items[i].Err = n.reserve(c, l, locate, replication)
 	}
 	return nil
 }
@@ -81,58 +85,73 @@ func (n *Namespace) handOutAhead(c *api.Request, items []api.Item[int, frame.Res
 // reserve places one chunk, and takes a reserved ID for it. If there is none, frame.ErrAlone has the client send a
 // plain request.
 func (n *Namespace) reserve(c *api.Request, l *leader.Leader, locate locator, replication int) (r frame.Reserved, err error) {
-	plan, err := n.placeAroundSlow(l, plan.PlaceRequest{Chunks: 1, ChunkSize: dfs.BlockSize, Replication: replication}, false)
+	request := plan.PlaceRequest{Chunks: 1, ChunkSize: dfs.BlockSize, Replication: replication}
+	placement, err := n.placeAroundSlow(l, request, nothingStored)
 	if err != nil {
 		return r, n.namingTrash(c, err)
 	}
-	var ok bool
-	if n.State.Read(func(s *fsm.State) { r.Pool, r.ID, ok = l.Stock.TakeAhead(s, plan[0]) }); !ok {
+	targets := placement[0]
+	var inStock bool
+	n.State.Read(func(s *fsm.State) { r.Pool, r.ID, inStock = l.Stock.TakeAhead(s, targets) })
+	if !inStock {
 		return r, frame.ErrAlone
 	}
-	r.Replication, r.Claim = replication, c.AccessTokens.Claim(c.Claimant(), r.Pool, r.ID)
-	r.Targets = c.AccessTokens.Targets(locate.targets(r.ID, plan[0]), accesstoken.Scope{Operation: accesstoken.Write, Chunk: r.ID, MaxSize: frame.MaxReserved})
+	r.Replication = replication
+	r.Claim = c.AccessTokens.Claim(c.Claimant(), r.Pool, r.ID)
+	scope := accesstoken.Scope{Operation: accesstoken.Write, Chunk: r.ID, MaxSize: frame.MaxReserved}
+	r.Targets = c.AccessTokens.Targets(locate.targets(r.ID, targets), scope)
 	return r, nil
 }
 
-// smallFile is a whole file on its way into the log.
+// smallFile is the state of one PutFile request, or of one item of a batch, while put works on it.
 type smallFile struct {
-	member.Proposal
 	request *api.Request
-	req     *protocol.PutRequest
-	command *fsm.PutFile
-	chunk   *preallocated // nil for an empty file
+	body    *protocol.PutRequest // of the request
+	command *fsm.PutFile         // set by prepareSmall
+	chunk   *preallocated        // set by prepareSmall; nil for an empty file
+
+	// proposal takes the command into the log. Its Result and Err are the outcome for the file. They are also set if
+	// nothing is proposed, because the file was rejected earlier or its result is remembered.
+	proposal member.Proposal
 }
 
+// reply returns the response for a file that put has finished, and notes its S3 version for the audit log.
 func (f *smallFile) reply() (protocol.PutReply, error) {
-	if f.Err != nil {
-		return protocol.PutReply{}, f.chunk.rejection(f.Err)
+	if f.proposal.Err != nil {
+		return protocol.PutReply{}, f.chunk.rejection(f.proposal.Err)
 	}
-	f.request.RecordObject("", f.Result.Version)
+	result := &f.proposal.Result
+	fileVersion := result.ID    // ID is the general-purpose number of a result: here, the version of the new file
+	s3Version := result.Version // the version ID of the object in a versioned bucket
+	f.request.RecordObject("", s3Version)
 	return protocol.PutReply{
-		Path: f.request.Shown(f.command.Path.String()), Size: f.Result.Size, Version: f.Result.ID, VersionID: f.Result.Version, Replication: f.command.Replication,
+		Path: f.request.Shown(f.command.Path.String()), Size: result.Size, Replication: f.command.Replication,
+		Version: fileVersion, VersionID: s3Version,
 	}, nil
 }
 
+// putFile serves PutFile for a single file. Unlike a batch, it sets no timeout on the wait for the DataNodes.
 func (n *Namespace) putFile(c *api.Request) (api.Reply, error) {
-	files := []smallFile{{request: c, req: new(protocol.PutRequest)}}
-	files[0].Err = c.Decode(files[0].req)
+	files := []smallFile{{request: c, body: new(protocol.PutRequest)}}
+	f := &files[0]
+	f.proposal.Err = c.Decode(f.body)
 	n.put(c.Context(), c.Context(), n.askerFor(c), files)
-	reply, err := files[0].reply()
+	reply, err := f.reply()
 	return api.OK(reply), err
 }
 
-// batchTimeout is how long the files of a batch wait for the DataNode of one of them.
+// batchTimeout is how long a batch waits for DataNodes, so that one slow DataNode does not hold up all its files.
 const batchTimeout = 250 * time.Millisecond
 
 func (n *Namespace) putFiles(c *api.Request, items []api.Item[frame.File, protocol.PutReply]) error {
 	files := make([]smallFile, len(items))
 	for i := range items {
-		files[i] = smallFile{request: &items[i].Request, req: &items[i].Args.PutRequest}
-		files[i].Err = items[i].Identify(items[i].Args.RequestID, files[i].req)
+		files[i] = smallFile{request: &items[i].Request, body: &items[i].Args.PutRequest}
+		files[i].proposal.Err = items[i].Identify(items[i].Args.RequestID, files[i].body)
 	}
-	asking, cancel := context.WithTimeout(c.Context(), batchTimeout)
+	askCtx, cancel := context.WithTimeout(c.Context(), batchTimeout)
 	defer cancel()
-	n.put(c.Context(), asking, n.askNodes, files)
+	n.put(c.Context(), askCtx, n.askNodes, files)
 	for i := range items {
 		items[i].Response, items[i].Err = files[i].reply()
 	}
@@ -140,77 +159,89 @@ func (n *Namespace) putFiles(c *api.Request, items []api.Item[frame.File, protoc
 }
 
 // putCommand checks what was asked for and fills in the defaults.
-func putCommand(c *api.Request, request *protocol.PutRequest) (*fsm.PutFile, error) {
+func putCommand(c *api.Request, body *protocol.PutRequest) (*fsm.PutFile, error) {
 	p := parser{request: c}
-	path, conditions := p.path(request.Path), p.conditions(request.Conditions)
+	path, conditions := p.path(body.Path), p.conditions(body.Conditions)
 	if p.err != nil {
 		return nil, p.err
 	}
-	if (request.Chunk == nil) != (request.Pool == 0) || request.Chunk == nil && request.Base != 0 {
+	chunkWithPool := body.Chunk != nil && body.Pool != 0
+	emptyFile := body.Chunk == nil && body.Pool == 0 && body.Base == 0
+	if !chunkWithPool && !emptyFile {
 		return nil, dfs.Errorf(dfs.Invalid, "a chunk needs the pool that POST /files gave with it, and an empty file has neither, nor a base")
 	}
-	command := &fsm.PutFile{Path: path, Overwrite: request.Overwrite, Pool: request.Pool, Base: request.Base, Conditions: conditions}
+	command := &fsm.PutFile{
+		Path: path, Overwrite: body.Overwrite, Pool: body.Pool, Base: body.Base, Conditions: conditions,
+	}
 	var err error
-	command.Replication, command.ChunkSize, err = orDefaults(request.Replication, request.ChunkSize)
+	command.Replication, command.ChunkSize, err = orDefaults(body.Replication, body.ChunkSize)
 	return command, err
 }
 
-// put stores those of the files that have no error yet. Their chunks are verified together, and all commands enter
-// the log at once. For asking and ask, see verifyPreallocated.
-func (n *Namespace) put(ctx, asking context.Context, ask asker, files []smallFile) {
-	open := make([]*smallFile, 0, len(files)) // the files that have no result yet
+// put stores the files that have no error yet, and leaves the outcome of each in its proposal. Their chunks are
+// verified together, and all commands enter the log at once. The function ask queries the DataNodes, and askCtx bounds
+// the wait for them.
+func (n *Namespace) put(ctx, askCtx context.Context, ask asker, files []smallFile) {
+	pending := make([]*smallFile, 0, len(files)) // the files that have no outcome yet
 	chunks := make([]*preallocated, 0, len(files))
 	for i := range files {
 		f := &files[i]
-		if f.Err != nil || n.prepareSmall(f) {
+		if f.proposal.Err != nil {
 			continue
 		}
-		if f.req.Replication != nil { // an explicit replication needs that many DataNodes
-			if f.Err = n.State.Confirmed(ctx, func() error { return n.enoughNodes(f.command.Replication) }); f.Err != nil {
+		if finished := n.prepareSmall(f); finished {
+			continue
+		}
+		if f.body.Replication != nil { // an explicit replication needs that many DataNodes
+			f.proposal.Err = n.State.Confirmed(ctx, func() error { return n.enoughNodes(f.command.Replication) })
+			if f.proposal.Err != nil {
 				continue
 			}
 		}
-		open = append(open, f)
+		pending = append(pending, f)
 		if f.chunk != nil {
 			chunks = append(chunks, f.chunk)
 		}
 	}
-	nodes := n.verifyPreallocated(ctx, asking, ask, chunks)
-	n.examineSmall(ctx, open, nodes)
-	ready := make([]*member.Proposal, 0, len(open))
-	for _, f := range open {
-		if f.chunk != nil {
-			f.command.Chunk, f.Err = f.chunk.stored, f.chunk.err
+	nodes := n.verifyPreallocated(ctx, askCtx, ask, chunks)
+	n.examineSmall(ctx, pending, nodes)
+	ready := make([]*member.Proposal, 0, len(pending))
+	for _, f := range pending {
+		if f.chunk != nil { // take over what the verification has found
+			f.command.Chunk = f.chunk.stored
+			f.proposal.Err = f.chunk.err
 		}
-		if f.Err == nil {
-			f.Command = n.withReplication(f.command, f.req.Replication)
-			ready = append(ready, &f.Proposal)
+		if f.proposal.Err == nil {
+			f.proposal.Command = n.withReplication(f.command, f.body.Replication)
+			ready = append(ready, &f.proposal)
 		}
 	}
 	n.State.ProposeAll(ctx, ready)
-	for _, f := range open {
-		if f.Err == nil {
+	for _, f := range pending {
+		if f.proposal.Err == nil {
 			n.repairIfShort(f.chunk)
 		}
 	}
 }
 
-// prepareSmall builds the command of a file, and tells whether the file already has its result, because the request
-// is invalid or its result is remembered.
-func (n *Namespace) prepareSmall(f *smallFile) (known bool) {
-	if f.command, f.Err = putCommand(f.request, f.req); f.Err != nil {
+// prepareSmall builds the command and the chunk of a file. It returns true if the file already has its outcome,
+// because the request is invalid or is a retry whose result is remembered.
+func (n *Namespace) prepareSmall(f *smallFile) (finished bool) {
+	body, proposal := f.body, &f.proposal
+	if f.command, proposal.Err = putCommand(f.request, body); proposal.Err != nil {
 		return true
 	}
-	if f.Err = n.checkLock(f.req.Conditions); f.Err != nil {
+	if proposal.Err = n.checkObjectLock(body.Conditions); proposal.Err != nil {
 		return true
 	}
-	if f.req.Replication == nil {
+	if body.Replication == nil { // the storage policy takes precedence over the default of putCommand
 		f.command.Replication = n.defaultReplication(f.command.Path, f.command.Conditions)
 	}
-	if request := f.req; request.Chunk != nil {
-		f.chunk = newPreallocated(f.request, request.Pool, request.Claim, request.Chunk, f.command.Replication, f.command.ChunkSize)
+	if body.Chunk != nil {
+		replication, maxSize := f.command.Replication, f.command.ChunkSize
+		f.chunk = newPreallocated(f.request, body.Pool, body.Claim, body.Chunk, replication, maxSize)
 	}
-	f.Command, f.Request = f.command, f.request.RequestInfo()
-	f.Result, f.Err, known = n.State.Remembered(f.Request, f.command)
-	return known
+	proposal.Request = f.request.RequestInfo()
+	proposal.Result, proposal.Err, finished = n.State.Remembered(proposal.Request, f.command)
+	return finished
 }

@@ -16,17 +16,18 @@ import (
 )
 
 const (
-	// shortPage is about how many bytes a page has for which memory is taken beforehand.
+	// shortPage is about how many bytes a page of a response has at most. A handler charges that much to the request's
+	// memory account before it reads the state.
 	shortPage = 256 << 10
-	// trashPage is how much of the trash is looked at for one page, whoever has deleted it.
+	// trashPage is how many items of the trash are examined for one page, including those that are not shown.
 	trashPage = 2048
 )
 
 // targetOf reads the parameters path and inode.
 func targetOf(c *api.Request) (fsm.Target, error) {
 	path, err := c.Path()
-	inode, bad := c.Index(protocol.QueryInode)
-	return fsm.Target{Path: path, Inode: inode}, cmp.Or(err, bad)
+	inode, badInode := c.Index(protocol.QueryInode)
+	return fsm.Target{Path: path, Inode: inode}, cmp.Or(err, badInode)
 }
 
 func limitOf(c *api.Request) (int, error) {
@@ -55,7 +56,10 @@ func (n *Namespace) listTree(c *api.Request) (api.Reply, error) {
 	if err := c.Account.Take(c.Context(), 2*shortPage); err != nil { // the entries, and their JSON
 		return api.Reply{}, err
 	}
-	entries, more, err := n.keys(c, path, frame.Keys{Prefix: c.Query.Get(protocol.QueryPrefix), Cursor: c.Query.Get(protocol.QueryCursor), Shallow: delimiter != "", Limit: limit})
+	entries, more, err := n.treePage(c, path, frame.Keys{
+		Prefix: c.Query.Get(protocol.QueryPrefix), Cursor: c.Query.Get(protocol.QueryCursor),
+		Shallow: delimiter != "", Limit: limit,
+	})
 	if err != nil {
 		return api.Reply{}, err
 	}
@@ -63,16 +67,19 @@ func (n *Namespace) listTree(c *api.Request) (api.Reply, error) {
 	return api.OK(response), err
 }
 
-// keys returns a page of a tree, which takes about shortPage at most.
-func (n *Namespace) keys(c *api.Request, path dfs.Path, page frame.Keys) (entries []fsm.Entry, more bool, err error) {
+// treePage returns a page of the entries below a directory, of about shortPage bytes at most, and whether more follow.
+func (n *Namespace) treePage(c *api.Request, path dfs.Path, page frame.Keys) (entries []fsm.Entry, more bool, err error) {
 	size := int64(0)
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 		return v.Keys(path, page.Prefix, page.Cursor, page.Shallow, func(e fsm.Entry) bool {
-			if more = len(entries) == page.Limit || size >= shortPage; !more {
-				e.Path = c.Shown(e.Path)
-				entries, size = append(entries, e), size+sizeOf([]fsm.Entry{e})
+			more = len(entries) == page.Limit || size >= shortPage // the page is full, and e is left over
+			if more {
+				return false
 			}
-			return !more
+			e.Path = c.Shown(e.Path)
+			entries = append(entries, e)
+			size += sizeOf([]fsm.Entry{e})
+			return true
 		})
 	})
 	return entries, more, err
@@ -92,9 +99,10 @@ func (n *Namespace) listTrees(c *api.Request, items []api.Item[frame.Keys, proto
 			item.Err = cmp.Or(err, frame.ErrAlone)
 			continue
 		}
-		entries, more, err := n.keys(c, path, *item.Args)
+		entries, more, err := n.treePage(c, path, *item.Args)
 		left -= sizeOf(entries)
-		item.Err, item.Response.Entries = cmp.Or(err, aloneIfClosed(entries)), make([]protocol.Entry, len(entries))
+		item.Err = cmp.Or(err, aloneIfClosed(entries))
+		item.Response.Entries = make([]protocol.Entry, len(entries))
 		for j, entry := range entries {
 			item.Response.Entries[j] = entryOf(entry)
 		}
@@ -118,7 +126,7 @@ func (n *Namespace) getUsage(c *api.Request) (api.Reply, error) {
 	return api.OK(response), err
 }
 
-// listTrash shows what the caller has deleted at or below a path; with all, whatever it may restore.
+// listTrash returns a page of the items in the trash that were deleted at or below a path.
 func (n *Namespace) listTrash(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	all, bad := c.Flag(protocol.QueryAll)
@@ -130,16 +138,15 @@ func (n *Namespace) listTrash(c *api.Request) (api.Reply, error) {
 	}
 	response := protocol.TrashReply{Items: []protocol.Trashed{}}
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
-		seen, size := 0, 0
+		examined, size := 0, 0
 		s.TrashAfter(c.Query.Get(protocol.QueryCursor), func(item *fsm.Trashed) bool {
-			// With all, this includes what an admin has deleted from the caller's directories: the caller may restore
-			// that, but not destroy it.
-			if item.Path.Within(path) && (all || item.Key == v.Key()) && (v.OwnsTrashed(&item.Trashed) || all && v.LostToAdmin(&item.Trashed)) {
-				shown := n.trashed(c, v, item)
+			if item.Path.Within(path) && listsTrashed(v, item, all) {
+				shown := n.describeTrashed(c, v, item)
 				response.Items = append(response.Items, shown)
 				size += entryBytes + len(item.Entry.Path) + len(shown.SnapshotNames)
 			}
-			if seen++; seen == trashPage || size >= shortPage {
+			examined++
+			if examined == trashPage || size >= shortPage {
 				response.Cursor = item.ID
 			}
 			return response.Cursor == ""
@@ -149,13 +156,26 @@ func (n *Namespace) listTrash(c *api.Request) (api.Reply, error) {
 	return api.OK(response), err
 }
 
+// listsTrashed tells whether the caller is shown an item of the trash. By default the caller sees only its own
+// deletions. With the flag all, it sees everything that it may restore: an admin sees every item, and other callers
+// also see what an admin has deleted from their directories.
+func listsTrashed(v fsm.View, item *fsm.Trashed, all bool) bool {
+	if all {
+		return v.OwnsTrashed(&item.Trashed) || v.LostToAdmin(&item.Trashed)
+	}
+	deletedByCaller := item.Key == v.Key()
+	return deletedByCaller && v.OwnsTrashed(&item.Trashed) // the caller must still have the right to write there
+}
+
 // namedSnapshots is how many of its snapshots an item of the trash names.
 const namedSnapshots = 5
 
-func (n *Namespace) trashed(c *api.Request, v fsm.View, item *fsm.Trashed) protocol.Trashed {
+func (n *Namespace) describeTrashed(c *api.Request, v fsm.View, item *fsm.Trashed) protocol.Trashed {
 	shown := protocol.Trashed{
-		ID: item.ID, Path: c.Shown(item.Entry.Path), Type: entryOf(item.Entry).Type, Key: string(item.Key), Deleted: time.UnixMilli(item.Deleted).UTC(),
-		Bytes: item.Usage.Bytes, Files: item.Usage.Files, Snapshots: item.Usage.Snapshots, RestoreOnly: !v.OwnsTrashed(&item.Trashed),
+		ID: item.ID, Path: c.Shown(item.Entry.Path), Type: entryOf(item.Entry).Type,
+		Key: string(item.Key), Deleted: time.UnixMilli(item.Deleted).UTC(),
+		Bytes: item.Usage.Bytes, Files: item.Usage.Files, Snapshots: item.Usage.Snapshots,
+		RestoreOnly: !v.OwnsTrashed(&item.Trashed),
 	}
 	if shown.Snapshots == 0 { // an item with snapshots has no expiry
 		shown.Expires = leader.TrashExpires(n.Settings(), shown.Deleted)
@@ -172,10 +192,10 @@ func (n *Namespace) listLocks(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	var found []*lease.Lease
-	var holders []protocol.LockHolder // of each that is found
+	var holders []protocol.LockHolder // holders[i] holds found[i]
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		for l := range s.Leases {
-			if l.Overlaps(path, true) && (v.May(dfs.RightRead, path) || v.May(dfs.RightRead, l.Path)) && v.Sees(path, l.Path) {
+			if listsLease(v, l, path) {
 				found = append(found, l)
 				holders = append(holders, protocol.LockHolder{Label: l.Owner})
 			}
@@ -190,9 +210,20 @@ func (n *Namespace) listLocks(c *api.Request) (api.Reply, error) {
 		return e.Object(protocol.LocksReply{Locks: []protocol.Lock{}}, "locks", len(found), func(i int) any {
 			l := found[i]
 			return protocol.Lock{
-				Token: l.Token, Path: cmp.Or(c.Shown(l.Path.String()), "/"), Key: string(l.Key), Owner: l.Owner, Deep: l.Deep, Shared: l.Shared, Seconds: l.Seconds,
+				Path:  cmp.Or(c.Shown(l.Path.String()), "/"), // a lease above the caller's root is shown at that root
+				Token: l.Token, Key: string(l.Key), Owner: l.Owner, Deep: l.Deep, Shared: l.Shared, Seconds: l.Seconds,
 				Renewals: &l.Renewals, Holder: &holders[i],
 			}
 		})
 	}}), err
+}
+
+// listsLease tells whether a caller who asks for the locks of a path is shown a lease.
+func listsLease(v fsm.View, l *lease.Lease, path dfs.Path) bool {
+	const deep = true // a lease below the path counts too
+	if !l.Overlaps(path, deep) {
+		return false
+	}
+	mayReadEither := v.May(dfs.RightRead, path) || v.May(dfs.RightRead, l.Path)
+	return mayReadEither && v.Sees(path, l.Path) // no private directory may hide the name of the locked path
 }

@@ -25,19 +25,22 @@ type replicaPage struct {
 	request *api.Request
 	state   *fsm.State
 	locate  locator
-	bytes   int // about, of the paths and stripes in it
+	bytes   int // about how much the paths and stripes in the page take
 }
 
-// listReplicas says who holds the chunks of a file or a tree, or some chunks and which files use them.
+// listReplicas says which DataNodes hold chunks, and which files use them. The request names either a path, for a page
+// of the chunks of that file or tree, or a list of chunk IDs.
 func (n *Namespace) listReplicas(c *api.Request) (api.Reply, error) {
 	path, chunks, cursor := c.Query.Get(protocol.QueryPath), c.Query.Get(protocol.QueryChunks), c.Query.Get(protocol.QueryCursor)
-	if (path == "") == (chunks == "") || chunks != "" && cursor != "" {
+	byPath := path != "" && chunks == ""
+	byChunks := chunks != "" && path == "" && cursor == ""
+	if !byPath && !byChunks {
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "give either path, with the cursor of the page before, or chunks")
 	}
 	state := n.State.Freeze()
 	p := &replicaPage{request: c, state: state, locate: newLocator(state.Nodes())}
 	p.Chunks = []protocol.ReplicatedChunk{}
-	if path != "" {
+	if byPath {
 		err := p.addPath(cursor)
 		return api.OK(p.ReplicasReply), err
 	}
@@ -61,9 +64,9 @@ func (p *replicaPage) addPath(cursor string) error {
 	if err != nil {
 		return err
 	}
-	count, key, whole := strings.Cut(cmp.Or(cursor, "0:"), ":")
-	behind, err := strconv.ParseUint(count, 10, 31) // chunks to skip; 31 bits fit an int
-	if err != nil || !whole {
+	count, key, hasColon := strings.Cut(cmp.Or(cursor, "0:"), ":")
+	skip, err := strconv.ParseUint(count, 10, 31) // 31 bits fit an int
+	if err != nil || !hasColon {
 		return dfs.Errorf(dfs.Invalid, "%.80q is not a cursor: send the one from the previous page", cursor)
 	}
 	entry, err := p.state.Stat(top)
@@ -71,27 +74,32 @@ func (p *replicaPage) addPath(cursor string) error {
 		return err
 	}
 	if !entry.Directory {
-		return p.addFile(top.String(), "", int(behind))
+		return p.addFile(top.String(), "", int(skip))
 	}
-	if behind > 0 { // finish the file in which the last page ended
-		err := p.addFile(strings.TrimSuffix(top.String(), "/")+"/"+key, key, int(behind))
+	if skip > 0 { // finish the file in which the last page ended
+		filePath := strings.TrimSuffix(top.String(), "/") + "/" + key
+		err := p.addFile(filePath, key, int(skip))
 		if err == nil && p.Cursor != "" {
-			return nil
+			return nil // that file has filled this page too
 		}
-		if code := dfs.CodeOf(err); code == dfs.Invalid || code == dfs.Corrupt { // else it was deleted or replaced since
+		// Any other error means that the file was deleted or replaced since, and the listing goes on after it.
+		if code := dfs.CodeOf(err); code == dfs.Invalid || code == dfs.Corrupt {
 			return err
 		}
 	}
 	return p.addTree(top, key)
 }
 
+// addTree adds the chunks of the files below top whose keys follow after. It sets the cursor if it stops early.
 func (p *replicaPage) addTree(top dfs.Path, after string) (failure error) {
 	names := 0
 	err := p.state.ListKeys(top, "", after, false, func(e fsm.Entry) bool {
 		if e.Chunks > 0 {
 			failure = p.addFile(e.Path, e.Name, 0)
 		}
-		if names++; p.Cursor == "" && (names == namesPerPage || p.full()) {
+		names++
+		pageEnds := names == namesPerPage || p.full()
+		if pageEnds && p.Cursor == "" { // addFile may have set a cursor within the file
 			p.Cursor = "0:" + e.Name
 		}
 		return failure == nil && p.Cursor == ""
@@ -103,10 +111,10 @@ func (p *replicaPage) full() bool {
 	return len(p.Chunks) == protocol.MaxLocated || p.bytes > api.PageBytes
 }
 
-// addFile adds the chunks of a file but for the first so many, and sets the cursor when that
-// fills the page.
-func (p *replicaPage) addFile(text, key string, behind int) error {
-	path, err := dfs.ParsePath(text)
+// addFile adds the chunks of a file, except for the first skip. If they fill the page, it sets the cursor, in which key
+// stands for the file.
+func (p *replicaPage) addFile(filePath, key string, skip int) error {
+	path, err := dfs.ParsePath(filePath)
 	if err != nil {
 		return err
 	}
@@ -114,14 +122,14 @@ func (p *replicaPage) addFile(text, key string, behind int) error {
 	if err != nil {
 		return err
 	}
-	use := protocol.Use{Path: p.request.Shown(text), Replication: file.Replication}
+	use := protocol.Use{Path: p.request.Shown(filePath), Replication: file.Replication}
 	for i := range file.Contents {
 		if file.Extents != nil {
 			use.Offset = file.Extents[i].Offset
 		}
-		if i >= behind {
+		if i >= skip {
 			p.Chunks = append(p.Chunks, p.describe(&file.Contents[i], use))
-			p.bytes += len(text)
+			p.bytes += len(filePath)
 			if p.full() {
 				p.Cursor = strconv.Itoa(i+1) + ":" + key
 				break
@@ -132,7 +140,7 @@ func (p *replicaPage) addFile(text, key string, behind int) error {
 	return nil
 }
 
-// addChunks adds those of a list that the namespace knows, in the order of their IDs.
+// addChunks adds the chunks of a comma-separated list of IDs, in the order of their IDs. It skips unknown chunks.
 func (p *replicaPage) addChunks(list string) error {
 	texts := strings.Split(list, ",")
 	if len(texts) > protocol.MaxLocated {
@@ -151,7 +159,8 @@ func (p *replicaPage) addChunks(list string) error {
 	return nil
 }
 
-// findUses looks at all files: the state does not lead from a chunk to those that use it.
+// findUses adds to each chunk of the page the places in files that use it. It walks all files, because the state has
+// no index from a chunk to its files.
 func (p *replicaPage) findUses() {
 	wanted := make(map[dfs.ChunkID]*protocol.ReplicatedChunk, len(p.Chunks))
 	for i := range p.Chunks {
@@ -165,14 +174,17 @@ func (p *replicaPage) findUses() {
 			}
 			switch c := wanted[file.Contents[i].ID]; {
 			case c == nil: // not asked for
-			case len(c.Uses) == protocol.MaxUses || len(c.Uses) > 0 && p.bytes > api.PageBytes: // no space: only count it
+			case len(c.Uses) == protocol.MaxUses:
+				c.MoreUses++
+			case len(c.Uses) > 0 && p.bytes > api.PageBytes: // on a full page, a chunk gets only its first use
 				c.MoreUses++
 			default:
-				c.Uses, p.bytes = append(c.Uses, protocol.Use{Path: file.Path, Offset: offset, Replication: file.Replication}), p.bytes+len(file.Path)
+				c.Uses = append(c.Uses, protocol.Use{Path: file.Path, Offset: offset, Replication: file.Replication})
+				p.bytes += len(file.Path)
 			}
 			offset += file.Contents[i].Length()
 		}
-		return len(wanted) > 0
+		return len(wanted) > 0 // an empty page needs no walk
 	})
 }
 
@@ -185,7 +197,7 @@ func (p *replicaPage) describe(c *fsm.Chunk, uses ...protocol.Use) protocol.Repl
 		for i, shard := range p.state.ShardsOf(stripe) {
 			held := protocol.ParityChunk{ID: shard.ID, Replicas: p.replicasOf(&shard)}
 			p.bytes += bytesPerReplica * len(held.Replicas)
-			if i >= len(stripe.Data) {
+			if i >= len(stripe.Data) { // the parity shards follow the data shards
 				shown.Parity = append(shown.Parity, held)
 			} else if shard.ID != c.ID {
 				shown.Siblings = append(shown.Siblings, held)

@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	// A DataNode is slow when it takes longer than slowAfter to say what it holds, which it
-	// knows from memory, and slowFactor times as long as the others.
+	// A DataNode is slow when its response to Stat takes longer than slowAfter, and also slowFactor times as long as
+	// those of the other DataNodes. It answers Stat from memory, so a healthy one is quick.
 	slowAfter  = 500 * time.Millisecond
 	slowFactor = 4
 
 	slowMemory   = 10 * time.Second // how long a node counts as slow; by then a frozen one has missed heartbeats
-	slowLookRest = time.Second      // between two looks for slow DataNodes
+	slowLookRest = time.Second      // the least time between two runs of lookForSlow
 )
 
 var errSlow = errors.New("it is much slower than the other DataNodes")
@@ -36,6 +36,7 @@ type slowNodes struct {
 	looked time.Time                // the last lookForSlow; guarded by mu
 }
 
+// mark notes that a DataNode is slow. It does not extend a mark that is still valid.
 func (s *slowNodes) mark(id dfs.NodeID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,8 +65,8 @@ func (s *slowNodes) list() []dfs.NodeID {
 	return slices.Collect(maps.Keys(s.since))
 }
 
-// grace returns how much longer to wait for the pending DataNodes, after the others responded in took. The whole wait
-// is slowFactor times took, and at least slowAfter unless all pending nodes are already known to be slow.
+// grace returns how much longer to wait for the pending DataNodes, given how long the others took to respond. The whole
+// wait is slowFactor times that long. It is also at least slowAfter, unless all pending nodes are known to be slow.
 func (s *slowNodes) grace(pending iter.Seq[dfs.NodeID], took time.Duration) time.Duration {
 	known := s.list()
 	for id := range pending {
@@ -95,17 +96,20 @@ func (n *Namespace) timedStat(node fsm.Node, ids []dfs.ChunkID) (Holding, error)
 	case err != nil: // says nothing about its speed
 	case time.Since(began) < slowAfter:
 		n.slow.clear(node.ID)
-	case slices.Contains(n.slow.list(), node.ID): // it gets no new chunks, so no commit would ask it again
+	case slices.Contains(n.slow.list(), node.ID):
+		// It is still slow, so it gets no new chunks, and no commit would ask it again. Send another query, whose own
+		// timedStat notices a recovery.
 		n.workers.Start(func() {
-			_, _ = n.nodeRequests.begin(context.Background(), node, ids[:1])() // only the time counts
+			wait := n.nodeRequests.begin(context.Background(), node, ids[:1])
+			_, _ = wait()
 		})
 	}
 	return held, err
 }
 
-// lookForSlow is for a chunk that was committed with too few replicas: its writer may have gone
-// around a frozen DataNode. All are asked in the background, so that the next writer, who may be
-// another process, is not sent there.
+// lookForSlow asks all live DataNodes about a chunk in the background, only so that askNodes marks the slow ones. It is
+// called for a chunk with too few replicas, whose writer may have skipped a frozen DataNode. The next writer, which may
+// be another process, is then not sent to that DataNode.
 func (n *Namespace) lookForSlow(chunk protocol.CommittedChunk) {
 	if !n.slow.mayLook() {
 		return
@@ -119,23 +123,25 @@ func (n *Namespace) lookForSlow(chunk protocol.CommittedChunk) {
 		}
 	})
 	if len(nodes) <= len(chunk.Nodes) {
-		return // the cluster is that small
+		return // the chunk is on as many DataNodes as are live, so its writer has skipped none
 	}
 	chunk.Nodes = slices.Collect(maps.Keys(nodes))
 	n.workers.Start(func() { n.askNodes(context.Background(), nodes, []protocol.CommittedChunk{chunk}, oneHolder) })
 }
 
+// oneHolder is the argument needed of askNodes if one confirmation is enough for each chunk.
 func oneHolder(int) int { return 1 }
 
-// placeAroundSlow places chunks without the slow DataNodes, if that is possible.
-func (n *Namespace) placeAroundSlow(l *leader.Leader, request plan.PlaceRequest, moving bool) ([][]fsm.NodeNum, error) {
+// placeAroundSlow places chunks without the slow DataNodes, if that is possible. hasStored says that the upload has
+// stored a chunk already.
+func (n *Namespace) placeAroundSlow(l *leader.Leader, request plan.PlaceRequest, hasStored bool) ([][]fsm.NodeNum, error) {
 	request.Replication = n.durable(request.Replication, nil) // 1 in a cluster of one server
 	if slow := n.slow.list(); len(slow) > 0 {
 		around := request
 		around.Exclude = slices.Concat(request.Exclude, slow)
-		if plan, err := l.Flights.Place(around, moving); err == nil {
-			return plan, nil
+		if targets, err := l.Flights.Place(around, hasStored); err == nil {
+			return targets, nil
 		}
 	}
-	return l.Flights.Place(request, moving)
+	return l.Flights.Place(request, hasStored)
 }

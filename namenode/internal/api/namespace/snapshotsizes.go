@@ -8,7 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// snapshotSizes answers for one directory, or with QueryAll for a page of those at and below it.
+// snapshotSizes returns the sizes of the snapshots of one directory. With QueryAll it returns a page of all directories
+// with snapshots at and below the path.
 func (n *Namespace) snapshotSizes(c *api.Request) (api.Reply, error) {
 	path, err := c.Path()
 	all, badAll := c.Flag(protocol.QueryAll)
@@ -45,12 +46,14 @@ func (n *Namespace) snapshotSizes(c *api.Request) (api.Reply, error) {
 		})
 		return api.OK(response), err
 	}
-	view, err := n.State.Freeze().As(c.By) // Apply must not wait for the checks of a whole page
+	// Read a frozen copy, so that Apply does not wait while the rights for a whole page are checked.
+	view, err := n.State.Freeze().As(c.By)
 	if err != nil {
 		return api.Reply{}, err
 	}
 	view.AllSnapshots(path, after, sizes, func(inode uint64, dir string, snapshots []fsm.SizedSnapshot) bool {
-		if add(dir, snapshots); size >= shortPage {
+		add(dir, snapshots)
+		if size >= shortPage {
 			response.Cursor = inode
 		}
 		return response.Cursor == 0

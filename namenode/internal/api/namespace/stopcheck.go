@@ -17,7 +17,8 @@ func (n *Namespace) checkStop(c *api.Request) (api.Reply, error) {
 	ids := func(name string) []string {
 		return strings.FieldsFunc(c.Query.Get(name), func(r rune) bool { return r == ',' })
 	}
-	stopping, down := ids(protocol.QueryNodes), ids(protocol.QueryDown)
+	stopping := ids(protocol.QueryNodes)
+	down := ids(protocol.QueryDown) // those that the caller has found unresponsive
 	if len(stopping) == 0 {
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "the query needs nodes, the IDs of the DataNodes that are to be stopped")
 	}
@@ -32,18 +33,20 @@ func (n *Namespace) checkStop(c *api.Request) (api.Reply, error) {
 			return api.Reply{}, dfs.Errorf(dfs.Invalid, "there is no DataNode %.80q", id)
 		}
 	}
-	missingWithout := func(ids []string) int64 {
+	missingWithout := func(absent []string) int64 {
 		view := repair.ViewOf(state)
 		for i := range view.Nodes {
 			node := &view.Nodes[i]
-			if id := string(node.ID); slices.Contains(ids, id) || node.Liveness == fsm.Suspect && !slices.Contains(stopping, id) {
+			id := string(node.ID)
+			otherSuspect := node.Liveness == fsm.Suspect && !slices.Contains(stopping, id)
+			if slices.Contains(absent, id) || otherSuspect {
 				node.Liveness = fsm.Down
 			}
 		}
 		return repair.Survey(view, 1, nil).Missing
 	}
 	unreadable := missingWithout(slices.Concat(down, stopping))
-	if unreadable > 0 {
+	if unreadable > 0 { // leave out the chunks that are unreadable already
 		unreadable -= missingWithout(down)
 	}
 	return api.OK(protocol.StopCheckReply{Unreadable: unreadable}), nil

@@ -17,6 +17,11 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan"
 )
 
+const (
+	newUpload     dfs.UploadID = 0     // for mayAllocate: the upload has not begun yet
+	nothingStored              = false // for place and placeAroundSlow: no DataNode holds a chunk of the upload yet
+)
+
 // createFile begins an upload.
 func (n *Namespace) createFile(c *api.Request) (api.Reply, error) {
 	var request protocol.CreateRequest
@@ -25,7 +30,7 @@ func (n *Namespace) createFile(c *api.Request) (api.Reply, error) {
 	}
 	n.applyChunkSize(&request)
 	command, err := beginCommand(c, &request)
-	if err := cmp.Or(err, n.checkLock(request.Conditions)); err != nil {
+	if err := cmp.Or(err, n.checkObjectLock(request.Conditions)); err != nil {
 		return api.Reply{}, err
 	}
 	fileSize, err := n.sizeToStore(c, command.Conditions.Target(command.Path))
@@ -37,20 +42,27 @@ func (n *Namespace) createFile(c *api.Request) (api.Reply, error) {
 	}
 	result, err, known := n.State.Remembered(c.RequestInfo(), command)
 	if !known { // not a retry whose result is remembered
-		if err = cmp.Or(n.mayBegin(c, command), n.mayAllocate(0, int(request.NumChunks))); err == nil {
-			command.Targets, err = n.place(c, plan.PlaceRequest{
-				Chunks: int(request.NumChunks), ChunkSize: spaceFor(&request, command.ChunkSize),
-				Replication: command.Replication, Exclude: request.Exclude, FileSize: fileSize,
-			}, request.Replication != nil, false)
+		if err := cmp.Or(n.mayBegin(c, command), n.mayAllocate(newUpload, int(request.NumChunks))); err != nil {
+			return api.Reply{}, err
 		}
+		explicit := request.Replication != nil
+		command.Targets, err = n.place(c, plan.PlaceRequest{
+			Chunks: int(request.NumChunks), ChunkSize: spaceFor(&request, command.ChunkSize),
+			Replication: command.Replication, Exclude: request.Exclude, FileSize: fileSize,
+		}, explicit, nothingStored)
 		if err != nil {
 			return api.Reply{}, err
 		}
-		// If the NameNode has no space, the put that follows would fail too. So skip handOut, and let Propose report
-		// that.
-		if request.Single && len(command.Targets) == 1 && n.State.CheckSpace() == nil {
-			if response, done, err := n.handOut(c, command); done {
-				return response, err
+		// A small file gets a reserved chunk ID instead of an upload. But if the NameNode has no space for its log, the
+		// PutFile that follows would fail, so Propose is left to report that now.
+		small := request.Single && len(command.Targets) == 1
+		if small && n.State.CheckSpace() == nil {
+			allocation, inStock, err := n.handOut(c, command)
+			if err != nil {
+				return api.Reply{}, err
+			}
+			if inStock {
+				return api.Created(allocation), nil
 			}
 		}
 		result, err = n.State.Propose(c.Context(), n.withReplication(command, request.Replication), c.RequestInfo())
@@ -61,7 +73,8 @@ func (n *Namespace) createFile(c *api.Request) (api.Reply, error) {
 	return n.allocation(c, result)
 }
 
-// sizeToStore returns how many bytes a new upload is certain to store, or 0.
+// sizeToStore returns the file size that the client announces for a new upload. It returns 0 if there is none, or if
+// compression or deduplication may make the upload store less.
 func (n *Namespace) sizeToStore(c *api.Request, target dfs.Path) (int64, error) {
 	text := c.Header.Get(protocol.HeaderFileSize)
 	if text == "" || target.IsZero() {
@@ -77,8 +90,9 @@ func (n *Namespace) sizeToStore(c *api.Request, target dfs.Path) (int64, error) 
 	return size, nil
 }
 
-// applyChunkSize gives the setting chunk-size to a file that may be large, and whose client has
-// chosen no size. That client has counted chunks of the default size, and needs fewer now.
+// applyChunkSize sets the chunk size of a request to the cluster's setting chunk-size, if the client has chosen none
+// and the file may have several chunks. The client has counted chunks of the default size, so NumChunks is scaled down.
+// An invalid NumChunks is left as it is, for beginCommand to reject.
 func (n *Namespace) applyChunkSize(request *protocol.CreateRequest) {
 	if request.ChunkSize != nil || request.Single || request.NumChunks == 1 {
 		return
@@ -119,7 +133,7 @@ func beginCommand(c *api.Request, request *protocol.CreateRequest) (*fsm.BeginUp
 	return command, checkCount(request.NumChunks, request.Exclude)
 }
 
-// orDefaults checks what a caller may leave to the cluster.
+// orDefaults returns the replication and the chunk size of a request after checking them. Nil stands for the default.
 func orDefaults(wanted *int, size *int64) (replication int, chunkSize int64, err error) {
 	replication, chunkSize = dfs.DefaultReplication, dfs.DefaultChunkSize
 	if wanted != nil {
@@ -146,10 +160,10 @@ func checkCount(count int64, exclude []dfs.NodeID) error {
 	return nil
 }
 
-// place chooses DataNodes for chunks. A replication that the caller asked for
-// by number must be one that the registered nodes can give; the default makes
-// do with fewer, and the missing replicas are made when there are more nodes.
-func (n *Namespace) place(c *api.Request, request plan.PlaceRequest, explicit, moving bool) (targets [][]fsm.NodeNum, err error) {
+// place chooses DataNodes for chunks. If the caller has named the replication (explicit), the cluster must have that
+// many DataNodes. The default replication makes do with fewer, and the missing replicas are made when there are more.
+// hasStored says that the upload has stored a chunk already.
+func (n *Namespace) place(c *api.Request, request plan.PlaceRequest, explicit, hasStored bool) (targets [][]fsm.NodeNum, err error) {
 	err = n.State.Confirmed(c.Context(), func() error {
 		l := n.Leading()
 		if l == nil {
@@ -157,10 +171,11 @@ func (n *Namespace) place(c *api.Request, request plan.PlaceRequest, explicit, m
 		}
 		if request.Chunks > 0 {
 			var failed error
-			targets, failed = n.placeAroundSlow(l, request, moving)
-			// A caller that excludes DataNodes asks again without that, which is quicker than to wait for others.
+			targets, failed = n.placeAroundSlow(l, request, hasStored)
+			// ErrNotReady is temporary, so the client may wait and retry. But a client that excludes DataNodes gets a
+			// final error: it then asks again without the exclusion, which is quicker than waiting.
 			if errors.Is(failed, plan.ErrNotReady) && len(request.Exclude) == 0 {
-				return failed // it is temporary
+				return failed
 			}
 			if failed != nil {
 				return member.Final{Err: n.namingTrash(c, failed)}
@@ -193,19 +208,22 @@ func (n *Namespace) allocation(c *api.Request, result fsm.Result) (api.Reply, er
 	return api.Created(response), nil
 }
 
-// describe says what is to be known of an upload, with all its chunks.
+// describe returns what a client needs to store the allocated chunks of an upload: its parameters, and the DataNodes
+// and access tokens of each chunk.
 func (n *Namespace) describe(c *api.Request, upload *fsm.Upload, nodes []fsm.Node) protocol.Allocation {
 	locate := newLocator(nodes)
 	response := protocol.Allocation{
 		Path: c.Shown(upload.Path), ChunkSize: upload.ChunkSize, Replication: upload.Replication,
-		MinReplicas: dfs.MinReplicas(n.durable(upload.Replication, upload)), ExpiresIn: max(1, int64(leader.UploadLife(n.Settings(), upload.Stored).Seconds())),
-		Chunks: make([]protocol.AllocatedChunk, 0, len(upload.Allocated)),
+		MinReplicas: dfs.MinReplicas(n.durable(upload.Replication, upload)),
+		ExpiresIn:   max(1, int64(leader.UploadLife(n.Settings(), upload.Stored).Seconds())),
+		Chunks:      make([]protocol.AllocatedChunk, 0, len(upload.Allocated)),
 	}
 	if !upload.Target.IsZero() {
 		response.Reduction = n.reductionAt(c, upload.Target)
 	}
 	for _, a := range upload.Allocated {
-		targets := c.AccessTokens.Targets(locate.targets(a.ID, a.Targets), accesstoken.Scope{Operation: accesstoken.Write, Chunk: a.ID, MaxSize: upload.ChunkSize})
+		scope := accesstoken.Scope{Operation: accesstoken.Write, Chunk: a.ID, MaxSize: upload.ChunkSize}
+		targets := c.AccessTokens.Targets(locate.targets(a.ID, a.Targets), scope)
 		response.Chunks = append(response.Chunks, protocol.AllocatedChunk{ID: a.ID, Targets: targets})
 	}
 	return response
@@ -246,20 +264,20 @@ func (n *Namespace) placeMore(c *api.Request, id dfs.UploadID, request *protocol
 	if err != nil {
 		return nil, err
 	}
+	const explicit = false // the number of DataNodes was checked when the upload began
 	return n.place(c, plan.PlaceRequest{
 		Chunks: int(request.NumChunks), ChunkSize: upload.ChunkSize,
 		Replication: upload.Replication, Exclude: request.Exclude,
-	}, false, upload.Stored)
+	}, explicit, upload.Stored)
 }
 
-// mayAllocate refuses at once what Apply would refuse: what nobody can have should
-// not cost a log entry.
+// mayAllocate checks the limits on allocated chunks ahead of Apply, so that a rejection costs no log entry.
 func (n *Namespace) mayAllocate(id dfs.UploadID, count int) (err error) {
 	n.State.Read(func(s *fsm.State) { err = s.MayAllocate(id, count) })
 	return err
 }
 
-// openUpload finds an upload of the caller, or makes sure that there is none.
+// openUpload finds an open upload of the caller. It reports an error only after confirming that the state is current.
 func (n *Namespace) openUpload(c *api.Request, id dfs.UploadID) (upload fsm.Upload, err error) {
 	err = n.State.Confirmed(c.Context(), func() (err error) {
 		upload, err = n.upload(c, id)
@@ -298,24 +316,29 @@ func (n *Namespace) commitUpload(c *api.Request) (api.Reply, error) {
 	return n.committed(c, result), nil
 }
 
-// committed builds the response to a commit. A repeated response says where the file is now, so the path is left out
-// unless the caller may add files there.
+// committed builds the response to a commit, and notes the file for the audit log. The result of a retry has the
+// file's present path, which may have changed since. So the path is left out unless the caller may add files there.
 func (n *Namespace) committed(c *api.Request, result fsm.Result) api.Reply {
-	c.RecordObject("", result.Version)
-	path, unreachable := dfs.ParsePath(result.Path) // fails if the result has no path
-	if unreachable == nil {
+	fileVersion := result.ID    // ID is the general-purpose number of a result: here, the version of the new file
+	s3Version := result.Version // the version ID of the object in a versioned bucket
+	c.RecordObject("", s3Version)
+	path, err := dfs.ParsePath(result.Path)
+	if err == nil {
 		c.Paths = append(c.Paths, path)
-	} else {
+	} else { // the result has no valid path
 		path = dfs.Root
 	}
-	if n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Authorize(dfs.RightAdd, path) }) != nil {
+	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Authorize(dfs.RightAdd, path) })
+	if err != nil {
 		result.Path = ""
 	}
-	return api.OK(protocol.CommitReply{Path: c.Shown(result.Path), Size: result.Size, Version: result.ID, VersionID: result.Version})
+	return api.OK(protocol.CommitReply{
+		Path: c.Shown(result.Path), Size: result.Size, Version: fileVersion, VersionID: s3Version,
+	})
 }
 
 func (n *Namespace) commit(c *api.Request, id dfs.UploadID, request *protocol.CommitRequest) (fsm.Result, error) {
-	if err := n.checkLock(request.Conditions); err != nil {
+	if err := n.checkObjectLock(request.Conditions); err != nil {
 		return fsm.Result{}, err
 	}
 	last, short, err := n.sealUpload(c, id, request)
@@ -324,10 +347,10 @@ func (n *Namespace) commit(c *api.Request, id dfs.UploadID, request *protocol.Co
 	}
 	result, err := n.State.Propose(c.Context(), last, c.RequestInfo())
 	if err == nil {
-		n.index(result.Path) // for deduplication
+		n.indexDigests(result.Path)
 	}
 	if short || len(request.Adopt) > 0 { // chunks adopted from another file may lack replicas too
-		n.unsettle() // has the leader scan for repairs
+		n.requestRepairScan()
 	}
 	return result, err
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// committing returns the upload that is to be committed and the nodes that the
-// commit names, or what is wrong with it as far as the state tells.
-func (n *Namespace) committing(c *api.Request, id dfs.UploadID, chunks []protocol.CommittedChunk) (upload fsm.Upload, nodes map[dfs.NodeID]fsm.Node, err error) {
+// checkCommit checks a commit against the state, without asking DataNodes. It returns the upload that is to be
+// committed, and the DataNodes that the chunks name.
+func (n *Namespace) checkCommit(c *api.Request, id dfs.UploadID, chunks []protocol.CommittedChunk) (upload fsm.Upload, nodes map[dfs.NodeID]fsm.Node, err error) {
 	err = n.State.Confirmed(c.Context(), func() (err error) {
 		upload, err = n.upload(c, id)
 		if err == nil {
@@ -34,7 +34,7 @@ func (n *Namespace) committing(c *api.Request, id dfs.UploadID, chunks []protoco
 // verify makes sure that enough of the named DataNodes hold the chunks of an upload, durably and
 // with the size and checksum that the commit says. Nodes that do not confirm are left out.
 func (n *Namespace) verify(ctx context.Context, replication int, nodes map[dfs.NodeID]fsm.Node, chunks []protocol.CommittedChunk) ([]fsm.StoredChunk, error) {
-	stored, fresh, at := splitShared(chunks)
+	stored, fresh, positions := splitShared(chunks)
 	if err := n.checkForms(fresh); err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func (n *Namespace) verify(ctx context.Context, replication int, nodes map[dfs.N
 	inventory := n.askNodes(ctx, nodes, fresh, needed)
 	for i := range fresh {
 		var err error
-		if stored[at[i]], err = inventory.confirm(&fresh[i], replication); err != nil {
+		if stored[positions[i]], err = inventory.confirm(&fresh[i], replication); err != nil {
 			return nil, err
 		}
 	}
@@ -52,17 +52,22 @@ func (n *Namespace) verify(ctx context.Context, replication int, nodes map[dfs.N
 	return stored, nil
 }
 
-// splitShared prepares stored, with one entry for each chunk and only its ID set. It also returns the chunks that
-// need verifying, as fresh, with their positions in at. A chunk that was claimed by deduplication, or that repeats an
-// earlier one, needs none, and is committed without DataNodes.
-func splitShared(chunks []protocol.CommittedChunk) (stored []fsm.StoredChunk, fresh []protocol.CommittedChunk, at []int) {
-	stored, seen := make([]fsm.StoredChunk, len(chunks)), make(map[dfs.ChunkID]bool, len(chunks))
+// splitShared separates the fresh chunks, which need verifying, from the shared ones, which are committed without
+// DataNodes. A chunk is shared if it was claimed by deduplication, or repeats an earlier chunk. The result stored has
+// an entry for every chunk, with only the ID set. The entry of fresh[i] is stored[positions[i]].
+func splitShared(chunks []protocol.CommittedChunk) (stored []fsm.StoredChunk, fresh []protocol.CommittedChunk, positions []int) {
+	stored = make([]fsm.StoredChunk, len(chunks))
+	seen := make(map[dfs.ChunkID]bool, len(chunks))
 	for i, chunk := range chunks {
-		if stored[i].ID = chunk.ID; chunk.Form != protocol.FormClaimed && !seen[chunk.ID] {
-			seen[chunk.ID], fresh, at = true, append(fresh, chunk), append(at, i)
+		stored[i].ID = chunk.ID
+		if chunk.Form == protocol.FormClaimed || seen[chunk.ID] {
+			continue
 		}
+		seen[chunk.ID] = true
+		fresh = append(fresh, chunk)
+		positions = append(positions, i)
 	}
-	return stored, fresh, at
+	return stored, fresh, positions
 }
 
 // lacksReplicas returns a test for a verified chunk with too few replicas. One without DataNodes is shared, and is
@@ -71,22 +76,24 @@ func lacksReplicas(replication int) func(fsm.StoredChunk) bool {
 	return func(c fsm.StoredChunk) bool { return len(c.Nodes) > 0 && len(c.Nodes) < replication }
 }
 
-// checkNamed finds what is wrong with a commit without asking anyone.
+// checkNamed checks that each chunk of a commit is one that the upload has allocated or claimed, and is well-formed.
 func checkNamed(upload *fsm.Upload, chunks []protocol.CommittedChunk, content func(dfs.ChunkID) dfs.Content) error {
 	claimed := slices.Sorted(slices.Values(upload.Claimed))
-	ours := make(map[dfs.ChunkID]bool, len(upload.Allocated)) // true once named
+	named := make(map[dfs.ChunkID]bool, len(upload.Allocated)) // for each allocated chunk, whether it has occurred yet
 	for _, a := range upload.Allocated {
-		ours[a.ID] = false
+		named[a.ID] = false
 	}
 	for i := range chunks {
 		chunk := &chunks[i]
-		if _, found := slices.BinarySearch(claimed, chunk.ID); found != (chunk.Form == protocol.FormClaimed) {
+		_, isClaimed := slices.BinarySearch(claimed, chunk.ID)
+		if isClaimed != (chunk.Form == protocol.FormClaimed) {
 			return dfs.Errorf(dfs.Invalid, "chunk %s must have the form %q if upload %s has claimed it, and only then", chunk.ID, protocol.FormClaimed, upload.ID)
-		} else if found {
+		}
+		if isClaimed {
 			continue // a claimed chunk is stored already (deduplication)
 		}
-		switch twice, known := ours[chunk.ID]; {
-		case !known:
+		switch twice, allocated := named[chunk.ID]; {
+		case !allocated:
 			return dfs.Errorf(dfs.Invalid, "chunk %s is not one of upload %s", chunk.ID, upload.ID)
 		case twice && content(chunk.ID).Digest.IsZero(): // only a chunk with a digest may repeat, by deduplication
 			return dfs.Errorf(dfs.Invalid, "chunk %s is named twice", chunk.ID)
@@ -94,7 +101,7 @@ func checkNamed(upload *fsm.Upload, chunks []protocol.CommittedChunk, content fu
 		if err := checkChunk(chunk, upload.ChunkSize); err != nil {
 			return err
 		}
-		ours[chunk.ID] = true
+		named[chunk.ID] = true
 	}
 	return nil
 }
@@ -116,7 +123,8 @@ func (n *Namespace) lookUp(nodes map[dfs.NodeID]fsm.Node, ids []dfs.NodeID) erro
 		if known {
 			continue
 		}
-		if n.State.Read(func(s *fsm.State) { node, known = s.Node(id) }); !known {
+		n.State.Read(func(s *fsm.State) { node, known = s.Node(id) })
+		if !known {
 			return dfs.Errorf(dfs.Invalid, "there is no DataNode %.80q", id)
 		}
 		nodes[id] = node
@@ -128,7 +136,7 @@ func (n *Namespace) lookUp(nodes map[dfs.NodeID]fsm.Node, ids []dfs.NodeID) erro
 type holdings struct {
 	nodes       map[dfs.NodeID]fsm.Node
 	held        map[dfs.NodeID]Holding
-	unreachable map[dfs.NodeID]error
+	unreachable map[dfs.NodeID]error // nil for a DataNode that has responded
 }
 
 // askNodes asks the DataNodes that the chunks name. Once each chunk i is confirmed by needed(i) nodes, it waits only
@@ -151,7 +159,8 @@ func (n *Namespace) askNodes(ctx context.Context, nodes map[dfs.NodeID]fsm.Node,
 		held Holding
 		err  error
 	}
-	began, responses := time.Now(), make(chan response, len(pending))
+	began := time.Now()
+	responses := make(chan response, len(pending))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for id, ids := range pending {
@@ -162,11 +171,12 @@ func (n *Namespace) askNodes(ctx context.Context, nodes map[dfs.NodeID]fsm.Node,
 		}()
 	}
 	var deadline <-chan time.Time // the end of the grace period; nil until that begins
-	for gaveUp := false; len(pending) > 0; {
+	gaveUp := false               // the grace period is over
+	for len(pending) > 0 {
 		select {
 		case <-deadline:
 			gaveUp = true
-			cancel()
+			cancel() // each pending wait now returns an error, which ends the loop
 		case r := <-responses:
 			delete(pending, r.from)
 			if gaveUp && r.err != nil {
@@ -174,7 +184,11 @@ func (n *Namespace) askNodes(ctx context.Context, nodes map[dfs.NodeID]fsm.Node,
 				n.slow.mark(r.from)
 			}
 			h.held[r.from], h.unreachable[r.from] = r.held, r.err
-			if deadline == nil && len(pending) > 0 && len(pending) <= len(h.held) && h.suffice(chunks, needed) {
+			if deadline != nil || len(pending) == 0 {
+				continue // the grace period has begun, or there is nobody to wait for
+			}
+			halfResponded := len(h.held) >= len(pending)
+			if halfResponded && h.suffice(chunks, needed) {
 				deadline = time.After(n.slow.grace(maps.Keys(pending), time.Since(began)))
 			}
 		}
@@ -216,7 +230,7 @@ func (h *holdings) confirm(chunk *protocol.CommittedChunk, replication int) (fsm
 		switch {
 		case slices.Contains(stored.Nodes, num):
 			return stored, dfs.Errorf(dfs.Invalid, "chunk %s names DataNode %s twice", chunk.ID, id)
-		case h.nodes[id].Service == fsm.Drained: // the chunk came late, and the operator was told that the node may go
+		case h.nodes[id].Service == fsm.Drained: // it got the chunk too late: the operator may switch it off now
 			denied = fmt.Errorf("DataNode %s is drained", id)
 		case h.unreachable[id] != nil:
 			unresponsive = dfs.Private(h.unreachable[id], fmt.Sprintf("DataNode %s does not respond about chunk %s", id, chunk.ID))
@@ -240,8 +254,8 @@ func (h *holdings) confirm(chunk *protocol.CommittedChunk, replication int) (fsm
 	return stored, dfs.Errorf(dfs.Invalid, "chunk %s names %d DataNodes and replication %d needs %d", chunk.ID, len(stored.Nodes), replication, needed)
 }
 
-// findHolders tells a caller whose commit stays refused where its chunks still are, so
-// that it can fetch them back and store them anew.
+// findHolders tells which DataNodes hold the chunks of an upload. A caller whose commit keeps being refused can then
+// fetch the chunks back, and store them anew.
 func (n *Namespace) findHolders(c *api.Request) (api.Reply, error) {
 	id, err := c.UploadID()
 	if err != nil {
@@ -251,7 +265,7 @@ func (n *Namespace) findHolders(c *api.Request) (api.Reply, error) {
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
 	}
-	_, nodes, err := n.committing(c, id, request.Chunks)
+	_, nodes, err := n.checkCommit(c, id, request.Chunks)
 	if err != nil {
 		return api.Reply{}, err
 	}

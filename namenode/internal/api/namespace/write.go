@@ -21,23 +21,31 @@ func linkCommand(p *parser, r *protocol.LinkRequest) fsm.Command {
 	return &fsm.Link{Source: p.target(r.FileRef), To: p.path(r.To)}
 }
 
+// writeCommand checks that the fields of a write fit together, and builds its command, still without the chunks.
 func writeCommand(c *api.Request, r *protocol.WriteRequest) (*fsm.Write, error) {
 	p := parser{request: c}
 	command := &fsm.Write{
-		Target: p.target(r.FileRef), Session: r.Session, Base: r.Base, Writer: r.Writer, If: r.If, Attributes: r.Attributes, Edits: r.Edits, Pool: r.Pool, Upload: r.Upload,
+		Target: p.target(r.FileRef), Session: r.Session, Base: r.Base, Writer: r.Writer, If: r.If,
+		Attributes: r.Attributes, Edits: r.Edits, Pool: r.Pool, Upload: r.Upload,
 	}
 	if r.Unfinished {
-		command.Unfinished, command.Late = new(fsm.Unfinished), (*fsm.Late)(r.Late)
+		command.Unfinished = new(fsm.Unfinished)
+		command.Late = (*fsm.Late)(r.Late)
 	} else if r.Late != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "only an unfinished write can have terms for being late")
 	}
-	if r.Finish && (r.Unfinished || len(r.Edits) > 0 || r.Pool != 0 || r.Upload != 0 || r.Attributes != "" || r.Before != nil) {
+	changesContent := len(r.Edits) > 0 || r.Pool != 0 || r.Upload != 0
+	changesAnything := changesContent || r.Attributes != "" || r.Before != nil
+	if r.Finish && (r.Unfinished || changesAnything) {
 		return nil, dfs.Errorf(dfs.Invalid, "a write that finishes a file changes nothing else; send the edits first")
 	}
 	if r.Source != nil {
 		command.Source = new(p.target(*r.Source))
 	}
-	if r.Pool != 0 && (r.Upload != 0 || len(r.Chunks) != 1) || r.Pool == 0 && r.Upload == 0 && len(r.Chunks) > 0 {
+	fromPool := r.Pool != 0 && r.Upload == 0 && len(r.Chunks) == 1
+	fromUpload := r.Pool == 0 && r.Upload != 0
+	noChunks := r.Pool == 0 && len(r.Chunks) == 0
+	if !fromPool && !fromUpload && !noChunks {
 		return nil, dfs.Errorf(dfs.Invalid, "a write brings one chunk with its pool, or chunks with their upload, or none")
 	}
 	return command, p.err
@@ -62,28 +70,36 @@ func (n *Namespace) write(c *api.Request) (api.Reply, error) {
 			return api.Reply{}, err
 		}
 	}
-	result, err := n.commitOnce(c, request.Upload, command, func() (fsm.Result, error) { return n.proposeWrite(c, command, &request, chunk) })
+	propose := func() (fsm.Result, error) { return n.proposeWrite(c, command, &request, chunk) }
+	result, err := n.commitOnce(c, request.Upload, command, propose)
 	if err != nil {
 		return api.Reply{}, chunk.rejection(err)
 	}
-	// For a write, result.More means that the file was not at version Base: another writer has changed it.
+	// For a write, result.ID is the file's new version, and result.More means that the file was not at version Base:
+	// another writer has changed it.
 	reply := protocol.WriteReply{Size: result.Size, Version: result.ID, Foreign: result.More}
-	_ = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error { // the write has happened, whatever became of the file since
+	// Add the file's present state. Errors are ignored: the write has happened, whatever became of the file since.
+	_ = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		completeForMount(c, v, s, &request, command.Target, &reply)
 		reply.AwaitsFinish = request.Unfinished && v.WithListeners(n.Webhooks.Listened).AwaitsFinish(command.Target)
 		entry, err := v.Entry(command.Target)
-		if entry.Path = c.Shown(entry.Path); err == nil {
+		if err == nil {
+			entry.Path = c.Shown(entry.Path)
 			reply.Entry = new(entryOf(entry))
 		}
 		return err
 	})
-	if e := reply.Entry; e != nil && slices.ContainsFunc(command.Chunks, func(s fsm.StoredChunk) bool { return len(s.Nodes) < e.Replication }) {
-		n.unsettle() // scan for repairs: the file's replication may have been raised meanwhile
+	if reply.Entry != nil { // the file's replication may have been raised since the chunks were stored
+		short := func(s fsm.StoredChunk) bool { return len(s.Nodes) < reply.Entry.Replication }
+		if slices.ContainsFunc(command.Chunks, short) {
+			n.requestRepairScan()
+		}
 	}
 	return api.OK(reply), nil
 }
 
-// finishSave spares the log entry where it would have no effect, as for most files.
+// finishSave marks a file as whole after unfinished writes. It proposes the command only if the file awaits that. For
+// most files it would have no effect, and the log entry is spared.
 func (n *Namespace) finishSave(c *api.Request, command *fsm.FinishSave) error {
 	if err := n.State.ReadIndex(c.Context()); err != nil {
 		return err
@@ -111,7 +127,8 @@ func preallocatedOfWrite(c *api.Request, request *protocol.WriteRequest) (*preal
 	return newPreallocated(c, request.Pool, request.Claim, chunk, replication, dfs.MaxChunkSize), nil
 }
 
-// proposeWrite gives the command its payload: the chunk, unless that is nil, or those of its upload.
+// proposeWrite verifies the chunks of a write, adds them to the command, and proposes it. The parameter chunk is nil
+// unless the write brings a preallocated chunk.
 func (n *Namespace) proposeWrite(c *api.Request, command *fsm.Write, request *protocol.WriteRequest, chunk *preallocated) (fsm.Result, error) {
 	mayLackReplicas := command.Source != nil // the source may have a lower replication
 	switch {
@@ -120,29 +137,33 @@ func (n *Namespace) proposeWrite(c *api.Request, command *fsm.Write, request *pr
 		if chunk.err != nil {
 			return fsm.Result{}, chunk.err
 		}
+		// Have Apply reject a chunk of more than a block where the policy wants compression or deduplication. The
+		// client then opens an upload, and learns of the policy.
 		if chunk.named.Size > dfs.BlockSize {
-			if r := orZero(n.reductionAt(c, command.Path)); r.Compress || r.Dedup {
-				// Apply rejects a chunk without DataNodes.
-				chunk.stored.Nodes = nil // the client then opens an upload, and learns of the policy
+			if policy := orZero(n.reductionAt(c, command.Path)); policy.Compress || policy.Dedup {
+				chunk.stored.Nodes = nil // Apply rejects a chunk without DataNodes
 			}
 		}
 		command.Chunks = []fsm.StoredChunk{chunk.stored}
 	case request.Upload != 0:
-		chunks := append([]protocol.CommittedChunk{}, request.Chunks...) // a write may leave the field out
+		// A write may leave the chunks out, but sealUpload rejects a nil list.
+		chunks := append([]protocol.CommittedChunk{}, request.Chunks...)
 		last, short, err := n.sealUpload(c, request.Upload, &protocol.CommitRequest{Chunks: chunks})
 		if err != nil {
 			return fsm.Result{}, err
 		}
 		command.Position, command.Chunks = last.Position, last.Chunks
-		mayLackReplicas = mayLackReplicas || short
+		if short {
+			mayLackReplicas = true
+		}
 	}
 	result, err := n.proposeAfter(c, request.Before, command)
 	n.repairIfShort(chunk)
 	if mayLackReplicas {
-		n.unsettle()
+		n.requestRepairScan()
 	}
 	if err == nil && request.Upload != 0 {
-		n.index(command.Path.String()) // for deduplication
+		n.indexDigests(command.Path.String())
 	}
 	return result, err
 }
