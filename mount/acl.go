@@ -40,17 +40,20 @@ func chmod(entry client.Entry, mode uint32) map[string]string {
 	return permissions(mode, aclOf(entry, xattrAccessACL))
 }
 
-// setACL replaces an ACL, or removes it for nil.
+// setACL replaces the access or the default ACL of a node. A nil acl removes it.
 func (fs *fileSystem) setACL(in *fuse.InHeader, xattr string, acl dfs.PosixACL) fuse.Status {
 	f := fs.nodes.FileOf(fs.nodes.Get(in.NodeId))
-	acl = fs.ids.storedACL(acl, aclOf(fs.nodes.Info(f.Node).Entry, xattr))
-	// cp and mv set every mode this way. As a chmod it can go with the commit of the file.
-	if info := fs.nodes.Info(f.Node); aclOf(info.Entry, xattr) == nil {
+	old := aclOf(fs.nodes.Info(f.Node).Entry, xattr)
+	acl = fs.ids.storedACL(acl, old)
+	if old == nil {
 		if acl == nil {
 			return fuse.OK
 		}
+		// cp and mv set every mode through an ACL that holds only the mode. Treat that as a chmod, which can be
+		// stored with the commit of the file.
 		if xattr == xattrAccessACL && !acl.Extended() {
-			request := fuse.SetAttrInCommon{InHeader: *in, Valid: fuse.FATTR_MODE, Mode: modeWithACL(fs.attrOf(fs.nodes.Get(in.NodeId)), acl, in.Caller)}
+			mode := modeWithACL(fs.attrOf(f.Node), acl, in.Caller)
+			request := fuse.SetAttrInCommon{InHeader: *in, Valid: fuse.FATTR_MODE, Mode: mode}
 			return fs.SetAttr(nil, &fuse.SetAttrIn{SetAttrInCommon: request}, new(fuse.AttrOut))
 		}
 	}
@@ -61,6 +64,7 @@ func (fs *fileSystem) setACL(in *fuse.InHeader, xattr string, acl dfs.PosixACL) 
 		defer f.Give()
 		switch {
 		case xattr == xattrAccessACL:
+			// The old ACL is removed first, and then permissions sets the new one if it holds more than the mode.
 			mode := modeWithACL(fs.attrOf(f.Node), acl, in.Caller)
 			return fs.setAttributes(ctx, f, permissions(mode, acl), dfs.AttrAccessACL)
 		case acl == nil:
@@ -70,7 +74,7 @@ func (fs *fileSystem) setACL(in *fuse.InHeader, xattr string, acl dfs.PosixACL) 
 	})
 }
 
-// modeWithACL returns the mode of a file after a caller has given it an access ACL, or nil.
+// modeWithACL returns the mode of a file after a caller has set its access ACL. A nil acl leaves the mode as it is.
 func modeWithACL(attr fuse.Attr, acl dfs.PosixACL, by fuse.Caller) uint32 {
 	if acl == nil {
 		return attr.Mode

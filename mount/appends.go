@@ -10,10 +10,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// An append goes to the end of the file in the cluster, wherever the kernel takes that end to be. So it should
-// bypass the kernel's pages, which would hold it at the wrong offset, and which split it: if its first page is not
-// cached, the bytes up to the end of that page come in a request of their own. A commit between the two
-// requests lets another machine append in the middle of the write.
+// An append goes to the end of the file in the cluster, even if the kernel knows another size. So an append should
+// bypass the page cache, for two reasons. The cache would hold the bytes at the wrong offset. And the cache splits a
+// write: if its first page is not cached, the bytes up to the end of that page come in a request of their own. A
+// commit between the two requests lets another machine append in the middle of the write.
 
 const (
 	// restWait is how long the timer of commits waits for the rest of an append. If the writer gets no
@@ -33,16 +33,19 @@ func (fs *fileSystem) writesDirectly(flags uint32) bool {
 	return flags&syscall.O_APPEND != 0 && flags&syscall.O_ACCMODE == syscall.O_WRONLY
 }
 
-// recordAppend tells whether an append may be one part of a write that the kernel has split, and so must not be
-// committed by itself. A first part begins inside a page and ends exactly at the end of that page. The next append
-// within restWait counts as the rest. The caller holds the file's lock.
-func (h *handle) recordAppend(w *pendingWrite) (part bool) {
-	start, follows := w.Offset%pageSize, time.Since(h.splitAt) < restWait
-	h.splitAt = time.Time{}
-	if !h.Direct && start != 0 && start+int64(len(w.Data)) == pageSize {
+// recordAppend updates splitAt, and tells whether an append may be one part of a write that the kernel has split, and
+// so must not be committed by itself. A first part begins inside a page and ends exactly at the end of that page. The
+// next append within restWait counts as the rest. The caller holds the file's lock.
+func (h *handle) recordAppend(w *pendingWrite) (isPart bool) {
+	isRest := time.Since(h.splitAt) < restWait
+	offsetInPage := w.Offset % pageSize
+	fillsUpPage := offsetInPage != 0 && offsetInPage+int64(len(w.Data)) == pageSize
+	if fillsUpPage && !h.Direct {
 		h.splitAt = time.Now()
+		return true
 	}
-	return follows || !h.splitAt.IsZero()
+	h.splitAt = time.Time{}
+	return isRest
 }
 
 // commitBetweenAppends is the periodic commit. It waits while only the first part of a split append has arrived.

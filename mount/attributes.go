@@ -28,20 +28,21 @@ const modeBits = 0o7777
 // inodeOf returns st_ino. A file in a snapshot has the inode of its origin, and cp and diff would take the two for
 // one file. So a hash of the snapshot's name is mixed in.
 func inodeOf(entry client.Entry) uint64 {
-	return entry.Inode ^ uint64(crc32.ChecksumIEEE([]byte(inodes.SnapshotOf(entry.Path))))<<31
+	hash := crc32.ChecksumIEEE([]byte(inodes.SnapshotOf(entry.Path))) // 0 outside snapshots
+	return entry.Inode ^ uint64(hash)<<31
 }
 
-// number parses a numeric attribute, and returns otherwise if it is missing or malformed.
-func number(entry client.Entry, name string, base int, otherwise uint32) uint32 {
+// numericAttribute parses an attribute, and returns fallback if it is missing or malformed.
+func numericAttribute(entry client.Entry, name string, base int, fallback uint32) uint32 {
 	text, _ := entry.Attributes.Get(name)
-	return parseNumber(text, base, otherwise)
+	return parseNumber(text, base, fallback)
 }
 
-func parseNumber(text string, base int, otherwise uint32) uint32 {
+func parseNumber(text string, base int, fallback uint32) uint32 {
 	if n, err := strconv.ParseUint(text, base, 32); err == nil {
 		return uint32(n)
 	}
-	return otherwise
+	return fallback
 }
 
 func targetOf(link client.Entry) string { return posix.UnescapeTarget(link.Target(), link.Attributes) }
@@ -102,7 +103,8 @@ func fileMode(mode uint32) os.FileMode { return dfs.ParseMode(octal(mode)) }
 
 // firstAttributes returns the attributes of a file, directory or link that is about to be created under a name.
 func (fs *fileSystem) firstAttributes(at name, owner fuse.Owner, what newNode) (client.Attributes, error) {
-	dir, kind := fs.nodes.Info(at.Dir), what.mode&syscall.S_IFMT
+	dir := fs.nodes.Info(at.Dir)
+	kind := what.mode & syscall.S_IFMT
 	owner = fs.ids.stored(owner)
 	if above := fs.nodes.View(at.Dir); shownMode(above)&syscall.S_ISGID != 0 {
 		owner.Gid = fs.storedOwner(above).Gid
@@ -112,7 +114,8 @@ func (fs *fileSystem) firstAttributes(at name, owner fuse.Owner, what newNode) (
 	}
 	all := map[string]string{dfs.AttrUID: decimal(owner.Uid), dfs.AttrGID: decimal(owner.Gid)}
 	if kind != syscall.S_IFLNK {
-		maps.Copy(all, dfs.FirstPermissions(kind == syscall.S_IFDIR, fileMode(what.mode), fileMode(what.umask), aclOf(dir.Entry, xattrDefaultACL)))
+		isDir, defaultACL := kind == syscall.S_IFDIR, aclOf(dir.Entry, xattrDefaultACL)
+		maps.Copy(all, dfs.FirstPermissions(isDir, fileMode(what.mode), fileMode(what.umask), defaultACL))
 	}
 	if attribute, value := posix.LongName(at.Name); attribute != "" {
 		all[attribute] = value
@@ -122,7 +125,8 @@ func (fs *fileSystem) firstAttributes(at name, owner fuse.Owner, what newNode) (
 	}
 	for special, bits := range inodes.SpecialTypes {
 		if bits == kind {
-			all[dfs.AttrNode] = dfs.Node{Type: special, Major: unix.Major(uint64(what.device)), Minor: unix.Minor(uint64(what.device))}.String()
+			device := uint64(what.device)
+			all[dfs.AttrNode] = dfs.Node{Type: special, Major: unix.Major(device), Minor: unix.Minor(device)}.String()
 		}
 	}
 	return client.NewAttributes(all)
@@ -144,8 +148,8 @@ func (fs *fileSystem) catchUp(n *node) inodes.View {
 	return v
 }
 
-// hideHoles has st_blocks count the holes that a mapping may have filled, or cp and tar would skip them. The caller
-// must not hold the file's lock.
+// hideHoles returns a view without holes if the file may be mapped. A store through a mapping may have filled a hole
+// unseen, and cp and tar skip what st_blocks shows as holes. The caller must not hold the file's lock.
 func (fs *fileSystem) hideHoles(n *node, v inodes.View) inodes.View {
 	if v.Holes == 0 || !fs.nodes.IsOpen(n) {
 		return v
@@ -154,16 +158,16 @@ func (fs *fileSystem) hideHoles(n *node, v inodes.View) inodes.View {
 	if len(f.mappers()) == 0 {
 		return v
 	}
-	v.Valid = 0 // a mapping can begin at any time
+	v.Valid = 0 // a mapping can begin at any time, so the kernel must not cache st_blocks
 	if fs.mayBeMappedByAny(f) {
 		v.Holes = 0
 	}
 	return v
 }
 
-// tellEntry fills in the kernel's entry for a node. The kernel may cache the name for the duration valid, but only
+// fillEntry fills in the kernel's entry for a node. The kernel may cache the name for the duration valid, but only
 // if the node is a directory: see paths.go.
-func (fs *fileSystem) tellEntry(n *node, valid time.Duration, out *fuse.EntryOut) {
+func (fs *fileSystem) fillEntry(n *node, valid time.Duration, out *fuse.EntryOut) {
 	v := fs.hideHoles(n, fs.catchUp(n))
 	out.NodeId, out.Attr = n.ID, fs.attrIn(v)
 	out.Generation = uint64(fs.generation)
@@ -188,14 +192,16 @@ func (fs *fileSystem) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.A
 	return fuse.OK
 }
 
-// revalidate brings the node of a request up to date. What the cluster does not find any more stays as it was.
+// revalidate refreshes the node of a request if its attributes have expired. If the cluster no longer finds the node,
+// that is no error, and the node keeps its last attributes.
 func (fs *fileSystem) revalidate(in *fuse.InHeader) fuse.Status {
 	n := fs.nodes.Get(in.NodeId)
-	if fs.nodes.Due(n, 0) {
-		status := fs.status(fs.await(in, func(ctx context.Context) error { return fs.restat(ctx, n) }))
-		if !status.Ok() && status != fuse.Status(syscall.ESTALE) {
-			return status
-		}
+	if !fs.nodes.Due(n, 0) {
+		return fuse.OK
+	}
+	err := fs.await(in, func(ctx context.Context) error { return fs.restat(ctx, n) })
+	if status := fs.status(err); status != fuse.Status(syscall.ESTALE) {
+		return status
 	}
 	return fuse.OK
 }
@@ -208,23 +214,25 @@ func (fs *fileSystem) restat(ctx context.Context, n *node) error {
 	if n.ID == inodes.RootID && errors.Is(err, client.ErrConflict) {
 		info, err = fs.requests.Stat(ctx, dfs.Ref{Name: at.Path})
 	}
-	switch {
-	case err == nil && fs.nodes.Refresh(n, info, requestedAt):
+	if err == nil && fs.nodes.Refresh(n, info, requestedAt) {
 		return nil
-	// It is gone, or another inode has its place.
-	case err == nil || missing(err) || errors.Is(err, client.ErrConflict) || err == syscall.ESTALE:
-		if n.ID != inodes.RootID {
-			fs.nodes.NotFound(n)
-		}
-		return fs.nodes.Failed(n, syscall.ESTALE)
 	}
-	return err
+	replaced := err == nil // Refresh has refused the response, which describes another inode
+	gone := missing(err) || errors.Is(err, client.ErrConflict) || err == syscall.ESTALE
+	if !replaced && !gone {
+		return err
+	}
+	if n.ID != inodes.RootID { // the root is asked for again, since a new directory may take its path
+		fs.nodes.NotFound(n)
+	}
+	return fs.nodes.Failed(n, syscall.ESTALE)
 }
 
 // SetAttr implements fuse.RawFileSystem. If the size differs from the one that it knows, the kernel
 // drops its pages by itself.
 func (fs *fileSystem) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
-	f, request := fs.nodes.FileOf(fs.nodes.Get(in.NodeId)), *in
+	f := fs.nodes.FileOf(fs.nodes.Get(in.NodeId))
+	request := *in // a copy, because the work under WithLock may outlast the memory of the request
 	defer func() {
 		v := fs.hideHoles(f.Node, fs.nodes.View(f.Node))
 		out.Attr = fs.attrIn(v)
@@ -236,12 +244,14 @@ func (fs *fileSystem) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.A
 		}
 		return f.WithLock(ctx, func() error { return fs.setAttr(ctx, f, t, &request) })
 	}
-	if in.Valid&(fuse.FATTR_SIZE|fuse.FATTR_FH) == fuse.FATTR_SIZE { // only truncate(2) is known to have a path
-		return fs.serveChange(&in.InHeader, fs.nodes.LastName(f.Node), set)
+	// A new size without a handle is truncate(2), the only one of these calls that is known to have used a path.
+	if in.Valid&(fuse.FATTR_SIZE|fuse.FATTR_FH) == fuse.FATTR_SIZE {
+		return fs.serveTry(&in.InHeader, fs.nodes.LastName(f.Node), set)
 	}
 	return fs.serve(&in.InHeader, func(ctx context.Context) error { return set(ctx, try{}) })
 }
 
+// setAttr applies a SETATTR request: first the size, then the other attributes. The caller holds the file's lock.
 func (fs *fileSystem) setAttr(ctx context.Context, f *file, t try, in *fuse.SetAttrIn) error {
 	info := fs.nodes.Info(f.Node)
 	set := fs.changesOf(in, fs.nodes.View(f.Node))
@@ -260,12 +270,13 @@ func (fs *fileSystem) setAttr(ctx context.Context, f *file, t try, in *fuse.SetA
 	}
 	// An empty request is chown(-1, -1), or comes before a write that drops set-ID bits.
 	empty := in.Valid&^(fuse.FATTR_FH|fuse.FATTR_LOCKOWNER|fuse.FATTR_CTIME) == 0
-	if plain := withoutSetID(attr, in.Caller); plain != attr.Mode && (empty || in.Valid&fuse.FATTR_KILL_SUIDGID != 0) {
-		maps.Copy(set, chmod(info.Entry, plain))
+	dropsSetID := empty || in.Valid&fuse.FATTR_KILL_SUIDGID != 0
+	if mode := withoutSetID(attr, in.Caller); dropsSetID && mode != attr.Mode {
+		maps.Copy(set, chmod(info.Entry, mode))
 	}
 	if resized {
 		var err error
-		if id, open := in.GetFh(); !open {
+		if id, hasHandle := in.GetFh(); !hasHandle {
 			err = fs.resize(ctx, f, t, int64(size))
 		} else if h := fs.handles.get(id); h != nil {
 			err = h.truncate(ctx, h.Handle, int64(size))
@@ -274,7 +285,7 @@ func (fs *fileSystem) setAttr(ctx context.Context, f *file, t try, in *fuse.SetA
 			return err
 		}
 	}
-	if len(set) == 0 && resized {
+	if len(set) == 0 && resized { // without a truncation, even an empty change is sent, to update the ctime
 		return nil
 	}
 	if deferred, err := f.DeferAttributes(set); deferred || err != nil {
@@ -283,17 +294,19 @@ func (fs *fileSystem) setAttr(ctx context.Context, f *file, t try, in *fuse.SetA
 	return fs.setAttributes(ctx, f, set)
 }
 
-func (fs *fileSystem) changesOf(in *fuse.SetAttrIn, of inodes.View) map[string]string {
+// changesOf returns the attributes to store for a SETATTR request on a node with the view v. It leaves out the size.
+func (fs *fileSystem) changesOf(in *fuse.SetAttrIn, v inodes.View) map[string]string {
 	set := make(map[string]string)
 	if mode, ok := in.GetMode(); ok {
-		set = chmod(of.Entry, mode)
+		set = chmod(v.Entry, mode)
 	}
 	if uid, ok := in.GetUID(); ok {
 		set[dfs.AttrUID] = decimal(fs.ids.swapUser(uid))
 	}
 	if gid, ok := in.GetGID(); ok {
-		stored := fs.storedOwner(of).Gid
-		if fs.ids.shownGroup(stored) != gid { // several groups may show as one
+		// Several stored groups may show as one. Keep the present group if it already shows as gid.
+		stored := fs.storedOwner(v).Gid
+		if fs.ids.shownGroup(stored) != gid {
 			stored = fs.ids.storedGroup(gid)
 		}
 		set[dfs.AttrGID] = decimal(stored)
@@ -323,7 +336,8 @@ func keepATime(set map[string]string, info inodes.Inode) {
 // caller holds the file's lock.
 func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string]string, remove ...string) error {
 	n := f.Node
-	at, info, requestedAt := fs.nodes.LocationOf(n), fs.nodes.Info(n), time.Now()
+	at, info := fs.nodes.LocationOf(n), fs.nodes.Info(n)
+	requestedAt := time.Now()
 	if at.InSnapshot() {
 		return syscall.EROFS
 	}
@@ -337,7 +351,8 @@ func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string
 	}
 	var result inodes.Touched
 	// A deleted file that nothing pins is known only to this mount, so the change stays local.
-	if !info.Deleted || f.State() != openfile.Closed || fs.orphans.has(n) {
+	localOnly := info.Deleted && f.State() == openfile.Closed && !fs.orphans.has(n)
+	if !localOnly {
 		result, err = fs.cluster.SetAttributes(ctx, at, checked, remove)
 	}
 	if errors.Is(err, client.ErrTooLarge) {

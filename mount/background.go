@@ -15,11 +15,11 @@ import (
 
 const (
 	defaultRound    = 250 * time.Millisecond // the period of the background tasks; see every
-	defaultMaxNodes = 1 << 17                // beyond which prune has the kernel forget nodes
+	defaultMaxNodes = 1 << 17                // with more nodes, prune has the kernel forget some
 	appendInterval  = 750 * time.Millisecond // plus one round, this commits an append within a second
-	restRounds      = 40                     // after which the memory of a file that nobody reads is freed
-	ownerRounds     = 40                     // after which the directories above the root are asked for their owners again
-	maxTending      = 64                     // files that are committed or refreshed at once
+	freeIdleRounds  = 40                     // every so many rounds, the read-ahead memory of idle files is freed
+	ownerRounds     = 40                     // every so many rounds, the owners above the root are fetched again
+	maxMaintained   = 64                     // files that are committed or refreshed at once
 )
 
 // background starts what no request of the kernel asks for. Each task has a goroutine, so that none
@@ -38,15 +38,15 @@ func (fs *fileSystem) background() {
 		fs.session.unpinIdle(fs.ctx)
 	})
 	fs.every(func(int) { fs.session.Term() }) // Term notices when the machine has slept
-	slots := make(chan struct{}, maxTending)
-	fs.every(func(round int) { fs.tend(slots, round%restRounds == 0) })
+	slots := make(chan struct{}, maxMaintained)
+	fs.every(func(round int) { fs.maintainFiles(slots, round%freeIdleRounds == 0) })
 	fs.every(func(int) { fs.prune() })
 	if fs.config.InheritOwner {
 		fs.every(func(round int) {
 			if round%ownerRounds != 0 {
 				return
 			}
-			if above, err := fs.ownershipAbove(fs.ctx, fs.nodes.Info(fs.nodes.Root()).Path); err == nil { // else the last stays
+			if above, err := fs.ownershipAbove(fs.ctx, fs.rootInfo().Path); err == nil { // else the old owners stay
 				fs.nodes.SetAboveRoot(above)
 			}
 		})
@@ -83,13 +83,13 @@ func (fs *fileSystem) pinReaders(openFor time.Duration) {
 	var refs []dfs.Ref
 	for _, n := range fs.nodes.OpenNodes() {
 		at := fs.nodes.LocationOf(n)
-		requested, _ := fs.session.state(at.Inode)
+		requested, _ := fs.session.pinState(at.Inode)
 		age, _, _ := fs.nodes.Ages(n)
 		if requested || age < openFor || at.InSnapshot() {
 			continue
 		}
 		// Done is deferred until the pin request has returned, so that no unpin request can overtake it.
-		if fs.session.Use(fs.ctx, at.Inode) == nil {
+		if err := fs.session.Use(fs.ctx, at.Inode); err == nil {
 			defer fs.session.Done(at.Inode)
 			refs = append(refs, at.Ref)
 		}
@@ -102,38 +102,42 @@ func (fs *fileSystem) pinReaders(openFor time.Duration) {
 	}
 }
 
-// tend does the periodic work on open files. For each file it retries a refused commit, commits changes that have
-// waited long enough, or fetches what other machines have written. slots bounds how many files are worked on at
-// once. With rest, it also frees idle read-ahead memory.
-func (fs *fileSystem) tend(slots chan struct{}, rest bool) {
+// maintainFiles does the periodic work on open files. For each file it retries a refused commit, commits changes that
+// have waited long enough, or fetches what other machines have written. Then it drops outdated pages. slots bounds
+// how many files are worked on at once. With freeIdle, it also frees idle read-ahead memory.
+func (fs *fileSystem) maintainFiles(slots chan struct{}, freeIdle bool) {
 	for _, n := range fs.nodes.OpenNodes() {
 		f := fs.nodes.FileOf(n)
 		if f.TryTake() {
 			f.Follow()
-			if rest {
+			if freeIdle {
 				f.Rest()
 			}
 			f.Give()
 		}
-		retries, refreshes := f.RetryDue(), fs.nodes.Due(n, fs.config.round)
-		commits := f.State() == openfile.Dirty && fs.commitDue(n)
-		// Skip a file that needs nothing, or that an earlier round is still working on.
-		if !commits && !retries && !refreshes && fs.nodes.View(n).Outdated == 0 || !f.tending.CompareAndSwap(false, true) {
+		retryDue := f.RetryDue()
+		refreshDue := fs.nodes.Due(n, fs.config.round)
+		commitDue := f.State() == openfile.Dirty && fs.commitDue(n)
+		due := retryDue || refreshDue || commitDue
+		if !due && fs.nodes.View(n).Outdated == 0 {
+			continue
+		}
+		if !f.maintaining.CompareAndSwap(false, true) { // an earlier round is still working on the file
 			continue
 		}
 		slots <- struct{}{}
 		fs.running.Go(func() {
 			defer func() { <-slots }()
-			defer f.tending.Store(false)
+			defer f.maintaining.Store(false)
 			switch {
-			case retries:
+			case retryDue:
 				if f.Take(fs.ctx) == nil {
 					f.Retry()
 					f.Give()
 				}
-			case commits:
-				_ = f.commitBetweenAppends(fs.ctx) // a loss is recorded
-			case refreshes:
+			case commitDue:
+				_ = f.commitBetweenAppends(fs.ctx) // the file records a failure itself
+			case refreshDue:
 				_ = fs.restat(fs.ctx, n) // the next round tries again
 			}
 			fs.catchUp(n)
@@ -146,15 +150,19 @@ func (fs *fileSystem) tend(slots chan struct{}, rest bool) {
 func (fs *fileSystem) commitDue(n *node) bool {
 	_, waited, appends := fs.nodes.Ages(n)
 	interval := fs.config.CommitInterval
-	return waited > 0 && (appends && waited >= appendInterval || interval > 0 && waited >= interval-fs.config.round)
+	appendDue := appends && waited >= appendInterval
+	intervalDue := interval > 0 && waited >= interval-fs.config.round
+	return waited > 0 && (appendDue || intervalDue)
 }
 
-// prune bounds the memory of the mount. The kernel forgets nodes by itself only when it lacks memory.
+// prune has the kernel forget surplus nodes, to bound the memory of the mount. The kernel forgets nodes by itself only
+// when it lacks memory.
 func (fs *fileSystem) prune() {
 	const perNotice = 1024
-	prunes := fs.kernel.KernelSettings().SupportsNotify(fuse.NOTIFY_PRUNE) && !fs.config.noPrune
-	// Older kernels can only be told that a name is invalid, and then unmount what lies on it, in all containers.
-	covered := sync.OnceValue(fs.mounted.coveredNames)
+	canPrune := fs.kernel.KernelSettings().SupportsNotify(fuse.NOTIFY_PRUNE) && !fs.config.noPrune
+	// A kernel without NOTIFY_PRUNE can only be told that a name is invalid. It then unmounts whatever is mounted on
+	// that name, in all containers. So names that may be mount points are left alone.
+	mountPoints := sync.OnceValue(fs.mounted.coveredNames)
 	picked, count := fs.nodes.Surplus(fs.config.maxNodes)
 	if fs.config.counted != nil {
 		fs.config.counted.Store(int64(count))
@@ -162,9 +170,9 @@ func (fs *fileSystem) prune() {
 	for batch := range slices.Chunk(picked, perNotice) {
 		var ids []uint64
 		for _, s := range batch {
-			if prunes {
+			if canPrune {
 				ids = append(ids, s.ID)
-			} else if !s.Directory && !covered()[s.Name] { // a directory may be somebody's working directory
+			} else if !s.Directory && !mountPoints()[s.Name] { // a directory may be somebody's working directory
 				_ = fs.kernel.EntryNotify(s.Dir, s.Name) // it may be forgotten already
 			}
 		}

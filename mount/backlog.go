@@ -9,9 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
-// A program cannot be killed while the kernel writes back its mapped pages, and the kernel forgets those pages after
-// an error. So that wait must be short and must not fail, also when a commit holds the file's lock through an
-// outage. The pages therefore pass through a backlog, which has three states:
+// While the kernel waits for the mount to accept a program's mapped pages, the program cannot be killed. And if the
+// mount fails the write, the kernel forgets the pages. So such a write must be short and must not fail, even when a
+// commit holds the file's lock through an outage. The pages therefore pass through a backlog, which has three states:
 //
 //   - empty;
 //   - waiting: the kernel waits until the write buffer has each write;
@@ -28,7 +28,7 @@ const maxBacklog = 128 << 20
 type mappedWrite struct {
 	pendingWrite
 	through *handle
-	err     error // of the write buffer; the file's lock guards it
+	err     error // the write buffer's result; the file's lock guards it
 }
 
 // backlog is the mapped writes of one file that its write buffer has yet to take, oldest first. It does not need the
@@ -62,7 +62,9 @@ func (b *backlog) removeOldest() {
 	defer b.mu.Unlock()
 	b.writes[0] = nil
 	b.writes = b.writes[1:]
-	b.overdue = b.overdue && len(b.writes) > 0
+	if len(b.writes) == 0 {
+		b.overdue = false
+	}
 }
 
 func (b *backlog) setOverdue() {
@@ -86,15 +88,18 @@ func (b *backlog) isWaiting() bool {
 // writeMapped accepts mapped pages that the kernel writes back. It takes ownership of data.
 func (fs *fileSystem) writeMapped(h *handle, offset int64, data []byte) error {
 	h.everMapped.Store(true)
-	done := h.refills.request(pagesOf(offset, len(data))) // the kernel holds these pages until the response; see refills.go
+	done := h.refills.hold(pagesOf(offset, len(data))) // the kernel holds these pages until the response
 	defer done()
-	h.refills.overlay(offset, data) // now, since the write under way may end before these pages get the lock
+	// The pages may lack a write(2) that is under way (see refills.go). Copy its bytes in now, since that write may end
+	// before the pages get the file's lock.
+	h.refills.overlay(offset, data)
 	w := &mappedWrite{Data: data, Offset: offset, Mapped: true, Forced: true, Since: *h.cleanAt.Load(), through: h}
 	fits := fs.backlogged.Add(int64(len(data))) <= maxBacklog
 	if overdue := h.backlog.add(w); overdue && fits {
 		return nil
 	}
-	fs.barrier.enter() // only now that the barrier finds the write in the backlog
+	// Count the request as received only after add, or the barrier could pass without seeing the write in the backlog.
+	fs.barrier.enter()
 	defer fs.barrier.leave()
 	ctx := fs.ctx
 	if fits { // else the kernel waits without a timeout
@@ -117,7 +122,7 @@ func (fs *fileSystem) writeMapped(h *handle, offset int64, data []byte) error {
 // writeBacklog empties the backlog of a file into its write buffer. The caller holds the file's lock.
 func (fs *fileSystem) writeBacklog(f *file) {
 	for w := f.backlog.oldest(); w != nil; w = f.backlog.oldest() {
-		f.refills.overlay(w.Offset, w.Data)
+		f.refills.overlay(w.Offset, w.Data) // again, for a write(2) or a hole that has begun while w waited
 		_, w.err = fs.write(fs.ctx, w.through, &w.pendingWrite)
 		if w.err != nil { // the kernel may have been told of a success
 			f.LoseWrite(&w.Write, w.err)

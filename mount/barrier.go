@@ -20,16 +20,19 @@ import (
 // mount is serving that many requests, no WRITE is still on its way. The count misses a page that the kernel keeps
 // back while another thread closes, syncs or truncates the file.
 //
-// An fsync through the mount point would wait for that page too. But a process that is killed during a call to its own
-// mount cannot exit, rename and link hold the lock that fsync needs, and a deleted file or a detached mount has no path.
+// An fsync through the mount point would wait even for that page, but the mount cannot use one. A process that is
+// killed during a call to its own mount cannot exit; rename and link hold the lock that fsync needs; and a deleted
+// file or a detached mount has no path.
 
 const (
-	minorOfLinux616 = 44 // of the FUSE protocol
+	minorOfLinux616 = 44 // the minor version of the FUSE protocol in Linux 6.16
 
-	barrierRounds = 40 // of await; with the pauses about a second
-	barrierPolls  = 20 // of a round
+	// await works in rounds. In each it holds back all responses, so that busy programs send no further requests, and
+	// polls the kernel's count. It then pauses to let the responses out. All rounds take about a second.
+	barrierRounds = 40
+	barrierPolls  = 20 // in one round
 	barrierPoll   = 100 * time.Microsecond
-	barrierPause  = 20 * time.Millisecond // between rounds, for the responses that were held
+	barrierPause  = 20 * time.Millisecond
 )
 
 // connection is the directory of a mount in fusectl.
@@ -43,8 +46,8 @@ type barrier struct {
 	connection connection
 	log        hclog.Logger
 
-	entered, left atomic.Int64 // requests begun and ended; one that is not counted only prolongs the wait
-	responses     sync.RWMutex // locked to hold them, so that busy programs send no further requests
+	entered, left atomic.Int64 // requests begun and ended; a request that is not counted only prolongs the wait
+	responses     sync.RWMutex // write-locked during a round, to hold back responses
 }
 
 // open opens the mount's directory in fusectl, which has the kernel's count. Call it before the first request.
@@ -61,7 +64,8 @@ func (b *barrier) open(m mounted, log hclog.Logger) {
 	b.connection, b.log = dir, log
 }
 
-// openInFusectl is for root in a container. Its mount is attached nowhere.
+// openInFusectl opens a directory in a private mount of fusectl, which is attached nowhere. It serves root in a
+// container, where fusectl is not mounted.
 func openInFusectl(name string) (*os.Root, error) {
 	config, err := unix.Fsopen("fusectl", unix.FSOPEN_CLOEXEC)
 	if err != nil {
@@ -112,6 +116,7 @@ func (b *barrier) await(pages *backlog) {
 	b.log.Debug("the mount is too busy to know that it has all mapped pages")
 }
 
+// clearsWhileHeld is one round of await: it holds back responses, and polls isClear.
 func (b *barrier) clearsWhileHeld(pages *backlog) bool {
 	b.responses.Lock()
 	defer b.responses.Unlock()
@@ -133,10 +138,12 @@ func (b *barrier) isClear(pages *backlog) bool {
 		b.log.Debug("the kernel's count of requests cannot be read", "error", err)
 		return true
 	}
-	return entered-b.left.Load() >= unanswered && !pages.isWaiting()
+	serving := entered - b.left.Load()
+	return serving >= unanswered && !pages.isWaiting()
 }
 
-// unanswered opens the file each time, since it allows neither lseek nor pread.
+// unanswered returns the kernel's count of unanswered requests. It opens the file of that count each time, since the
+// file allows neither lseek nor pread.
 func (b *barrier) unanswered() (int64, error) {
 	text, err := b.connection.ReadFile("waiting")
 	if err != nil {

@@ -32,8 +32,8 @@ func reportBusy(to busyness, handles *registry[handle]) (stop func()) {
 	}
 }
 
-// watchUse polls the handles, and reports each change between busy and idle. It begins as idle unless a file is open
-// for writing, since the stop of a service unit does not wait five seconds for a mount that was replaced.
+// watchUse polls the handles, and reports each change between busy and idle. Uses from before its start do not count,
+// so that stopping the service unit of a replaced mount does not wait for busyAfterUse.
 func watchUse(ctx context.Context, to busyness, handles *registry[handle]) {
 	writable := func(h *handle) bool { return h.Writable }
 	earlierUses, _ := handles.usage(writable)

@@ -35,7 +35,8 @@ func (fs *fileSystem) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
 	if h == nil {
 		return
 	}
-	id := in.Fh
+	id := in.Fh // a copy, because the release may outlast the memory of the request
+
 	if committed := h.LateClose(); committed != nil { // a background commit holds the file's lock
 		fs.running.Go(func() {
 			<-committed
@@ -43,7 +44,8 @@ func (fs *fileSystem) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
 		})
 		return
 	}
-	_ = fs.await(&in.InHeader, func(ctx context.Context) error { return fs.release(ctx, id, h) }) // it goes on after a timeout
+	// The kernel takes no result, and after a timeout the release goes on in the background.
+	_ = fs.await(&in.InHeader, func(ctx context.Context) error { return fs.release(ctx, id, h) })
 }
 
 func (fs *fileSystem) release(ctx context.Context, id uint64, h *handle) error {
@@ -63,7 +65,7 @@ func (fs *fileSystem) Fsync(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	}
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
 		err := h.WithLock(ctx, func() error { return h.Sync(h.Handle) })
-		if ctx.Err() == nil {
+		if ctx.Err() == nil { // a loss is reported only once, so do not spend it on a request that was given up
 			err = cmp.Or(err, fs.takeLoss(h.Node))
 		}
 		return cmp.Or(err, fs.cluster.Drain(ctx))
@@ -80,7 +82,7 @@ func (fs *fileSystem) takeLoss(n *node) error {
 func (fs *fileSystem) FsyncDir(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
 		switch {
-		case in.NodeId != inodes.RootID:
+		case in.NodeId != inodes.RootID: // store the queued operations, and report losses in this directory
 			return fs.settle(ctx, fs.nodes.Get(in.NodeId), openfile.Linked)
 		case programOf(in.Pid) == "sync": // sync(1) hears of losses separately from other programs
 			return fs.files.Sync(ctx, openfile.SyncCommand)
@@ -89,9 +91,9 @@ func (fs *fileSystem) FsyncDir(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status 
 	})
 }
 
-// settle prepares a node, which may be nil or closed, for getting another name. It stores the delegations' queued
-// operations and the node's changes, and fails if the node has lost changes. The caller must not hold the file's
-// lock.
+// settle stores the delegations' queued operations and the changes of a node, and fails if the node has lost changes.
+// It precedes a link or a rename of the node; how says which. The node may be nil or closed. The caller must not hold
+// the file's lock.
 func (fs *fileSystem) settle(ctx context.Context, n *node, how openfile.Naming) error {
 	if err := fs.cluster.Drain(ctx); err != nil || n == nil {
 		return err
@@ -109,11 +111,11 @@ func (fs *fileSystem) settle(ctx context.Context, n *node, how openfile.Naming) 
 	return fs.takeLoss(n)
 }
 
-// finish is the last work of a mount that the kernel has let go of.
+// finish commits what is left and returns the delegations, after the kernel has let go of the mount.
 func (fs *fileSystem) finish(ctx context.Context) error {
 	err := fs.files.Finish(ctx)
-	_, suspended := fs.cluster.Suspend(ctx) // returns all delegations, and is never resumed
-	return errors.Join(err, suspended)
+	_, suspendErr := fs.cluster.Suspend(ctx) // never resumed
+	return errors.Join(err, suspendErr)
 }
 
 // end shuts the mount down. It calls store to commit what it can before the timeout, cancels all work of the mount,
@@ -125,16 +127,20 @@ func (fs *fileSystem) end(store func(context.Context) error) error {
 		fs.cancel()
 	}
 	err = errors.Join(err, fs.files.Losses.Unreported())
+	// abandon saves the changes of a file locally, and releases the file's lock, which its caller has taken.
 	abandon := func(f *file) {
 		fs.writeBacklog(f)
 		err = errors.Join(err, f.Abandon())
 		f.Give()
 	}
-	var busy []*file                                    // whose lock a commit still holds
-	_ = fs.await(nil, func(ctx context.Context) error { // the chunks that were sent ahead can be read back only now
-		context.AfterFunc(ctx, fs.cancel)
+	// First save files before cancelling the mount, because the chunks that were uploaded ahead of a commit can be read
+	// back only until then. A file whose lock a commit holds has to wait for the cancellation.
+	var busy []*file
+	_ = fs.await(nil, func(ctx context.Context) error {
+		context.AfterFunc(ctx, fs.cancel) // at a timeout, this ends the reading back
 		for _, n := range fs.nodes.OpenNodes() {
-			if f := fs.nodes.FileOf(n); f.LateClose() == nil && f.Take(ctx) == nil {
+			f := fs.nodes.FileOf(n)
+			if f.LateClose() == nil && f.Take(ctx) == nil {
 				abandon(f)
 			} else {
 				busy = append(busy, f)

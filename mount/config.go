@@ -15,17 +15,19 @@ type Config struct {
 	NoExec      bool          // refuse to run programs
 	AllowOther  bool          // let other local users in, as far as modes allow
 	AttrTimeout time.Duration // how long the changes of others may stay unseen
-	SpoolDir    string        // for changes until their commit, and for lost ones; "" means os.TempDir, and durableDir for the lost
-	SpoolSize   int64         // bytes in there at most; 0 means DefaultSpoolSize
-	Logger      hclog.Logger  // is told why a program got an error; nil logs nothing
+	// SpoolDir keeps changes until their commit, and the changes that could not be stored. If it is "", the former go
+	// to os.TempDir, and the latter to a directory that survives a reboot.
+	SpoolDir  string
+	SpoolSize int64        // the most bytes in SpoolDir; 0 means DefaultSpoolSize
+	Logger    hclog.Logger // is told why a program got an error; nil logs nothing
 
 	// CommitInterval is how long changes of a file that stays open wait for their commit; 0 means
 	// DefaultCommitInterval, and a negative one until close or fsync.
 	CommitInterval time.Duration
 	// A mount holds delegations of subtrees that nobody else changes, and looks up, lists and opens files there
-	// without asking the cluster. Every change is still committed when its call returns. It takes none with
-	// NoDelegations, if AttrTimeout is 0, or while the leader writes an audit log.
-	// With Delegations it takes them in all these cases.
+	// without asking the cluster. Every change is still committed when its call returns. By default the mount takes
+	// delegations unless AttrTimeout is 0 or the leader writes an audit log. NoDelegations turns them off.
+	// Delegations turns them on in every case.
 	Delegations, NoDelegations bool
 	// Writeback implies Delegations. In a subtree that nobody else uses, it also queues changes of names and
 	// attributes, and lets close return before a small new file is stored. See docs/connect/mount.md for what can be lost.
@@ -36,12 +38,13 @@ type Config struct {
 	// AllowDevices and AllowSetID lift nodev and nosuid, which only root may do. Whoever can write to
 	// the mounted directory, through any client, can then become root on this machine.
 	AllowDevices, AllowSetID bool
-	// InheritOwner shows what has no owner or group, such as an upload, with those of the nearest directory above
-	// it that has them. Without it, that belongs to whoever has mounted. A set-group-ID directory also gives
-	// its group the rights of the owner. What was shown is stored at a chmod, a chown, or a move to another directory.
+	// InheritOwner shows a file without an owner or a group, such as an upload, with those of the nearest directory
+	// above it that has them. A set-group-ID directory also gives its group the owner's rights to such a file. The
+	// inherited values are stored at a chmod, a chown, or a move to another directory. Without InheritOwner, such a
+	// file belongs to the user who has mounted.
 	InheritOwner bool
-	// Replace puts the mount in the place of one that is at Dir, with no moment between. That one serves its open
-	// files, and then ends. It needs root and Linux 6.5. It fails with client.ErrConflict if a program has more than
+	// Replace atomically puts the mount in the place of an old mount at Dir. The old mount serves its open files, and
+	// then ends. Replace needs root and Linux 6.5. It fails with client.ErrConflict if a program has more than
 	// plain open files in the old mount, such as a lock or its working directory.
 	Replace bool
 	// Stop, unless nil, is closed after the context of Serve has ended, to end a mount that is still in use. The mount
@@ -58,8 +61,10 @@ type Config struct {
 	// own mount cannot exit until umount -f.
 	Standalone bool
 
-	savedDir   string        // takes the lost changes
-	round      time.Duration // of the background tasks; 0 means defaultRound
+	savedDir string // where changes that could not be stored are saved; prepare sets it
+
+	// Only tests set the remaining fields.
+	round      time.Duration // the period of the background tasks; 0 means defaultRound
 	sessionTTL time.Duration // 0 means defaultSessionTTL
 	queueDelay time.Duration // see delegation.Config, also for askAfter, delegationTime and spaceWait
 	askAfter   int

@@ -22,7 +22,7 @@ import (
 // buffers hold the bytes of writes, which may outlast their requests.
 var buffers = sync.Pool{New: func() any { return new([maxRequest]byte) }}
 
-// pendingWrite is a copy of a request to write, which it may outlast.
+// pendingWrite is a copy of a write request, since the write may go on after the request has been answered.
 type pendingWrite struct {
 	openfile.Write
 	dropsSetID bool // the write must clear the set-user-ID and set-group-ID bits
@@ -45,7 +45,8 @@ func (fs *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (u
 	if in.WriteFlags&fuse.WRITE_CACHE != 0 { // the kernel writes back mapped pages
 		return uint32(len(data)), fs.status(fs.writeMapped(h, offset, bytes.Clone(data)))
 	}
-	appends, cached := in.Flags&syscall.O_APPEND != 0, !h.Direct && in.Flags&syscall.O_DIRECT == 0
+	appends := in.Flags&syscall.O_APPEND != 0
+	cached := !h.Direct && in.Flags&syscall.O_DIRECT == 0 // the write has passed through the page cache
 	// Until the response, a read may refill a dropped page without this write: see refills.go.
 	defer h.refills.reset()
 	if !appends {
@@ -55,27 +56,34 @@ func (fs *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (u
 	// So a write to pages that may be mapped is forced into the write buffer. A synchronous write is not, since it
 	// would fail anyway with the fsync that the kernel sends after it.
 	mustNotFail := func() bool {
-		return cached && in.Flags&syscall.O_DSYNC == 0 && offset/pageSize*pageSize < fs.nodes.Info(h.Node).Size && fs.mayBeMappedByAny(h.file)
+		if !cached || in.Flags&syscall.O_DSYNC != 0 {
+			return false
+		}
+		pageStart := offset / pageSize * pageSize
+		return pageStart < fs.nodes.Info(h.Node).Size && fs.mayBeMappedByAny(h.file)
 	}
 	var n int
 	status := fs.serve(&in.InHeader, func(ctx context.Context) (err error) {
+		// mustNotFail reads /proc, so it is asked only if the write is likely to be rejected, or has been.
 		forced := h.State() == openfile.Held && mustNotFail() // Held: the cluster refuses the file's commits for now
 		n, err = fs.submit(ctx, h, in, data, forced)
-		if n == 0 && err != nil && !forced && ctx.Err() == nil && mustNotFail() {
-			n, err = fs.submit(ctx, h, in, data, true)
+		rejected := n == 0 && err != nil && ctx.Err() == nil
+		if rejected && !forced && mustNotFail() {
+			forced = true
+			n, err = fs.submit(ctx, h, in, data, forced)
 		}
 		if n == 0 {
 			return err
 		}
 		if !appends {
-			_ = fs.dropRefills(ctx, h.file, pagesOf(offset, n)) // the drop goes on, and the write is accepted
+			_ = fs.dropRefills(ctx, h.file, pagesOf(offset, n)) // after a timeout the drop goes on in the background
 		}
 		return nil
 	})
 	if n < len(data) && cached {
 		fs.dropFailed(h.file, offset+int64(n), len(data)-n)
 	}
-	// The kernel is about to move the end of the file over a page that lacks these bytes.
+	// After a direct append the kernel raises the size. A cached last page would then show zeros for the new bytes.
 	if appends && status.Ok() && h.Direct {
 		fs.dropPages(h.Node)
 	}
@@ -89,14 +97,15 @@ func (fs *fileSystem) submit(ctx context.Context, h *handle, in *fuse.WriteIn, d
 	w := &pendingWrite{by: in.Caller, dropsSetID: in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0,
 		Data: append(buffer[:0], data...), Offset: int64(in.Offset), Forced: forced,
 		Appends: in.Flags&syscall.O_APPEND != 0, Synchronous: in.Flags&syscall.O_DSYNC != 0}
-	buffered := !w.Synchronous
+	buffered := !w.Synchronous // read now, since fs.write may clear the field concurrently
 	var n int
 	var failure error
 	err := h.WithLock(ctx, func() error {
 		defer buffers.Put(buffer)
 		defer w.ended.Store(true)
 		n, failure = fs.write(ctx, h, w)
-		if w.responded.Swap(true) && failure != nil {
+		acknowledged := w.responded.Swap(true) // submit has already told the program of a success
+		if acknowledged && failure != nil {
 			h.LoseWrite(&w.Write, failure)
 		}
 		return failure
@@ -104,20 +113,22 @@ func (fs *fileSystem) submit(ctx context.Context, h *handle, in *fuse.WriteIn, d
 	if err != openfile.ErrLeftRunning {
 		return n, err
 	}
-	if !w.decided.Swap(true) {
+	// The request has been given up, and the function above is still running.
+	if begun := w.decided.Swap(true); !begun { // fs.write is going to drop the bytes
 		return 0, err
 	}
 	h.overdue.Store(w) // reads take the file's lock until w has ended
-	switch {
-	case !buffered:
-		return 0, err // its result is not known
-	case w.responded.Swap(true): // it has just finished
+	if !buffered {
+		return 0, err // a synchronous write must not be acknowledged before its commit
+	}
+	if finished := w.responded.Swap(true); finished {
 		return n, failure
 	}
 	return len(data), nil // the write buffer waits for the cluster, and is going to have the bytes
 }
 
-// write returns how many bytes the write buffer has taken. The caller holds the file's lock.
+// write puts a write into the write buffer, and returns how many bytes were taken. It first drops the file's
+// capabilities and set-ID bits, as a write must. The caller holds the file's lock.
 func (fs *fileSystem) write(ctx context.Context, h *handle, w *pendingWrite) (int, error) {
 	if fs.stopped.Load() && !w.Mapped {
 		return 0, syscall.ENOTCONN // as after the end of the process
@@ -125,7 +136,8 @@ func (fs *fileSystem) write(ctx context.Context, h *handle, w *pendingWrite) (in
 	if err := h.Admit(h.Handle, &w.Write); err != nil {
 		return 0, err
 	}
-	if w.Mapped && h.openedEmpty && h.Size() == 0 { // the truncation has overtaken the page
+	truncated := h.openedEmpty && h.Size() == 0
+	if w.Mapped && truncated { // discard a page from before the O_TRUNC; see truncateAtOpen
 		return len(w.Data), nil
 	}
 	if err := fs.dropCapabilities(fs.ctx, h.file); err != nil {
@@ -136,23 +148,25 @@ func (fs *fileSystem) write(ctx context.Context, h *handle, w *pendingWrite) (in
 			return 0, err
 		}
 	}
-	if w.decided.Swap(true) {
+	if givenUp := w.decided.Swap(true); givenUp {
 		return 0, openfile.ErrLeftRunning
 	}
 	if w.Mapped || !h.Direct {
 		fs.nodes.Caching(h.Node)
 	}
-	if w.Appends && h.recordAppend(w) { // the kernel follows the last part with an fsync
+	// Do not commit a part of a split append by itself. The kernel follows the last part with an fsync.
+	if w.Appends && h.recordAppend(w) {
 		w.Synchronous = false
 	}
 	n, err := h.Write(ctx, h.Handle, &w.Write)
 	if n > 0 {
-		h.Shown, h.openedEmpty = max(h.Shown, w.Offset+int64(n)), false
+		h.Shown = max(h.Shown, w.Offset+int64(n))
+		h.openedEmpty = false
 	}
 	return n, err
 }
 
-// Fallocate implements fuse.RawFileSystem. It reserves nothing.
+// Fallocate implements fuse.RawFileSystem. It grows the file or makes a hole, but reserves no space.
 func (fs *fileSystem) Fallocate(_ <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
 	const holes = unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_ZERO_RANGE
 	offset, length, mode := int64(in.Offset), int64(in.Length), in.Mode
@@ -163,22 +177,29 @@ func (fs *fileSystem) Fallocate(_ <-chan struct{}, in *fuse.FallocateIn) fuse.St
 	if h == nil {
 		return fuse.EBADF
 	}
-	punches, made := mode&holes != 0, h.refills.beginHole(offset, length)
+	grows, punches := mode&unix.FALLOC_FL_KEEP_SIZE == 0, mode&holes != 0
+	holeMade := h.refills.beginHole(offset, length)
 	defer h.refills.reset()
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
 		err := h.WithLock(ctx, func() error {
-			err := h.Allocate(ctx, h.Handle, offset, length, mode&unix.FALLOC_FL_KEEP_SIZE == 0, punches)
-			made.Store(punches && err == nil)
+			err := h.Allocate(ctx, h.Handle, offset, length, grows, punches)
+			holeMade.Store(punches && err == nil)
 			return err
 		})
-		// The kernel makes the hole in its pages only after the response, and writes them back until then.
-		if err == nil && punches && h.collect(ctx, fs, pagesOf(offset, int(length))) == nil && h.backlog.oldest() != nil {
-			_ = h.WithLock(ctx, func() error { // the hole is stored in any case
+		if err != nil || !punches {
+			return err
+		}
+		// The kernel zeroes the hole in its pages only after the response, so its dirty pages still have the old bytes.
+		// Take those pages in now, while refills.overlay applies the hole to them. The hole is stored already, so a
+		// failure here is not reported.
+		err = h.collect(ctx, fs, pagesOf(offset, int(length)))
+		if err == nil && h.backlog.oldest() != nil {
+			_ = h.WithLock(ctx, func() error {
 				fs.writeBacklog(h.file)
 				return nil
 			})
 		}
-		return err
+		return nil
 	})
 }
 
@@ -194,7 +215,8 @@ func (fs *fileSystem) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.Lseek
 		switch {
 		case offset < 0:
 			err = io.EOF
-		case mapped || h.State() == openfile.Held: // the kernel may have dirty pages where the write buffer has holes, and refused appends have no place yet
+		case mapped || h.State() == openfile.Held:
+			// The holes are not known: dirty mapped pages may fill them, and refused appends have no offset yet.
 			found, err = seekWithoutHoles(offset, whence, writeBuffer.Size())
 		case whence == unix.SEEK_DATA:
 			found, err = writeBuffer.SeekData(offset)
@@ -234,13 +256,15 @@ func (fs *fileSystem) CopyFileRange(_ <-chan struct{}, in *fuse.CopyFileRangeIn)
 	source, target := fs.handles.get(in.FhIn), fs.handles.get(in.FhOut)
 	// One call copies less than 2 GiB, in whole multiples of maxRequest.
 	from, to, length := int64(in.OffIn), int64(in.OffOut), int64(min(in.Len, math.MaxInt32&^(maxRequest-1)))
-	switch {
-	case source == nil || target == nil:
+	if source == nil || target == nil {
 		return 0, fuse.EBADF
-	case min(length, fs.nodes.Info(source.Node).Size-from) < minClone || inodes.SnapshotOf(fs.nodes.Info(source.Node).Path) != "":
+	}
+	info := fs.nodes.Info(source.Node)
+	tooShort := min(length, info.Size-from) < minClone
+	if tooShort || inodes.SnapshotOf(info.Path) != "" {
 		return 0, fuse.Status(syscall.EOPNOTSUPP)
 	}
-	first, second := source.file, target.file
+	first, second := source.file, target.file // in the order in which they are locked
 	if first.Node.ID > second.Node.ID {
 		first, second = second, first
 	}
@@ -269,7 +293,7 @@ func (fs *fileSystem) CopyFileRange(_ <-chan struct{}, in *fuse.CopyFileRangeIn)
 }
 
 // dropPages has the kernel forget the pages and the size of a node, if they are outdated. The caller must not hold
-// the file's lock, and the kernel holds no page for its request.
+// the file's lock, nor be serving a request for which the kernel has locked a page of the file.
 func (fs *fileSystem) dropPages(n *node) { fs.dropPagesOf(n, fs.nodes.View(n)) }
 
 func (fs *fileSystem) dropPagesOf(n *node, v inodes.View) {
@@ -281,4 +305,7 @@ func (fs *fileSystem) dropPagesOf(n *node, v inodes.View) {
 }
 
 // dropAttributes has the kernel ask for the attributes of a node again. It never waits.
-func (fs *fileSystem) dropAttributes(id uint64) { _ = fs.kernel.InodeNotify(id, -1, 0) }
+func (fs *fileSystem) dropAttributes(id uint64) {
+	const noPages = -1 // as the offset
+	_ = fs.kernel.InodeNotify(id, noPages, 0)
+}

@@ -17,23 +17,25 @@ import (
 
 // takesDelegations tells whether the mount asks the cluster for delegations; see Config.Delegations.
 func (c *Config) takesDelegations() bool {
-	return c.Delegations || c.Writeback || !c.NoDelegations && c.AttrTimeout > 0
+	byDefault := !c.NoDelegations && c.AttrTimeout > 0
+	return c.Delegations || c.Writeback || byDefault
 }
 
 // newDelegator returns the delegator, through which the mount's requests about names and attributes go.
 func newDelegator(fs *fileSystem) *delegation.Delegator {
 	c, requests := &fs.config, fs.requests
-	if !c.Delegations && !c.Writeback {
+	if !c.Delegations && !c.Writeback { // unless they were asked for, take no delegations while there is an audit log
 		requests = requests.UnlessAudited()
 	}
-	return delegation.New(fs.ctx, grantor{byInode{fs.requests}, requests, fs.c}, holder{fs}, delegation.Config{
+	cluster := grantor{Namespace: byInode{fs.requests}, requests: requests, c: fs.c}
+	return delegation.New(fs.ctx, cluster, holder{fs}, delegation.Config{
 		Log: fs.log, Go: fs.running.Go, Clock: leaseClock(fs.ctx), Outages: &fs.outages,
 		Off: !c.takesDelegations(), Writeback: c.Writeback,
 		AskAfter: c.askAfter, QueueDelay: c.queueDelay, DelegationTime: c.delegationTime, SpaceWait: c.spaceWait,
 	})
 }
 
-// bootTime also counts while the machine is suspended.
+// bootTime returns the time since the boot, including the time for which the machine was suspended.
 func bootTime() time.Duration {
 	var now unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) // every Linux that Go supports has it

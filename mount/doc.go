@@ -37,7 +37,7 @@
 // Commits and unlocks have no timeout: they hold the file's lock until the cluster responds.
 //
 // Locks are taken in this order: a file's lock (those of two files in the order of their node IDs) or listing.mu,
-// session.calls, the mutex of the delegator, and then the mutex of one other part. No mutex of a part is held during
-// a request to the cluster. Nobody holds a file's lock while the kernel is told to drop pages of a file in use,
+// session.leaseLock, the mutex of the delegator, and then the mutex of one other part. No mutex of a part is held
+// during a request to the cluster. Nobody holds a file's lock while the kernel is told to drop pages of a file in use,
 // because the kernel then waits for the reads of those pages.
 package mount

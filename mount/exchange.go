@@ -31,7 +31,8 @@ func (fs *fileSystem) exchange(ctx context.Context, t try, a, b name) error {
 		return err
 	})
 	if err != nil {
-		return fs.failedIn(ctx, a.Dir, fs.failedIn(ctx, b.Dir, err))
+		err = fs.failedIn(ctx, b.Dir, err) // the error may be about either directory
+		return fs.failedIn(ctx, a.Dir, err)
 	}
 	fs.nodes.Touched(result, requestedAt, a.Dir, b.Dir)
 	fs.nodes.Exchanged(a, b, result)

@@ -21,7 +21,7 @@ const (
 // that one, so the cluster refuses it with client.ErrFenced.
 func (s *session) open(ctx context.Context, config *Config) error {
 	if !config.Exclusive {
-		if s.Renew(ctx) != 0 {
+		if token := s.Renew(ctx); token != 0 { // this first call takes the lease
 			s.Renew(ctx) // the first commit needs the time of the cluster, which comes with a renewal
 		}
 		return nil
@@ -31,7 +31,7 @@ func (s *session) open(ctx context.Context, config *Config) error {
 		requestedAt := time.Now()
 		held, err := s.requests.NewExclusiveSession(ctx, config.Root, s.ttl, s.label)
 		if err == nil {
-			s.set(held.Token, requestedAt)
+			s.setToken(held.Token, requestedAt)
 			s.Renew(ctx) // for the time of the cluster, as above
 			return nil
 		}

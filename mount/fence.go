@@ -29,11 +29,11 @@ func (fs *fileSystem) awaitFence() {
 	}
 }
 
-// calls returns what answers the kernel.
-func (fs *fileSystem) calls() fuse.RawFileSystem { return &fence{fs.uploads, fs.fenced} }
+// handler returns what answers the kernel: the fence, around the uploader, around the file system.
+func (fs *fileSystem) handler() fuse.RawFileSystem { return &fence{fs.uploads, fs.fenced} }
 
-// fence fails the requests of a fenced mount that would be answered from memory or by reading. It is the cluster
-// that refuses changes. Closing and unmounting go on working.
+// fence fails those requests of a fenced mount that the mount would answer from memory or by reading. Other changes
+// need no check here, since the cluster refuses them. Closing and unmounting go on working.
 type fence struct {
 	fuse.RawFileSystem
 	fenced <-chan struct{}

@@ -22,18 +22,18 @@ type (
 // file is an openfile.File with what concerns the kernel's pages.
 type file struct {
 	*openfile.File[file]
-	tending    atomic.Bool                  // fileSystem.tend is working on it
-	everMapped atomic.Bool                  // the kernel has written back a mapped page since it was opened
-	inherited  atomic.Bool                  // a process has filled pages through a mappable handle that another has opened
-	collected  atomic.Bool                  // its pages were dropped since then, to have them written back
-	overdue    atomic.Pointer[pendingWrite] // the last write that outlasted its request; may be nil
-	cleanAt    atomic.Pointer[time.Time]    // the kernel has no mapped page that was changed before; not nil while it has handles
-	refills    refills
-	backlog    backlog
+	maintaining atomic.Bool                  // a goroutine of maintainFiles is working on the file
+	everMapped  atomic.Bool                  // the kernel has written back a mapped page since the file was opened
+	inherited   atomic.Bool                  // a child of an opener may map the file; see recordFiller
+	collected   atomic.Bool                  // collect has dropped pages since the file was opened
+	overdue     atomic.Pointer[pendingWrite] // the last write that outlasted its request; may be nil
+	cleanAt     atomic.Pointer[time.Time]    // no dirty mapped page is older; not nil while the file has handles
+	refills     refills
+	backlog     backlog
 
 	// The file's lock guards these.
-	splitAt     time.Time // of the last append, if that may be the first part of a write; else zero
-	openedEmpty bool      // by O_TRUNC, and not written since
+	splitAt     time.Time // when the last append came, if it may be the first part of a write; else zero
+	openedEmpty bool      // the file was truncated by O_TRUNC, and not written since
 }
 
 // handle is a file that a program has opened.
@@ -54,7 +54,8 @@ func (f *file) newHandle(thread, flags uint32, direct bool) *handle {
 	if len(f.mappers()) == 0 {
 		f.cleanAt.Store(new(time.Now()))
 	}
-	h := &openfile.Handle{Opener: thread, Direct: direct, Writable: writes(flags), Mappable: flags&syscall.O_ACCMODE == syscall.O_RDWR}
+	readWrite := flags&syscall.O_ACCMODE == syscall.O_RDWR
+	h := &openfile.Handle{Opener: thread, Direct: direct, Writable: opensToWrite(flags), Mappable: readWrite}
 	f.Add(h)
 	return &handle{f, h}
 }

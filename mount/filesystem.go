@@ -27,11 +27,12 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
-// streamsFor returns how many files at once are read ahead, and how many are sent while they are written.
-// Each takes four chunks, so above the minimum all take an eighth of the memory.
+// streamsFor returns how many files may be read ahead at once. As many may be uploaded while they are being written.
+// A stream buffers four chunks, so all streams together take an eighth of the memory, unless the minimum applies.
 func streamsFor(memory int64) int {
-	const fewest, most, memoryOfEach = 8, 64, 64 * dfs.DefaultChunkSize
-	return int(min(max(memory/memoryOfEach, fewest), most))
+	const minStreams, maxStreams = 8, 64
+	const memoryPerStream = 64 * dfs.DefaultChunkSize
+	return int(min(max(memory/memoryPerStream, minStreams), maxStreams))
 }
 
 // fileSystem answers the kernel. Its parts own the state that changes; doc.go says what each is for.
@@ -43,7 +44,7 @@ type fileSystem struct {
 	ctx      context.Context // ends with the mount
 	config   Config
 	log      hclog.Logger
-	owner    fuse.Owner         // of all that has none, and inherits none, in the IDs of the cluster
+	owner    fuse.Owner         // the default for files without a stored or inherited owner; in the cluster's IDs
 	ids      idMap              // between the cluster's user and group IDs and the local ones
 	cancel   context.CancelFunc // ends ctx
 	fenced   <-chan struct{}    // closed when the cluster refuses the mount for good; see fence.go
@@ -84,7 +85,8 @@ type fileSystem struct {
 // newFileSystem sets up the mount's state and its session. ctx bounds only the setup. The file system works until
 // life ends, and cancel must end life.
 func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *client.Client, config Config) (*fileSystem, error) {
-	fenced := clientcore.Of(c).NameNodes.BindToGeneration() // before the first response, on which all else builds
+	// Bind the client before its first request, so that a later restore of the namespace fences the mount.
+	fenced := clientcore.Of(c).NameNodes.BindToGeneration()
 	entry, err := c.Stat(ctx, config.Root)
 	if err != nil {
 		return nil, err
@@ -118,7 +120,8 @@ func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *clie
 	if err != nil {
 		return nil, err
 	}
-	fs.nodes = inodes.NewTable(root, config.AttrTimeout, func(n *node) *file { return &file{File: fs.files.NewFile(n)} })
+	newFile := func(n *node) *file { return &file{File: fs.files.NewFile(n)} } // first called after fs.files is set
+	fs.nodes = inodes.NewTable(root, config.AttrTimeout, newFile)
 	if config.InheritOwner {
 		fs.nodes.InheritOwner = true
 		above, err := fs.ownershipAbove(ctx, entry.Path)
@@ -129,7 +132,9 @@ func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *clie
 	}
 	fs.uploads = &uploader{fileSystem: fs}
 	fs.cluster = newDelegator(fs)
-	fs.session = newSession(leaseClock(life), c, fs.cluster, fs.log, cmp.Or(config.sessionTTL, defaultSessionTTL), fmt.Sprintf("%s%.200s", hostLabel(), config.Dir))
+	ttl := cmp.Or(config.sessionTTL, defaultSessionTTL)
+	label := fmt.Sprintf("%s%.200s", hostLabel(), config.Dir)
+	fs.session = newSession(leaseClock(life), c, fs.cluster, fs.log, ttl, label)
 	fs.session.files = sessionFilesOf(config)
 	fs.orphans.nodes, fs.orphans.session = fs.nodes, fs.session
 	fs.files = &openfile.Mount[file]{
@@ -139,7 +144,7 @@ func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *clie
 		CommitInterval: config.CommitInterval, Restat: fs.restat, Collect: fs.collectMapped, Discarded: fs.dropAttributes,
 	}
 	fs.files.Scratch.KeepCopies(config.spaceForCopies())
-	if err := fs.session.meetPredecessors(ctx, &config); err != nil {
+	if err := fs.session.checkPredecessors(ctx, &config); err != nil {
 		return nil, err
 	}
 	if err := fs.session.open(ctx, &config); err != nil {
@@ -148,21 +153,25 @@ func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *clie
 	return fs, nil
 }
 
-// close frees what the kernel has left, when nothing else runs any more. It commits nothing.
+// close waits for the background work, frees all open files, and ends the session. It commits nothing. Call it when
+// the kernel sends no more requests.
 func (fs *fileSystem) close() {
 	fs.running.Wait()
-	fs.retries.expire(0)
+	fs.retries.expire(0) // all of them
 	fs.files.Close()
 	fs.barrier.close()
 	fs.session.close(fs.ctx)
 }
+
+// rootInfo returns what is known of the root directory of the mount.
+func (fs *fileSystem) rootInfo() inodes.Inode { return fs.nodes.Info(fs.nodes.Root()) }
 
 // status converts an error to the errno for the program, and logs the error if the errno says too little.
 func (fs *fileSystem) status(err error) fuse.Status {
 	if err == nil {
 		return fuse.OK
 	}
-	if errno, ok := err.(syscall.Errno); ok { // not one that a failure of the network wraps
+	if errno, ok := err.(syscall.Errno); ok { // not errors.As: an errno inside a network error is not for the program
 		return fuse.Status(errno)
 	}
 	errno, plain := errnoOf(client.CodeOf(err))

@@ -20,9 +20,9 @@ const (
 	unknownBytes, unknownFiles = 1 << 50, 1 << 32
 )
 
-// StatFs implements fuse.RawFileSystem. Free is what the quotas and the DataNodes have room for in
-// the directory that is asked about. Used is what lies below the root, or below that directory if
-// it has a tighter quota.
+// StatFs implements fuse.RawFileSystem. The free space is what the quotas and the DataNodes have room for in the
+// directory that is asked about. The used space is that of the whole mount, or that of the directory if its quota is
+// tighter than the root's.
 func (fs *fileSystem) StatFs(_ <-chan struct{}, in *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
 	return fs.serve(in, func(ctx context.Context) error { return fs.statFs(ctx, fs.nodes.Get(in.NodeId), out) })
 }
@@ -30,7 +30,7 @@ func (fs *fileSystem) StatFs(_ <-chan struct{}, in *fuse.InHeader, out *fuse.Sta
 // freeSpaceAt returns the free and used space of a directory, or of a file's directory. For a directory that is
 // gone, hidden or in a snapshot, it returns that of the root.
 func (fs *fileSystem) freeSpaceAt(ctx context.Context, n *node) (client.Room, error) {
-	root := fs.nodes.Info(fs.nodes.Root()).Path
+	root := fs.rootInfo().Path
 	whole, err := fs.c.Room(ctx, root)
 	if err != nil || n == nil {
 		return whole, err
@@ -44,7 +44,9 @@ func (fs *fileSystem) freeSpaceAt(ctx context.Context, n *node) (client.Room, er
 		return whole, nil
 	}
 	freeSpace, err := fs.c.Room(ctx, dir)
-	if code := dfs.CodeOf(err); dfs.Hidden(err) || code == dfs.NotDirectory || code == dfs.IsSymlink {
+	code := dfs.CodeOf(err)
+	replaced := code == dfs.NotDirectory || code == dfs.IsSymlink
+	if dfs.Hidden(err) || replaced {
 		return whole, nil
 	}
 	if freeSpace.QuotaBytes >= whole.QuotaBytes { // no tighter quota than the root's

@@ -26,7 +26,8 @@ type idMap struct {
 // idMapOf returns the mapping for the key of a client.
 func idMapOf(ctx context.Context, c *client.Client, config Config) (idMap, error) {
 	who, err := admin.New(c).Whoami(ctx, admin.Current)
-	if dfs.Hidden(err) || err == nil && who.Key == nil { // the caller has no key
+	keyless := err == nil && who.Key == nil
+	if keyless || dfs.Hidden(err) {
 		return idMap{}, nil
 	}
 	if err != nil {
@@ -38,14 +39,15 @@ func idMapOf(ctx context.Context, c *client.Client, config Config) (idMap, error
 		return idMap{}, dfs.Errorf(dfs.Invalid, "key %s is user %d, and so cannot serve other users; mount without --allow-other, or use a key without a user ID that has the grant all-users", key.ID, key.Unix.UID)
 	case key.Unix != nil:
 		groups, err := os.Getgroups()
-		return idMap{key.Unix, fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())}, groups}, err
+		local := fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())}
+		return idMap{key: key.Unix, local: local, localGroups: groups}, err
 	case config.AllowOther && !config.ReadOnly && !key.AllUsers():
 		config.Logger.Warn("what local users make private here belongs to the key of this mount, and other keys cannot read it; for a machine that serves several people, run 'dfs admin grant KEY all-users'", "key", key.ID)
 	}
 	return idMap{}, nil
 }
 
-// swapUser maps a user ID in either direction.
+// swapUser exchanges the IDs of the key's user and the local user, so it maps in either direction.
 func (m *idMap) swapUser(uid uint32) uint32 {
 	switch {
 	case m.key == nil: // no mapping
@@ -66,7 +68,7 @@ func (m *idMap) shownGroup(gid uint32) uint32 {
 		if !slices.Contains(m.localGroups, int(gid)) {
 			return m.local.Gid
 		}
-	case gid == m.local.Gid: // an unrelated group has the ID of the local primary group
+	case gid == m.local.Gid: // an unrelated group with this ID must not show as the local user's, so swap it away
 		return m.key.Groups[0]
 	}
 	return gid
@@ -88,7 +90,7 @@ func (m *idMap) stored(shown fuse.Owner) fuse.Owner {
 	return fuse.Owner{Uid: m.swapUser(shown.Uid), Gid: m.storedGroup(shown.Gid)}
 }
 
-// shownACL joins the entries of groups that show as one.
+// shownACL maps the IDs of a stored ACL to those that programs see, and merges the entries of groups that show as one.
 func (m *idMap) shownACL(stored dfs.PosixACL) (shown dfs.PosixACL) {
 	if m.key == nil {
 		return stored
@@ -100,7 +102,8 @@ func (m *idMap) shownACL(stored dfs.PosixACL) (shown dfs.PosixACL) {
 		case dfs.ACLGroup:
 			e.ID = m.shownGroup(e.ID)
 		}
-		if i := slices.IndexFunc(shown, func(other dfs.ACLEntry) bool { return other.Tag == e.Tag && other.ID == e.ID }); i >= 0 {
+		sameID := func(other dfs.ACLEntry) bool { return other.Tag == e.Tag && other.ID == e.ID }
+		if i := slices.IndexFunc(shown, sameID); i >= 0 {
 			shown[i].Perm |= e.Perm
 		} else {
 			shown = append(shown, e)
@@ -116,26 +119,30 @@ func (m *idMap) storedACL(shown, old dfs.PosixACL) (stored dfs.PosixACL) {
 	if m.key == nil {
 		return shown
 	}
-	before := m.shownACL(old)
+	shownBefore := m.shownACL(old)
 	for _, e := range shown {
-		count := len(stored)
-		for _, earlier := range old {
-			if e.Tag == dfs.ACLGroup && earlier.Tag == dfs.ACLGroup && m.shownGroup(earlier.ID) == e.ID {
-				if !slices.Contains(before, e) { // the program has changed the entry
-					earlier.Perm = e.Perm
-				}
-				stored = append(stored, earlier)
-			}
-		}
 		switch e.Tag {
 		case dfs.ACLUser:
 			e.ID = m.swapUser(e.ID)
 		case dfs.ACLGroup:
+			changed := !slices.Contains(shownBefore, e)
+			expanded := false
+			for _, group := range old {
+				if group.Tag != dfs.ACLGroup || m.shownGroup(group.ID) != e.ID {
+					continue
+				}
+				if changed {
+					group.Perm = e.Perm
+				}
+				stored = append(stored, group)
+				expanded = true
+			}
+			if expanded {
+				continue
+			}
 			e.ID = m.storedGroup(e.ID)
 		}
-		if len(stored) == count { // no group of old showed as this entry
-			stored = append(stored, e)
-		}
+		stored = append(stored, e)
 	}
 	return sortedACL(stored)
 }

@@ -44,14 +44,20 @@ func (fs *fileSystem) serve(in *fuse.InHeader, do func(context.Context) error) f
 // isHidden tells whether the key has no right at a path. The cluster then reports the inode as stale, as if it were
 // deleted.
 func isHidden(ctx context.Context, c *client.Client, path string) bool {
-	if _, err := inodes.NewClient(c).Stat(ctx, dfs.Ref{Name: path}); !errors.Is(err, client.ErrNotFound) || !waiting.IsRejection(err) {
+	_, err := inodes.NewClient(c).Stat(ctx, dfs.Ref{Name: path})
+	mayNotSee := errors.Is(err, client.ErrNotFound) && waiting.IsRejection(err) // as opposed to a path that is absent
+	if !mayNotSee {
 		return false
 	}
-	return errors.Is(c.Preflight(ctx).Put(path, client.Amount{}, true), client.ErrForbidden) // a key that may only add sees no file either
+	// A key that may only add files does not see them either, so also ask whether the key could upload there.
+	const permanent = true
+	err = c.Preflight(ctx).Put(path, client.Amount{}, permanent)
+	return errors.Is(err, client.ErrForbidden)
 }
 
 // await calls do with a context that ends when the request's thread is being killed, or when the request has waited
-// through an outage for --timeout. in is nil for the mount's own work.
+// through an outage for --timeout. If do then fails with anything but an errno, await returns the cause instead:
+// EINTR or errTimedOut. await also counts the request for the barrier. in is nil for the mount's own work.
 func (fs *fileSystem) await(in *fuse.InHeader, do func(context.Context) error) error {
 	var thread uint32 // 0 if no program waits
 	if in != nil {
@@ -63,7 +69,7 @@ func (fs *fileSystem) await(in *fuse.InHeader, do func(context.Context) error) e
 	defer cancel(nil)
 	began := time.Now()
 	timer := time.AfterFunc(slowRequest, func() {
-		for !givesUp(thread) {
+		for !isBeingKilled(thread) {
 			if fs.outages.TimedOut(began) {
 				cancel(errTimedOut)
 			}
@@ -77,15 +83,16 @@ func (fs *fileSystem) await(in *fuse.InHeader, do func(context.Context) error) e
 	})
 	defer timer.Stop()
 	err := do(ctx)
-	if _, plain := err.(syscall.Errno); err != nil && !plain && ctx.Err() != nil {
+	_, isErrno := err.(syscall.Errno)
+	if err != nil && !isErrno && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	return err
 }
 
-// givesUp tells whether a thread is being killed. It reads /proc and does not rely on the kernel's INTERRUPT
-// request, because the mount stops reading requests when many are waiting.
-func givesUp(thread uint32) bool { return hasFatalSignal(thread) || dying(thread) }
+// isBeingKilled tells whether a thread has a fatal signal pending, or is exiting after one. It reads /proc and does
+// not rely on the kernel's INTERRUPT request, because the mount stops reading requests when many are waiting.
+func isBeingKilled(thread uint32) bool { return hasFatalSignal(thread) || dying(thread) }
 
 func isClosed(c <-chan struct{}) bool {
 	select {

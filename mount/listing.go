@@ -16,61 +16,68 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-// firstPageLife is how long the page that OpenDir has fetched waits for the first read. A program that keeps the
-// descriptor gets a new one.
+// firstPageLife is how long the first read may use the page that OpenDir has fetched. A program that reads later gets
+// a new page.
 const firstPageLife = 50 * time.Millisecond
 
-// listing is a directory that a program has opened. It holds one page of the cluster at a time.
+// listing is a directory that a program has opened. It holds one page of the cluster's listing at a time.
 type listing struct {
 	dir *node
 
-	mu      sync.Mutex   // held during calls; guards what follows
-	offsets *offsets     // maps readdir offsets to names; see offsets.go
-	pager   inodes.Pager // nil until it has begun
-	more    bool         // the pager has further pages
-	count   int          // of the names that the pager has given
-	at      uint64       // the offset that kept follows
-	kept    []listed     // fetched entries after at; the kernel may take only a part of a response
-	failure error        // to be returned by the next request
-	// When OpenDir has asked for the first page, and until when the first read may use that.
-	opened, fresh time.Time
+	mu       sync.Mutex   // held during calls; guards what follows
+	offsets  *offsets     // maps readdir offsets to names; see offsets.go
+	pager    inodes.Pager // nil until the listing has begun
+	more     bool         // the pager has further pages
+	count    int          // how many names the pager has returned
+	position uint64       // the offset of the last entry that the kernel is known to have taken
+	pending  []listed     // fetched entries after position; the kernel may take only a part of a response
+	failure  error        // to be returned by the next request
+
+	prefetchedAt time.Time // when OpenDir asked for the first page
+	freshUntil   time.Time // until when the first read may use that page
 }
 
 // listed is an entry, with the name that programs see, and when the cluster was asked for it.
 type listed struct {
 	inodes.Inode
 	offset      uint64
-	requestedAt time.Time
+	requestedAt time.Time // zero for "." and ".."
 }
 
-func (l *listing) end() { l.pager, l.kept = nil, nil }
+func (l *listing) end() { l.pager, l.pending = nil, nil }
 
-// advance drops the entries up to an offset, and tells whether that was among those kept.
+// advance drops the pending entries up to and including the one with an offset, if there is one. It tells whether the
+// listing is now positioned at that offset.
 func (l *listing) advance(offset uint64) bool {
-	if i := slices.IndexFunc(l.kept, func(entry listed) bool { return entry.offset == offset }); i >= 0 {
-		l.at, l.kept = offset, l.kept[i+1:]
+	if i := slices.IndexFunc(l.pending, func(entry listed) bool { return entry.offset == offset }); i >= 0 {
+		l.position = offset
+		l.pending = l.pending[i+1:]
 	}
-	return l.at == offset
+	return l.position == offset
 }
 
 // OpenDir implements fuse.RawFileSystem. Every listing asks the cluster, or a delegation: that is close-to-open.
 // Programs such as rm -r go on from the descriptor, so the path is checked here, with the first page.
 func (fs *fileSystem) OpenDir(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	l := &listing{dir: fs.nodes.Get(in.NodeId)}
-	status := fs.serveChange(&in.InHeader, fs.nodes.LastName(l.dir), func(ctx context.Context, t try) error {
-		if expected, err := fs.expect(t, l.dir); expected == nil { // no path to check: ReadDir fetches the first page
+	status := fs.serveTry(&in.InHeader, fs.nodes.LastName(l.dir), func(ctx context.Context, t try) error {
+		if expected, err := fs.expectedPath(t, l.dir); expected == nil {
+			// The path is known to be outdated, or there is none to check, and ReadDir fetches the first page.
 			return err
 		}
 		began := time.Now()
 		err := fs.seek(ctx, l, 0)
 		if err == nil {
-			err = fs.fetch(ctx, l, len(l.kept))
+			err = fs.fetch(ctx, l, len(l.pending)) // the first entry after "." and ".."
 		}
-		if err == syscall.ESTALE || dfs.ReasonOf(err) == dfs.Closed || unanswered(err) || ctx.Err() != nil { // ReadDir reports the others
+		// Only these errors fail the open. ReadDir meets any other again, and reports it.
+		private := dfs.ReasonOf(err) == dfs.Closed
+		noResponse := unanswered(err) || ctx.Err() != nil
+		if err == syscall.ESTALE || private || noResponse {
 			return err
 		}
-		l.opened = began
-		l.fresh = time.Now().Add(firstPageLife)
+		l.prefetchedAt = began
+		l.freshUntil = time.Now().Add(firstPageLife)
 		return fs.checkPath(t, l.dir)
 	})
 	if !status.Ok() {
@@ -95,15 +102,21 @@ func (fs *fileSystem) ReadDir(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirE
 // as the page is young and this mount has not changed the directory since it was asked for.
 func (fs *fileSystem) ReadDirPlus(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
 	return fs.list(in, func(dir *node, info listed, entry fuse.DirEntry) bool {
-		place, valid := out.AddDirLookupEntry(entry), fs.config.AttrTimeout-time.Since(info.requestedAt)
-		if place != nil && !info.requestedAt.IsZero() && valid > 0 && fs.nodes.UnchangedSince(dir, info.requestedAt) {
-			fs.tellEntry(fs.nodes.Learn(name{Dir: dir, Name: info.Name}, info.Inode, info.requestedAt), valid, place)
+		entryOut := out.AddDirLookupEntry(entry)
+		if entryOut == nil { // the response is full
+			return false
 		}
-		return place != nil
+		valid := fs.config.AttrTimeout - time.Since(info.requestedAt)
+		young := !info.requestedAt.IsZero() && valid > 0
+		if young && fs.nodes.UnchangedSince(dir, info.requestedAt) {
+			n := fs.nodes.Learn(name{Dir: dir, Name: info.Name}, info.Inode, info.requestedAt)
+			fs.fillEntry(n, valid, entryOut)
+		}
+		return true
 	})
 }
 
-// list gives entries to add until it has no more room.
+// list passes the entries after the request's offset to add, until add returns false or the directory ends.
 func (fs *fileSystem) list(in *fuse.ReadIn, add func(*node, listed, fuse.DirEntry) bool) fuse.Status {
 	l := fs.listings.get(in.Fh)
 	l.mu.Lock()
@@ -118,28 +131,34 @@ func (fs *fileSystem) list(in *fuse.ReadIn, add func(*node, listed, fuse.DirEntr
 		}
 		for i := 0; ; i++ {
 			err := fs.fetch(ctx, l, i)
-			if err != nil && i > 0 { // the kernel must hear of the nodes so far
+			if err != nil && i > 0 {
+				// Deliver the entries so far, whose lookups may be counted already. The next request gets the error.
 				if ctx.Err() == nil {
 					l.failure = err
 				}
 				return nil
 			}
-			if err != nil || i == len(l.kept) {
+			if err != nil {
 				return err
 			}
-			info := l.kept[i]
-			if !add(l.dir, info, fuse.DirEntry{Name: info.Name, Mode: inodes.TypeOf(info.Entry), Ino: inodeOf(info.Entry), Off: info.offset}) {
+			if i == len(l.pending) { // the directory has ended
+				return nil
+			}
+			info := l.pending[i]
+			mode, ino := inodes.TypeOf(info.Entry), inodeOf(info.Entry)
+			if !add(l.dir, info, fuse.DirEntry{Name: info.Name, Mode: mode, Ino: ino, Off: info.offset}) {
 				return nil
 			}
 		}
 	})
 }
 
-// seek makes the entries that follow an offset the next ones.
+// seek positions a listing at an offset, so that l.pending begins with the entry after that offset.
 func (fs *fileSystem) seek(ctx context.Context, l *listing, offset uint64) error {
-	prefetched := time.Now().Before(l.fresh) && fs.nodes.UnchangedSince(l.dir, l.opened)
-	l.fresh = time.Time{}
-	if l.pager != nil && (offset != 0 || prefetched) && l.advance(offset) { // offset 0 is a rewind, which lists anew
+	prefetched := time.Now().Before(l.freshUntil) && fs.nodes.UnchangedSince(l.dir, l.prefetchedAt)
+	l.freshUntil = time.Time{}
+	rewinds := offset == 0 && !prefetched // a rewind must ask the cluster again
+	if l.pager != nil && !rewinds && l.advance(offset) {
 		return nil
 	}
 	l.end()
@@ -147,20 +166,25 @@ func (fs *fileSystem) seek(ctx context.Context, l *listing, offset uint64) error
 	if !at.Attached {
 		return syscall.ESTALE
 	}
-	if l.offsets == nil || offset == 0 && l.offsets.mostlyDeleted() {
+	// A new table assigns other offsets, so an old table is replaced only at the start of the directory.
+	if l.offsets == nil || (offset == 0 && l.offsets.mostlyDeleted()) {
 		l.offsets = fs.offsets.get(l.dir.ID)
 	}
-	after := l.offsets.name(offset)
-	l.pager, l.more, l.count = fs.cluster.List(at, after), true, 0
+	after := l.offsets.nameAt(offset)
+	l.pager = fs.cluster.List(at, after)
+	l.more, l.count = true, 0
 	if after != "" {
-		l.at = offset
+		l.position = offset
 		return nil
 	}
-	l.at = 0
-	l.kept = []listed{{Inode: fs.nodes.Info(l.dir), offset: 1}, {Inode: fs.nodes.Info(fs.nodes.Above(l.dir)), offset: 2}}
-	l.kept[0].Name, l.kept[1].Name = ".", ".."
-	for len(l.kept) > 0 && !l.advance(offset) { // an offset that this mount does not know counts from the start
-		l.advance(l.kept[len(l.kept)-1].offset)
+	// The offset stands for no known name, so list from the start, and skip entries until the offset is reached.
+	dot := listed{Inode: fs.nodes.Info(l.dir), offset: 1}
+	dotDot := listed{Inode: fs.nodes.Info(fs.nodes.Above(l.dir)), offset: 2}
+	dot.Name, dotDot.Name = ".", ".."
+	l.position = 0
+	l.pending = []listed{dot, dotDot}
+	for len(l.pending) > 0 && !l.advance(offset) {
+		l.advance(l.pending[len(l.pending)-1].offset) // skip the whole page
 		if err := fs.fetch(ctx, l, 0); err != nil {
 			return err
 		}
@@ -168,9 +192,9 @@ func (fs *fileSystem) seek(ctx context.Context, l *listing, offset uint64) error
 	return nil
 }
 
-// fetch reads pages until l.kept[index] exists, or the directory ends.
+// fetch reads pages until l.pending[index] exists, or the directory ends.
 func (fs *fileSystem) fetch(ctx context.Context, l *listing, index int) error {
-	for index >= len(l.kept) && l.more {
+	for index >= len(l.pending) && l.more {
 		requestedAt := time.Now()
 		page, err := l.pager.Next(ctx)
 		if err != nil {
@@ -184,9 +208,9 @@ func (fs *fileSystem) fetch(ctx context.Context, l *listing, index int) error {
 		fs.prefetcher.listed(l.dir, page.Inodes)
 		for _, info := range page.Inodes {
 			l.count++
-			offset := l.offsets.of(info.Name, l.count)
+			offset := l.offsets.offsetOf(info.Name, l.count)
 			info.Name = posix.UnescapeName(info.Name, info.Attributes)
-			l.kept = append(l.kept, listed{info, offset, requestedAt})
+			l.pending = append(l.pending, listed{info, offset, requestedAt})
 		}
 	}
 	return nil

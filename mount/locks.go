@@ -32,21 +32,23 @@ func lockOf(in *fuse.LkIn) dfs.FileLock {
 	}
 }
 
-// GetLk implements fuse.RawFileSystem. A process on another machine has the ID 0.
+// GetLk implements fuse.RawFileSystem. It reports the process ID 0 for a lock that is held through another mount.
 func (fs *fileSystem) GetLk(_ <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) fuse.Status {
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
-		at, wanted := fs.nodes.LocationOf(fs.nodes.Get(in.NodeId)), lockOf(in)
-		if out.Lk = (fuse.FileLock{Typ: syscall.F_UNLCK}); at.InSnapshot() { // nothing is locked in a snapshot
+		n := fs.nodes.Get(in.NodeId)
+		at, wanted := fs.nodes.LocationOf(n), lockOf(in)
+		out.Lk = fuse.FileLock{Typ: syscall.F_UNLCK}
+		if at.InSnapshot() { // nothing is locked in a snapshot
 			return nil
 		}
-		if err := fs.nodes.FileOf(fs.nodes.Get(in.NodeId)).AwaitCloses(ctx, wanted, closeGrace); err != nil {
+		if err := fs.nodes.FileOf(n).AwaitCloses(ctx, wanted, closeGrace); err != nil {
 			return err
 		}
 		if err := fs.cluster.Flush(ctx); err != nil {
 			return err
 		}
 		// A conflicting lock may belong to a dead mount of this machine: see predecessors.go.
-		if err := fs.session.awaitDoubts(ctx, fs.nodes.Info(fs.nodes.Root()).Path, at.Ref, wanted); err != nil {
+		if err := fs.session.awaitDoubts(ctx, fs.rootInfo().Path, at.Ref, wanted); err != nil {
 			return err
 		}
 		wanted.Session = fs.session.current()
@@ -58,7 +60,8 @@ func (fs *fileSystem) GetLk(_ <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) f
 		if err != nil || other.Kind == dfs.LockNone {
 			return err
 		}
-		if out.Lk = (fuse.FileLock{Typ: syscall.F_WRLCK, Start: uint64(other.Start), End: uint64(other.End)}); other.Kind == dfs.LockShared {
+		out.Lk = fuse.FileLock{Typ: syscall.F_WRLCK, Start: uint64(other.Start), End: uint64(other.End)}
+		if other.Kind == dfs.LockShared {
 			out.Lk.Typ = syscall.F_RDLCK
 		}
 		if other.Session == wanted.Session {
@@ -70,13 +73,15 @@ func (fs *fileSystem) GetLk(_ <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) f
 
 // SetLk implements fuse.RawFileSystem.
 func (fs *fileSystem) SetLk(interrupted <-chan struct{}, in *fuse.LkIn) fuse.Status {
-	return fs.setLock(interrupted, in, false)
+	const blocks = false
+	return fs.setLock(interrupted, in, blocks)
 }
 
 // SetLkw implements fuse.RawFileSystem. Any signal ends the wait, as on a local disk: the kernel
 // then restarts the call, or returns EINTR.
 func (fs *fileSystem) SetLkw(interrupted <-chan struct{}, in *fuse.LkIn) fuse.Status {
-	return fs.setLock(interrupted, in, true)
+	const blocks = true
+	return fs.setLock(interrupted, in, blocks)
 }
 
 // setLock takes or releases a lock of flock or fcntl in the cluster. An unlock first collects the mapped pages, so
@@ -100,18 +105,20 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 			return h.Eventually(ctx, func() error { return h.Unlock(wanted) })
 		})
 	}
-	wait := lockPoll
+	wait := lockPoll // how long the cluster lets one request wait for a conflicting lock to go
 	var holds, contended bool
 	status := fs.serve(&in.InHeader, func(ctx context.Context) (err error) {
 		holds, contended, err = fs.beforeLock(ctx, h, wanted, in.Pid)
 		if err != nil || blocks {
 			return err
 		}
+		// A non-blocking request waits only for locks whose holders have closed the file or died. It does not wait at
+		// all for the fcntl locks of this mount, since a database probes those of its other processes all the time.
 		wait = closeGrace
-		if contended && !wanted.Flock { // databases probe the locks of their other processes all the time
+		if contended && !wanted.Flock {
 			wait = 0
 		}
-		if err := fs.session.awaitDoubts(ctx, fs.nodes.Info(fs.nodes.Root()).Path, fs.nodes.LocationOf(h.Node).Ref, wanted); err != nil {
+		if err := fs.session.awaitDoubts(ctx, fs.rootInfo().Path, fs.nodes.LocationOf(h.Node).Ref, wanted); err != nil {
 			return err
 		}
 		return h.AwaitCloses(ctx, wanted, closeGrace)
@@ -121,11 +128,13 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 	}
 	for { // each try has its own timeout
 		status = fs.serve(&in.InHeader, func(ctx context.Context) error {
-			err := fs.lock(ctx, h, wanted, wait)
+			if err := fs.lock(ctx, h, wanted, wait); err != nil {
+				return err
+			}
 			// Skip the refresh for a further non-blocking lock of a holder: a database takes several for one
 			// transaction.
-			if err != nil || holds && !blocks {
-				return err
+			if holds && !blocks {
+				return nil
 			}
 			return fs.catchUpWithLock(ctx)
 		})
@@ -150,7 +159,7 @@ func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted dfs.File
 	holds, contended = h.Holds(wanted)
 	h.Give()
 	mayDowngrade := holds && wanted.Kind == dfs.LockShared
-	if mayDowngrade {
+	if mayDowngrade { // a downgrade lets readers in, so they must see the mapped pages, as after an unlock
 		if err := h.collectForUnlock(ctx, fs, thread); err != nil {
 			return false, false, err
 		}
@@ -162,8 +171,9 @@ func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted dfs.File
 func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted dfs.FileLock, wait time.Duration) error {
 	at, requestedAt := fs.nodes.LocationOf(h.Node), time.Now()
 	var result inodes.Touched
-	err := fs.session.with(ctx, func(token uint64) (err error) {
-		if wanted.Session = token; token == 0 {
+	err := fs.session.withToken(ctx, func(token uint64) (err error) {
+		wanted.Session = token
+		if token == 0 {
 			return syscall.ENOLCK
 		}
 		if h.LocksLost() || fs.session.IsRevoked(at.Inode) { // a new lock must not hide the loss of an earlier one
@@ -180,31 +190,33 @@ func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted dfs.FileLock, 
 		result, err = fs.requests.Lock(ctx, at.Ref, wanted, wait)
 		return err
 	})
+	outcomeUnknown := unanswered(err) || ctx.Err() != nil
 	switch {
 	case errors.Is(err, client.ErrLocked):
 		return syscall.EAGAIN
 	case errors.Is(err, client.ErrTooLarge):
 		return syscall.ENOLCK
-	case err != nil && !unanswered(err) && ctx.Err() == nil: // certainly not granted
+	case err != nil && !outcomeUnknown: // certainly not granted
 		return err
 	}
 	// From here on the lock was granted, or may have been. It is recorded in both cases, so that the close releases
 	// it.
-	fs.session.record(wanted.Session, at.Inode, err == nil)
+	fs.session.recordPin(wanted.Session, at.Inode, err == nil)
 	fs.nodes.Touched(result, requestedAt)
-	if err == nil && len(result.Inodes) == 0 {
+	if err == nil && len(result.Inodes) == 0 { // the response does not describe the file
 		err = fs.restat(ctx, h.Node)
 	}
 	granted := err == nil
 	var grown bool // the file is longer than the kernel may know
-	recorded := h.Eventually(ctx, func() error {
+	recordErr := h.Eventually(ctx, func() error {
 		failure := h.RecordLock(h.Handle, wanted, at.Dir, granted)
-		grown = h.sizeUntold()
+		grown = h.kernelSizeLags()
 		return failure
 	})
 	fs.dropPages(h.Node)
 	fs.dropAttributes(h.Node.ID)
-	if err = cmp.Or(err, recorded); err != nil || !grown {
+	err = cmp.Or(err, recordErr)
+	if err != nil || !grown {
 		return err
 	}
 	return fs.raiseSize(ctx, h, wanted.PID)

@@ -16,7 +16,7 @@ import (
 
 // A store to a shared mapping only dirties a page of the kernel. FUSE reports neither the mapping nor the
 // store, and the kernel writes the page back by itself only for msync, munmap, fsync and close, or after half a minute.
-// So a page may be as old as file.cleanAt when it arrives, and its commit is late by that time.
+// So when a page arrives, its change may date back to file.cleanAt, and its commit counts as late by that much.
 
 // collectMapped has the kernel write the dirty pages of a file into its write buffer. The only way to ask for that
 // is to drop all its pages. The caller must not hold the file's lock.
@@ -44,7 +44,8 @@ func (f *file) collect(ctx context.Context, fs *fileSystem, pages pageRange) err
 	}
 }
 
-// collectForUnlock is collectMapped that drops no pages of a file that nobody maps.
+// collectForUnlock brings the mapped pages into the write buffer before an unlock. Unlike collectMapped, it leaves the
+// page cache alone if nobody maps the file.
 func (h *handle) collectForUnlock(ctx context.Context, fs *fileSystem, caller uint32) error {
 	if fs.mayBeMapped(h.file, caller) {
 		return fs.collectMapped(ctx, h.Node)
@@ -55,17 +56,20 @@ func (h *handle) collectForUnlock(ctx context.Context, fs *fileSystem, caller ui
 	return nil
 }
 
-// mayBeMapped tells whether the file may have a shared mapping, and says yes in doubt. It looks in /proc at the
-// caller and at the processes that have opened the file. A no spares a database that maps nothing the loss of its
-// cache.
+// mayBeMapped tells whether the file may have a shared mapping; in doubt it returns true. It looks in /proc at the
+// caller and at the processes that have opened the file. The check saves a database that maps nothing from losing its
+// page cache at each unlock.
 func (fs *fileSystem) mayBeMapped(f *file, caller uint32) bool {
 	threads := f.mappers()
 	if len(threads) == 0 {
 		return false
 	}
+	if f.everMapped.Load() {
+		return true
+	}
 	inode, known := fs.attrOf(f.Node).Ino, make(mappings)
-	return f.everMapped.Load() || slices.ContainsFunc(append(threads, caller), func(thread uint32) bool {
-		return known.of(thread, "maps", inode) != unmapped
+	return slices.ContainsFunc(append(threads, caller), func(thread uint32) bool {
+		return known.stateOf(thread, "maps", inode) != unmapped
 	})
 }
 
@@ -73,18 +77,24 @@ func (fs *fileSystem) mayBeMapped(f *file, caller uint32) bool {
 // hold the file's lock.
 func (fs *fileSystem) mayBeMappedByAny(f *file) bool {
 	threads := f.mappers()
-	return len(threads) > 0 && (f.inherited.Load() || fs.mayBeMapped(f, threads[0]))
+	if len(threads) == 0 {
+		return false
+	}
+	return f.inherited.Load() || fs.mayBeMapped(f, threads[0]) // there is no caller, so an opener stands in
 }
 
 // recordFiller sets file.inherited if a process other than the handle's opener reads pages into the cache. A page of
 // a hole is read before a mapping can dirty it, so this finds a child that maps an inherited descriptor.
 func (h *handle) recordFiller(thread uint32) {
-	if h.Mappable && thread != h.Opener && !h.inherited.Load() && !sameProcess(h.Opener, thread) {
+	if !h.Mappable || h.inherited.Load() {
+		return
+	}
+	if thread != h.Opener && !sameProcess(h.Opener, thread) {
 		h.inherited.Store(true)
 	}
 }
 
-// mayHaveDirtyPages is like mayBeMapped, but also says no for a mapping that has only been read.
+// mayHaveDirtyPages is like mayBeMapped, but also returns false for a mapping that has only been read.
 func (fs *fileSystem) mayHaveDirtyPages(f *file, known mappings) bool {
 	threads := f.mappers()
 	if len(threads) == 0 {
@@ -92,11 +102,14 @@ func (fs *fileSystem) mayHaveDirtyPages(f *file, known mappings) bool {
 	}
 	inode, state := fs.attrOf(f.Node).Ino, unmapped
 	for _, thread := range threads {
-		if known.of(thread, "maps", inode) != unmapped { // smaps walks all page tables
-			state = max(state, known.of(thread, "smaps", inode))
+		if known.stateOf(thread, "maps", inode) != unmapped { // ask maps first, since smaps walks all page tables
+			state = max(state, known.stateOf(thread, "smaps", inode))
 		}
 	}
-	return state == mappedDirty || state == unmapped && f.everMapped.Load()
+	if state == unmapped { // no opener maps the file, but if it has had mapped pages, another process may
+		return f.everMapped.Load()
+	}
+	return state == mappedDirty
 }
 
 // mappers returns the threads that have opened the file so that they could write through a mapping.
@@ -117,11 +130,13 @@ const (
 	mappedDirty // or unknown
 )
 
-// mappings caches what files in /proc say of shared mappings, by inode number; nil for one that cannot be read.
+// mappings caches parsed maps and smaps files by their path in /proc. Each value has the states of a process's shared
+// mappings by inode number, or is nil if the file cannot be read.
 type mappings map[string]map[uint64]mappingState
 
-func (m mappings) of(thread uint32, list string, inode uint64) mappingState {
-	name := fmt.Sprintf("/proc/%d/%s", thread, list)
+// stateOf returns how a thread maps an inode, according to procFile, which is "maps" or "smaps".
+func (m mappings) stateOf(thread uint32, procFile string, inode uint64) mappingState {
+	name := fmt.Sprintf("/proc/%d/%s", thread, procFile)
 	if _, read := m[name]; !read {
 		m[name] = readMappings(name)
 	}
@@ -141,8 +156,10 @@ func readMappings(name string) map[uint64]mappingState {
 	states := make(map[uint64]mappingState)
 	var inode uint64 // of the shared mapping that the lines describe, else 0
 	for line := range strings.Lines(string(text)) {
-		switch fields := strings.Fields(line); {
-		case len(fields) > 1 && strings.HasSuffix(fields[0], "_Dirty:") && fields[1] != "0":
+		fields := strings.Fields(line)
+		countsDirty := len(fields) > 1 && strings.HasSuffix(fields[0], "_Dirty:") // as in "Shared_Dirty: 4 kB"
+		switch {
+		case countsDirty && fields[1] != "0":
 			states[inode] = mappedDirty
 		case len(fields) <= inodeField || strings.HasSuffix(fields[0], ":"): // another statistic of smaps
 		case strings.HasSuffix(fields[permissionsField], "s"): // a shared mapping begins
@@ -171,11 +188,13 @@ func (fs *fileSystem) commitMappings() {
 		for _, n := range fs.nodes.OpenNodes() {
 			switch f := fs.nodes.FileOf(n); {
 			case !fs.mayHaveDirtyPages(f, known):
-				if !f.inherited.Load() {
+				if !f.inherited.Load() { // else a child, whose mappings were not looked at, may have dirty pages
 					f.cleanAt.Store(&began)
 				}
-			case f.State() != openfile.Held: // a refused file keeps its pages, which may be hard to get back
-				_ = fs.await(nil, func(ctx context.Context) error { return fs.commitMapped(ctx, f) }) // a loss is recorded
+			case f.State() == openfile.Held:
+				// The cluster refuses the file. Leave its pages in the kernel, since reading them again may fail too.
+			default: // the file records a failure itself
+				_ = fs.await(nil, func(ctx context.Context) error { return fs.commitMapped(ctx, f) })
 			}
 		}
 	}

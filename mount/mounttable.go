@@ -14,8 +14,8 @@ import (
 
 const ownProcess = "/proc/self"
 
-// mountTable returns the mounts that the process of a directory in /proc sees. If they cannot be read,
-// as when the process has ended, nothing is known to be mounted.
+// mountTable returns the mounts that a process sees; process is its directory in /proc. It returns nil if they cannot
+// be read, as when the process has ended.
 func mountTable(process string) []*mountinfo.Info {
 	file, err := os.Open(process + "/mountinfo")
 	if err != nil {
@@ -26,17 +26,18 @@ func mountTable(process string) []*mountinfo.Info {
 	return table
 }
 
-// mounted is how the kernel tells one mount from another.
+// mounted identifies a mount by its mount ID and its device, "major:minor". Bind mounts share the device.
 type mounted struct{ id, device string }
 
 func mountedOf(row *mountinfo.Info) mounted {
 	return mounted{id: strconv.Itoa(row.ID), device: fmt.Sprintf("%d:%d", row.Major, row.Minor)}
 }
 
-// mountedAt tells whether what shows at a resolved directory is the mount of a cluster.
+// mountedAt returns the topmost mount at a directory, and whether it is the mount of a cluster. dir must have passed
+// through resolve.
 func mountedAt(dir string) (m mounted, ok bool) { return mountOfType(dir, typeName) }
 
-// mountOfType tells whether what shows at a resolved directory is a mount of FUSE with this subtype.
+// mountOfType is mountedAt for a FUSE mount with any subtype.
 func mountOfType(dir, subtype string) (m mounted, ok bool) {
 	for _, row := range mountTable(ownProcess) {
 		if row.Mountpoint == dir {
@@ -56,8 +57,8 @@ func (m mounted) child() string {
 	return ""
 }
 
-// coveredNames returns the last names of the paths in this mount on which any process sees another mount,
-// as a container sees a ConfigMap.
+// coveredNames returns the base names of all mount points inside this mount, in the mount namespace of any process.
+// A container's ConfigMap is an example.
 func (m mounted) coveredNames() map[string]bool {
 	names, namespaces := make(map[string]bool), make(map[string]bool)
 	processes, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
@@ -91,7 +92,7 @@ func (m mounted) root() string {
 	return ""
 }
 
-// alsoAt returns a directory other than dir at which the process of a directory in /proc sees the mount, or "".
+// alsoAt returns a directory other than dir at which a process sees the mount, or "". process is a directory in /proc.
 func (m mounted) alsoAt(process, dir string) string {
 	for _, row := range mountTable(process) {
 		if mountedOf(row).device == m.device && row.Mountpoint != dir {

@@ -25,8 +25,9 @@ import (
 // failedIn records what the error of a request in a directory says about that directory, and returns the error for
 // the kernel. If the root is stale, failedIn refreshes it for the kernel's retry.
 func (fs *fileSystem) failedIn(ctx context.Context, dir *node, err error) error {
-	if err = fs.nodes.Failed(dir, err); err == syscall.ESTALE && dir.ID == inodes.RootID {
-		_ = fs.restat(ctx, dir) // the kernel tries again, and is told then
+	err = fs.nodes.Failed(dir, err)
+	if err == syscall.ESTALE && dir.ID == inodes.RootID {
+		_ = fs.restat(ctx, dir) // if this fails, the kernel's retry meets the error
 	}
 	return err
 }
@@ -44,7 +45,7 @@ func (fs *fileSystem) writableLocation(t try, at name) (location, error) {
 	if p.InSnapshot() {
 		return p, syscall.EROFS
 	}
-	p.Expected, err = fs.expect(t, at.Dir)
+	p.Expected, err = fs.expectedPath(t, at.Dir)
 	return p, err
 }
 
@@ -63,15 +64,15 @@ func (fs *fileSystem) add(ctx context.Context, t try, in *fuse.InHeader, text st
 		return nil, err
 	}
 	options := inodes.MakeOptions{Directory: what.mode&syscall.S_IFMT == syscall.S_IFDIR, Target: what.target, Attributes: attributes}
-	return fs.arrive(ctx, t, at, out, func(p location) (result inodes.Touched, err error) {
+	return fs.addName(ctx, t, at, out, func(p location) (result inodes.Touched, err error) {
 		if !what.pinned {
 			return fs.cluster.Create(ctx, p, options)
 		}
-		err = fs.session.with(ctx, func(token uint64) (err error) {
+		err = fs.session.withToken(ctx, func(token uint64) (err error) {
 			options.Session = token
 			options.Unfinished = true
 			if result, err = fs.cluster.Create(ctx, p, options); err == nil {
-				fs.session.record(token, result.Inode, true)
+				fs.session.recordPin(token, result.Inode, pinHeld)
 				fs.files.RecordSpace(p.Path, result.FreeSpace)
 			}
 			return err
@@ -83,8 +84,8 @@ func (fs *fileSystem) add(ctx context.Context, t try, in *fuse.InHeader, text st
 	})
 }
 
-// arrive calls do, which creates or links something under a name. It then records the node, and fills in out.
-func (fs *fileSystem) arrive(ctx context.Context, t try, at name, out *fuse.EntryOut, do func(location) (inodes.Touched, error)) (*node, error) {
+// addName calls do, which creates or links something under a name. It then records the node, and fills in out.
+func (fs *fileSystem) addName(ctx context.Context, t try, at name, out *fuse.EntryOut, do func(location) (inodes.Touched, error)) (*node, error) {
 	p, err := fs.writableLocation(t, at)
 	if err != nil {
 		return nil, err
@@ -100,12 +101,12 @@ func (fs *fileSystem) arrive(ctx context.Context, t try, at name, out *fuse.Entr
 		return nil, syscall.ENOENT
 	}
 	n := fs.nodes.Learn(at, result.Inodes[i], requestedAt)
-	fs.tellEntry(n, fs.config.AttrTimeout-time.Since(requestedAt), out)
+	fs.fillEntry(n, fs.config.AttrTimeout-time.Since(requestedAt), out)
 	return n, nil
 }
 
 func (fs *fileSystem) serveAdd(in *fuse.InHeader, text string, what newNode, out *fuse.EntryOut) fuse.Status {
-	return fs.serveChange(in, name{Dir: fs.nodes.Get(in.NodeId), Name: text}, func(ctx context.Context, t try) error {
+	return fs.serveTry(in, name{Dir: fs.nodes.Get(in.NodeId), Name: text}, func(ctx context.Context, t try) error {
 		if what.mode&syscall.S_IFMT == syscall.S_IFSOCK { // the kernel does not repeat bind(2)
 			t.first = false // so it is treated as a second try
 		}
@@ -138,7 +139,7 @@ func (fs *fileSystem) Readlink(_ <-chan struct{}, in *fuse.InHeader) ([]byte, fu
 // Link implements fuse.RawFileSystem. It commits first: programs publish a file by linking it.
 func (fs *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, text string, out *fuse.EntryOut) fuse.Status {
 	n, at := fs.nodes.Get(in.Oldnodeid), name{Dir: fs.nodes.Get(in.NodeId), Name: text}
-	return fs.serveChange(&in.InHeader, at, func(ctx context.Context, t try) (err error) {
+	return fs.serveTry(&in.InHeader, at, func(ctx context.Context, t try) (err error) {
 		if err := fs.settle(ctx, n, openfile.Linked); err != nil {
 			return openfile.NeverStale(err)
 		}
@@ -146,8 +147,8 @@ func (fs *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, text string, out 
 		if source.InSnapshot() {
 			return syscall.EXDEV
 		}
-		if t.node == n { // else it is named by a descriptor
-			if source.Expected, err = fs.expect(t, n); err != nil {
+		if t.node == n { // the thread has found the source by a path; a source given by a descriptor has none to check
+			if source.Expected, err = fs.expectedPath(t, n); err != nil {
 				return err
 			}
 		}
@@ -157,7 +158,7 @@ func (fs *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, text string, out 
 		if err := fs.storeLongName(ctx, n, text); err != nil {
 			return err
 		}
-		_, err = fs.arrive(ctx, t, at, out, func(to location) (inodes.Touched, error) {
+		_, err = fs.addName(ctx, t, at, out, func(to location) (inodes.Touched, error) {
 			result, err := fs.cluster.Link(ctx, source, to)
 			return result, fs.nodes.Failed(n, err)
 		})
@@ -165,11 +166,12 @@ func (fs *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, text string, out 
 	})
 }
 
-// displace calls free, which removes or replaces the name at. If the file with that name is open, or may be opened
-// again (see orphans), displace has the cluster keep it pinned, through the protocol.Keeping that it passes to free.
-func (fs *fileSystem) displace(ctx context.Context, at name, free func(protocol.Keeping) (inodes.Touched, error)) error {
+// freeName calls change, which removes or replaces the name at. If the file with that name is open, or may be opened
+// again (see orphans), it must outlive its name. freeName then passes change a protocol.Keeping, with which the same
+// request pins the file.
+func (fs *fileSystem) freeName(ctx context.Context, at name, change func(protocol.Keeping) (inodes.Touched, error)) error {
 	n := fs.nodes.Child(at)
-	var f *file
+	var f *file // nil unless the name is known to be that of a file
 	if n != nil && fs.nodes.Info(n).Type == client.TypeFile {
 		f = fs.nodes.FileOf(n)
 		if err := f.Take(ctx); err != nil {
@@ -179,14 +181,17 @@ func (fs *fileSystem) displace(ctx context.Context, at name, free func(protocol.
 	}
 	var keep protocol.Keeping
 	orphaned := f != nil && fs.orphans.keep(ctx, n)
-	if orphaned || f != nil && f.State() != openfile.Closed {
+	open := f != nil && f.State() != openfile.Closed
+	if orphaned || open {
 		keep = protocol.Keeping{Session: fs.session.current(), Inode: fs.nodes.Info(n).Inode}
 	}
-	result, err := free(keep)
-	if result.Inode == keep.Inode || unanswered(err) || ctx.Err() != nil { // it was pinned, or may have been
-		fs.session.record(keep.Session, keep.Inode, false)
+	result, err := change(keep)
+	pinned := result.Inode == keep.Inode // the name was that of the expected file
+	outcomeUnknown := unanswered(err) || ctx.Err() != nil
+	if pinned || outcomeUnknown { // record a possible pin, so that it is ended later; without keep this does nothing
+		fs.session.recordPin(keep.Session, keep.Inode, pinRequested)
 	}
-	if orphaned && result.Inode != keep.Inode {
+	if orphaned && !pinned {
 		fs.orphans.release(n.ID)
 	}
 	if err != nil {
@@ -199,11 +204,14 @@ func (fs *fileSystem) displace(ctx context.Context, at name, free func(protocol.
 	return nil
 }
 
-// remove does not use the trash: programs delete what they mean to be gone, temporary files above all.
+const removeFile, removeDirectory = false, true // the parameter directory of remove
+
+// remove serves unlink and rmdir. It bypasses the trash: programs delete what they mean to be gone, temporary files
+// above all.
 func (fs *fileSystem) remove(in *fuse.InHeader, text string, directory bool) fuse.Status {
 	at := name{Dir: fs.nodes.Get(in.NodeId), Name: text}
-	return fs.serveChange(in, at, func(ctx context.Context, t try) error {
-		return fs.displace(ctx, at, func(keep protocol.Keeping) (result inodes.Touched, err error) {
+	return fs.serveTry(in, at, func(ctx context.Context, t try) error {
+		return fs.freeName(ctx, at, func(keep protocol.Keeping) (result inodes.Touched, err error) {
 			if err := fs.cluster.BeforeRemove(ctx); err != nil {
 				return result, err
 			}
@@ -221,7 +229,8 @@ func (fs *fileSystem) remove(in *fuse.InHeader, text string, directory bool) fus
 	})
 }
 
-// failedAt is failedIn for a change of a name, which may not be what the kernel takes it for.
+// failedAt is failedIn for a change of a name. If the cluster has not found the name, failedAt also removes the name
+// from the node table.
 func (fs *fileSystem) failedAt(ctx context.Context, at name, requestedAt time.Time, err error) error {
 	if errors.Is(err, client.ErrNotFound) {
 		fs.nodes.Vanished(at, requestedAt)
@@ -231,12 +240,12 @@ func (fs *fileSystem) failedAt(ctx context.Context, at name, requestedAt time.Ti
 
 // Unlink implements fuse.RawFileSystem.
 func (fs *fileSystem) Unlink(_ <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
-	return fs.remove(in, name, false)
+	return fs.remove(in, name, removeFile)
 }
 
 // Rmdir implements fuse.RawFileSystem.
 func (fs *fileSystem) Rmdir(_ <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
-	return fs.remove(in, name, true)
+	return fs.remove(in, name, removeDirectory)
 }
 
 // Rename implements fuse.RawFileSystem. It commits first: see File.Publish.
@@ -245,7 +254,7 @@ func (fs *fileSystem) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newN
 		return fuse.EINVAL
 	}
 	from, to := name{Dir: fs.nodes.Get(in.NodeId), Name: oldName}, name{Dir: fs.nodes.Get(in.Newdir), Name: newName}
-	return fs.serveChange(&in.InHeader, to, func(ctx context.Context, t try) error {
+	return fs.serveTry(&in.InHeader, to, func(ctx context.Context, t try) error {
 		if in.Flags&unix.RENAME_EXCHANGE != 0 {
 			return fs.exchange(ctx, t, from, to)
 		}
@@ -256,8 +265,9 @@ func (fs *fileSystem) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newN
 		if err := fs.prepareMove(ctx, from, to, how); err != nil {
 			return err
 		}
-		// An open under a delegation does not fetch the file's layout, so moveUnder must see that open and pin the
-		// file. BeginRename stops new such opens, and taking the file's lock waits for one that is under way.
+		// A file that was opened under a delegation has not fetched its list of chunks yet, and cannot find that list
+		// after a move unless it is pinned. guardMove pins open files, so no such open may slip past it. BeginRename
+		// stops new ones, and taking the file's lock waits for one that is under way.
 		end := fs.cluster.BeginRename(fs.nodes.Info(from.Dir).Inode)
 		defer end()
 		if n := fs.nodes.Child(from); n != nil {
@@ -267,8 +277,9 @@ func (fs *fileSystem) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newN
 			}
 			f.Give()
 		}
-		return fs.displace(ctx, to, func(keep protocol.Keeping) (inodes.Touched, error) {
-			return fs.move(ctx, t, from, to, in.Flags == 0, keep) // without RENAME_NOREPLACE it may replace
+		return fs.freeName(ctx, to, func(keep protocol.Keeping) (inodes.Touched, error) {
+			replace := in.Flags&unix.RENAME_NOREPLACE == 0
+			return fs.move(ctx, t, from, to, replace, keep)
 		})
 	})
 }
@@ -307,37 +318,41 @@ func (fs *fileSystem) storeLongName(ctx context.Context, n *node, text string) e
 	}
 	defer f.Give()
 	info := fs.nodes.Info(n)
-	present, _ := posix.LongName(fs.nodes.LastName(n).Name)
+	current, _ := posix.LongName(fs.nodes.LastName(n).Name) // it must stay, since the node still has that name
 	var former []string
 	for other := range info.Attributes.All() {
-		if info.Links < 2 && other != present && strings.HasPrefix(other, dfs.AttrLongNamePrefix) {
+		isFormerName := strings.HasPrefix(other, dfs.AttrLongNamePrefix) && other != current
+		if isFormerName && info.Links < 2 {
 			former = append(former, other)
 		}
 	}
 	return fs.setAttributes(ctx, f, map[string]string{attribute: value}, former...)
 }
 
+// move renames in the cluster, and then in the node table.
 func (fs *fileSystem) move(ctx context.Context, t try, from, to name, replace bool, keep protocol.Keeping) (result inodes.Touched, err error) {
-	source, err := fs.writableLocation(t, from)
-	target, bad := fs.writableLocation(t, to)
+	source, sourceErr := fs.writableLocation(t, from)
+	target, targetErr := fs.writableLocation(t, to)
 	requestedAt := time.Now()
-	if err = cmp.Or(err, bad); err == nil {
-		err = fs.moveUnder(ctx, fs.nodes.Child(from), func() (err error) {
+	err = cmp.Or(sourceErr, targetErr)
+	if err == nil {
+		err = fs.guardMove(ctx, fs.nodes.Child(from), func() (err error) {
 			result, err = fs.cluster.Move(ctx, source, target, replace, keep)
 			return err
 		})
 	}
 	if err != nil {
-		return result, fs.failedIn(ctx, to.Dir, fs.failedAt(ctx, from, requestedAt, err))
+		err = fs.failedAt(ctx, from, requestedAt, err) // the error may be about either directory
+		return result, fs.failedIn(ctx, to.Dir, err)
 	}
 	fs.nodes.Touched(result, requestedAt, from.Dir, to.Dir)
 	fs.nodes.Moved(from, to, result)
 	return result, nil
 }
 
-// moveUnder calls move for a node, which may be nil, with the precautions that delegations need: a directory is
+// guardMove calls move for a node, which may be nil, with the precautions that delegations need: a directory is
 // moved while no delegation is held, and an open file is pinned first.
-func (fs *fileSystem) moveUnder(ctx context.Context, n *node, move func() error) error {
+func (fs *fileSystem) guardMove(ctx context.Context, n *node, move func() error) error {
 	switch {
 	case !fs.config.takesDelegations() || n == nil: // no precaution is needed
 	case fs.nodes.Info(n).IsDir():

@@ -21,13 +21,15 @@ func readRef(at location) dfs.Ref {
 	if at.InSnapshot() {
 		return dfs.Ref{Name: at.Path, Inode: at.Inode}
 	}
-	if at.Name == "" && at.Dir == at.Inode { // a directory; without the inode, one on the way to a grant is seen too
+	// Name a directory by Dir alone. With Inode, the cluster would hide a directory that the key may see only because
+	// it lies on the way to one of the key's grants.
+	if at.Name == "" && at.Dir == at.Inode {
 		return dfs.Ref{Dir: at.Dir}
 	}
 	return at.Ref
 }
 
-// expecting returns requests that check the paths by which the kernel has reached some places.
+// expecting returns a client whose requests have the cluster check the Expected paths of the locations (see paths.go).
 func expecting(requests inodes.Client, locations ...location) inodes.Client {
 	var paths []dfs.Ref
 	for _, at := range locations {

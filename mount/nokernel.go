@@ -15,7 +15,7 @@ import (
 func (fs *fileSystem) serveDriver(driver testhook.Kernel) error {
 	fs.kernel = new(fuse.Server) // answers every notification with ENOSYS
 	fs.background()
-	driver(fs.calls())
+	driver(fs.handler())
 	return fs.end(fs.finish)
 }
 

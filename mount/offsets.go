@@ -11,7 +11,7 @@ import (
 const (
 	dotOffsets = 2 // "." has the offset 1, and ".." has 2
 
-	// Of directories that nobody has open, the offsets of the latest stay, within these bounds.
+	// The cache keeps the tables of the most recently listed directories, within these bounds.
 	maxOffsetTables = 256
 	maxOffsetNames  = 1 << 18
 	// maxDeadNames is how many more deleted names than present ones a table may have.
@@ -24,26 +24,27 @@ type offsets struct {
 	dir uint64 // the ID of its node
 
 	mu      sync.Mutex
-	names   []string
-	sorted  int            // so many of the first names are in order; usually all
-	late    map[string]int // the indexes of the others
-	longest int            // the most names that one listing has met
+	names   []string       // by offset, from the first after dotOffsets
+	sorted  int            // names[:sorted] is in ascending order, for binary search; usually that is all names
+	late    map[string]int // the index of each name in names[sorted:]
+	longest int            // the most names that one listing has returned
 }
 
-// of returns the offset of a name, which is the count-th that its listing has met.
-func (o *offsets) of(name string, count int) uint64 {
+// offsetOf returns the offset of a name, and assigns one if the name is new. count is how many names the caller's
+// listing has returned so far, including this one.
+func (o *offsets) offsetOf(name string, count int) uint64 {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.longest = max(o.longest, count)
 	index, known := slices.BinarySearch(o.names[:o.sorted], name)
-	inOrder := index == len(o.names)
+	staysSorted := index == len(o.names) // there are no late names, and this name sorts after all others
 	if !known {
 		index, known = o.late[name]
 	}
 	if !known {
 		index = len(o.names)
 		o.names = append(o.names, strings.Clone(name))
-		if inOrder {
+		if staysSorted {
 			o.sorted++
 		} else {
 			o.late[o.names[index]] = index
@@ -52,8 +53,8 @@ func (o *offsets) of(name string, count int) uint64 {
 	return dotOffsets + 1 + uint64(index)
 }
 
-// name returns the name with an offset, or "" for an offset that the method of has not assigned.
-func (o *offsets) name(offset uint64) string {
+// nameAt returns the name with an offset, or "" if offsetOf has not assigned that offset.
+func (o *offsets) nameAt(offset uint64) string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if offset <= dotOffsets || offset > dotOffsets+uint64(len(o.names)) {

@@ -15,24 +15,26 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
-const openTries = 16 // for a name that leads to another file each time it is asked for
+// openTries bounds how often an open is repeated while other clients keep replacing or removing the file.
+const openTries = 16
 
-// openPath opens what is at a path for as long as the mount lasts, but waits only until ctx ends.
-// It returns neither a file nor an error when something else is there, or nothing.
+// openPath opens the file at a path, which is expected to be that of node n. ctx bounds only the wait: the file stays
+// usable afterwards. openPath returns neither a file nor an error if the path leads to no regular file.
 //
-// The layout is the list of a file's chunks. If the file can be pinned, openPath fetches only the start of a long
-// layout. The rest is then found by the inode, even after the file is replaced or deleted. If pinned is true, the
-// same request pins whichever file has the path.
-func (fs *fileSystem) openPath(ctx context.Context, n *node, path string, pinned bool) (*client.File, error) {
+// The layout is the list of a file's chunks. If n can be pinned, openPath fetches only the start of a long layout. The
+// rest is then found by the inode, even after the file is replaced or deleted. With pinAtOpen, the open request itself
+// pins whichever file has the path.
+func (fs *fileSystem) openPath(ctx context.Context, n *node, path string, pinAtOpen bool) (*client.File, error) {
 	if err := fs.cluster.Flush(ctx); err != nil {
 		return nil, err
 	}
-	life, cancel := context.WithCancel(context.WithoutCancel(fs.ctx))
-	stop := context.AfterFunc(ctx, cancel)
+	// The file keeps the context with which it is opened. So ctx may cancel that context only until the open returns.
+	fileCtx, cancel := context.WithCancel(context.WithoutCancel(fs.ctx))
+	detach := context.AfterFunc(ctx, cancel)
 	var options client.OpenOptions
 	if inodes.SnapshotOf(path) == "" && fs.session.current() != 0 {
 		options.Range = func(entry client.Entry) client.Range {
-			if at := fs.nodes.LocationOf(n); at.Inode == entry.Inode && fs.session.hold(ctx, at.Ref) {
+			if at := fs.nodes.LocationOf(n); at.Inode == entry.Inode && fs.session.ensurePinned(ctx, at.Ref) {
 				return client.Range{} // pinned: the start of the layout is enough
 			}
 			return client.Range{Length: entry.Size} // the whole layout
@@ -40,30 +42,37 @@ func (fs *fileSystem) openPath(ctx context.Context, n *node, path string, pinned
 	}
 	var opened *client.File
 	var err error
-	if pinned {
-		opened, err = fs.c.OpenPinned(life, client.Lease{Token: fs.session.current()}, path)
+	if pinAtOpen {
+		opened, err = fs.c.OpenPinned(fileCtx, client.Lease{Token: fs.session.current()}, path)
 	}
-	if !pinned || errors.Is(err, client.ErrTooLarge) || errors.Is(err, client.ErrConflict) { // the session is full or over
-		opened, err = fs.c.OpenWith(life, path, options)
+	sessionFullOrEnded := errors.Is(err, client.ErrTooLarge) || errors.Is(err, client.ErrConflict)
+	if !pinAtOpen || sessionFullOrEnded {
+		opened, err = fs.c.OpenWith(fileCtx, path, options)
 	}
-	if !stop() && err == nil { // ctx has ended, and with it the file's context
+	detached := detach()
+	switch {
+	case missing(err), errors.Is(err, client.ErrIsDirectory), errors.Is(err, client.ErrInvalid): // no regular file
+		closeFile(opened)
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case !detached: // ctx has ended, and with it fileCtx
 		closeFile(opened)
 		return nil, ctx.Err()
-	}
-	switch {
-	case err == nil && (opened.Entry().Path == path || pinned): // else a link was followed
-		return opened, nil
-	case err == nil || missing(err) || errors.Is(err, client.ErrIsDirectory) || errors.Is(err, client.ErrInvalid):
+	case opened.Entry().Path != path && !pinAtOpen: // a symbolic link was followed
 		closeFile(opened)
 		return nil, nil
 	}
-	return nil, err
+	return opened, nil
 }
 
-// lookupToOpen is a lookup that also opens a regular file, and pins it for a writer. Opened is nil for all else.
+// lookupToOpen is a lookup that also opens the file, and pins it if pins is true. For anything but a regular file,
+// opened is nil. It repeats both steps if the file is gone before it is opened or pinned.
 func (fs *fileSystem) lookupToOpen(ctx context.Context, at name, pins bool) (_ *node, opened *client.File, _ error) {
-	pins = pins && fs.session.current() != 0
-	for tries := range openTries {
+	if fs.session.current() == 0 { // only a session can pin
+		pins = false
+	}
+	for round := range openTries {
 		n, err := fs.lookup(ctx, at)
 		if err != nil {
 			return nil, nil, err
@@ -72,17 +81,25 @@ func (fs *fileSystem) lookupToOpen(ctx context.Context, at name, pins bool) (_ *
 		if inodes.TypeOf(info.Entry) != syscall.S_IFREG {
 			return n, nil, nil
 		}
-		opened, err = fs.openPath(ctx, n, info.Path, pins && tries > 0)
-		if opened != nil && !fs.nodes.Matches(n, opened.Entry()) { // it was replaced again; this one will do
+		pinAtOpen := pins && round > 0 // a separate pin request has come too late once, so open and pin in one request
+		opened, err = fs.openPath(ctx, n, info.Path, pinAtOpen)
+		if opened != nil && !fs.nodes.Matches(n, opened.Entry()) { // replaced since the lookup: take the new file
 			fs.nodes.Forget(n.ID, 1)
 			n = fs.nodes.Learn(at, inodes.Plain(opened.Entry()), time.Now())
 		}
-		// A writer's file must be pinned. From the second round on, openPath has done that itself.
-		if opened != nil && (!pins || fs.session.hold(ctx, fs.nodes.LocationOf(n).Ref) || tries > 0) {
-			return n, opened, nil
+		if opened != nil {
+			if !pins {
+				return n, opened, nil
+			}
+			// Call ensurePinned even after pinAtOpen, so that the session records the pin and ends it later.
+			pinned := fs.session.ensurePinned(ctx, fs.nodes.LocationOf(n).Ref)
+			if pinned || pinAtOpen {
+				return n, opened, nil
+			}
 		}
 		closeFile(opened)
-		if fs.nodes.Forget(n.ID, 1); err != nil {
+		fs.nodes.Forget(n.ID, 1) // undo this round's lookup
+		if err != nil {
 			return nil, nil, err
 		}
 	}
@@ -94,20 +111,25 @@ func (fs *fileSystem) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut
 	n := fs.nodes.Get(in.NodeId)
 	t := fs.beginTry(in.Pid, fs.nodes.LastName(n))
 	// See paths.go for the two tries. Thread 0 is in another PID namespace, so its second try cannot be recognized.
-	t.first = t.first && in.Pid != 0 && (t.previous == nil || t.previous.node != n)
+	reopens := t.previous != nil && t.previous.node == n
+	if reopens || in.Pid == 0 {
+		t.first = false
+	}
 	status := fs.serve(&in.InHeader, func(ctx context.Context) error {
 		if err := fs.checkPath(t, n); err != nil {
 			t.previous.drop()
 			return err
 		}
-		return fs.openNode(ctx, n, t.previous, opening{in.Caller, in.Flags, in.Mode&fuse.OPEN_KILL_SUIDGID != 0}, out)
+		how := opening{by: in.Caller, flags: in.Flags, dropsSetID: in.Mode&fuse.OPEN_KILL_SUIDGID != 0}
+		return fs.openNode(ctx, n, t.previous, how, out)
 	})
 	if status == fuse.Status(syscall.ESTALE) && in.Pid != 0 {
 		at := fs.nodes.LastName(n)
-		if t.node == n {
+		if t.node == n { // prefer the name by which this thread has found the node
 			at = t.at
 		}
-		fs.retries.expect(in.Pid, &retry{name: at.Name, dirs: []*node{at.Dir}, opens: true, pins: writes(in.Flags), node: n})
+		pins := opensToWrite(in.Flags)
+		fs.retries.put(in.Pid, &retry{name: at.Name, dirs: []*node{at.Dir}, opens: true, pins: pins, node: n})
 	}
 	return status
 }
@@ -117,9 +139,9 @@ func (fs *fileSystem) openNode(ctx context.Context, n *node, r *retry, how openi
 	defer r.drop()
 	f := fs.nodes.FileOf(n)
 	var granted editable
-	if writes(how.flags) {
+	if opensToWrite(how.flags) {
 		inode := fs.nodes.Info(n).Inode
-		err := fs.session.Use(ctx, inode) // so that its pin lasts until it has a write buffer
+		err := fs.session.Use(ctx, inode) // keeps the pin from askToWrite until the open file takes it over
 		if err != nil {
 			return err
 		}
@@ -141,9 +163,9 @@ func (fs *fileSystem) openNode(ctx context.Context, n *node, r *retry, how openi
 	}
 	done()
 	if err == nil && fs.nodes.TakeResized(n) {
-		fs.tellSize(f)
+		fs.pushSize(f)
 	}
-	grown := f.sizeUntold() // the file is longer than the kernel may know
+	grown := f.kernelSizeLags()
 	f.Give()
 	if err != nil {
 		return err
@@ -151,21 +173,25 @@ func (fs *fileSystem) openNode(ctx context.Context, n *node, r *retry, how openi
 	return fs.completeOpen(ctx, out.Fh, how.flags, grown)
 }
 
-// askToWrite checks the right to write a file. Where it can, the same request also opens and pins it.
-// If not, the result has no File, and the separate requests find out why.
+// askToWrite checks the right to write a file. Where it can, it uses one request that also opens and pins the file.
+// Otherwise, or if the cluster refuses that request, it checks only the right, and the result has no File. The
+// caller's separate requests to open and pin then meet any other cause of the refusal.
 func (fs *fileSystem) askToWrite(ctx context.Context, n *node) (editable, error) {
 	at := fs.nodes.LocationOf(n)
-	if !fs.config.Writeback && at.Attached && !at.InSnapshot() && !fs.orphans.has(n) {
+	hasLivePath := at.Attached && !at.InSnapshot()
+	if hasLivePath && !fs.config.Writeback && !fs.orphans.has(n) {
 		granted, err := fs.session.openToEdit(ctx, at)
-		if granted.File != nil || unanswered(err) || err != nil && ctx.Err() != nil {
+		interrupted := err != nil && ctx.Err() != nil
+		if granted.File != nil || unanswered(err) || interrupted {
 			return granted, err
 		}
 	}
 	return editable{}, fs.mayWrite(ctx, n)
 }
 
-// completeOpen truncates the file of a new handle, or brings the kernel up to date. The handle ends if that fails.
-// The caller must not hold the file's lock.
+// completeOpen applies O_TRUNC for the new handle id. Without O_TRUNC it drops the kernel's outdated pages, and raises
+// the kernel's size if the file has grown. After a failure it releases the handle. The caller must not hold the
+// file's lock.
 func (fs *fileSystem) completeOpen(ctx context.Context, id uint64, flags uint32, grown bool) (err error) {
 	h := fs.handles.get(id)
 	if flags&syscall.O_TRUNC != 0 {
@@ -182,7 +208,8 @@ func (fs *fileSystem) completeOpen(ctx context.Context, id uint64, flags uint32,
 	return err
 }
 
-func writes(flags uint32) bool { return flags&(syscall.O_ACCMODE|syscall.O_TRUNC) != 0 }
+// opensToWrite tells whether the flags of open(2) ask for write access or truncation.
+func opensToWrite(flags uint32) bool { return flags&(syscall.O_ACCMODE|syscall.O_TRUNC) != 0 }
 
 // openCurrent brings the node of a file up to date for an open. It returns the file as opened in the cluster, or nil
 // if no such open was needed. It takes ownership of granted, which is nil or the result of askToWrite. The caller
@@ -192,37 +219,42 @@ func (fs *fileSystem) openCurrent(ctx context.Context, f *file, granted *client.
 		return granted, func() {}, nil
 	}
 	closeFile(granted)
-	if entry, done := fs.cluster.Open(ctx, fs.nodes.LocationOf(f.Node)); done != nil {
+	if entry, done := fs.cluster.Open(ctx, fs.nodes.LocationOf(f.Node)); done != nil { // a delegation covers the file
 		fs.nodes.Opened(f.Node, entry)
 		return nil, done, nil
 	}
-	opened, err := fs.openAgain(ctx, f, r)
+	opened, err := fs.openInCluster(ctx, f, r)
 	return opened, func() {}, err
 }
 
-// openAgain is fileSystem.current, except in the second try of an open (see retry), whose lookup may have opened the
-// file already. The result may then be nil.
-func (fs *fileSystem) openAgain(ctx context.Context, f *file, r *retry) (*client.File, error) {
-	second := r != nil && r.node == f.Node
-	if second && (r.opened != nil || f.State() != openfile.Closed) { // without a lookup it comes through /proc/PID/fd
+// openInCluster opens a file by its path, unless r shows that this is the second try of an open. A second try must not
+// fail for an outdated path. It takes the file that its lookup has opened, or else goes by the inode and returns nil.
+func (fs *fileSystem) openInCluster(ctx context.Context, f *file, r *retry) (*client.File, error) {
+	secondTry := r != nil && r.node == f.Node
+	switch {
+	case !secondTry:
+		return fs.openByPath(ctx, f.Node)
+	case r.opened != nil:
 		opened := r.opened
 		r.opened = nil
 		return opened, nil
-	}
-	if second && fs.nodes.LocationOf(f.Node).Attached { // a bind mount or O_PATH means the inode, wherever it is
+	case f.State() != openfile.Closed: // no lookup came first, so an open file is reopened through /proc/PID/fd
+		return nil, nil
+	case fs.nodes.LocationOf(f.Node).Attached: // a bind mount or O_PATH means the inode, wherever it is
 		return nil, fs.restat(ctx, f.Node)
 	}
-	return fs.current(ctx, f.Node)
+	return fs.openByPath(ctx, f.Node)
 }
 
-// current opens the file of a node, or says ESTALE when its path leads to something else now. An orphan, a deleted
-// file that can still be opened, has no path, so its result is nil.
-func (fs *fileSystem) current(ctx context.Context, n *node) (opened *client.File, err error) {
+// openByPath opens the file of a node, or returns ESTALE if its path leads to something else now. An orphan, a deleted
+// file that can still be opened, has no path, so it is only refreshed, and the result is nil.
+func (fs *fileSystem) openByPath(ctx context.Context, n *node) (opened *client.File, err error) {
 	if at := fs.nodes.LocationOf(n); at.Attached {
 		if fs.orphans.has(n) {
 			return nil, fs.restat(ctx, n)
 		}
-		if opened, err = fs.openPath(ctx, n, at.Path, false); err != nil {
+		const pinAtOpen = false
+		if opened, err = fs.openPath(ctx, n, at.Path, pinAtOpen); err != nil {
 			return nil, err
 		}
 	}
@@ -245,10 +277,10 @@ func (fs *fileSystem) open(ctx context.Context, f *file, opened *client.File, ho
 	if err := f.Enter(ctx, opened); err != nil {
 		return err
 	}
-	if writes(how.flags) {
+	if opensToWrite(how.flags) {
 		err = fs.pin(ctx, f) // so that the commit finds it wherever others move it
 	}
-	if err == nil && writes(how.flags) {
+	if err == nil && opensToWrite(how.flags) {
 		err = f.Rejoin(ctx)
 	}
 	if err == nil && how.dropsSetID {
@@ -260,11 +292,13 @@ func (fs *fileSystem) open(ctx context.Context, f *file, opened *client.File, ho
 	}
 	// A file that does not fit into the page cache would only push all others out, and is read faster without the copy.
 	direct := fs.mapsUncached && f.Size() > fs.config.memory
-	if writes(how.flags) {
+	if opensToWrite(how.flags) {
 		direct = fs.writesDirectly(how.flags)
 	}
 	h := f.newHandle(how.by.Pid, how.flags, direct)
-	if out.Fh, out.OpenFlags = fs.handles.add(h), fuse.FOPEN_KEEP_CACHE; h.Direct {
+	out.Fh = fs.handles.add(h)
+	out.OpenFlags = fuse.FOPEN_KEEP_CACHE
+	if h.Direct {
 		out.OpenFlags |= fuse.FOPEN_DIRECT_IO
 	}
 	return nil
@@ -274,15 +308,15 @@ func (fs *fileSystem) open(ctx context.Context, f *file, opened *client.File, ho
 // moved or deleted. So pin fails only if the cluster does not respond, or if the file is gone already.
 func (fs *fileSystem) pin(ctx context.Context, f *file) error {
 	at := fs.nodes.LocationOf(f.Node)
-	if _, held := fs.session.state(at.Inode); held || !at.Attached || at.InSnapshot() {
+	if _, held := fs.session.pinState(at.Inode); held || !at.Attached || at.InSnapshot() {
 		return nil
 	}
-	all, err := fs.session.pin(ctx, at.Ref)
+	pinned, err := fs.session.pin(ctx, at.Ref)
 	switch {
-	case all: // it is pinned
+	case pinned:
 		return nil
-	case err == nil:
-		_, err = fs.cluster.Stat(ctx, at) // the file is gone, or the session is full
+	case err == nil: // the file is gone, or the session is full; Stat fails only in the first case
+		_, err = fs.cluster.Stat(ctx, at)
 		return fs.nodes.Failed(f.Node, err)
 	case unanswered(err) || ctx.Err() != nil:
 		return err

@@ -36,7 +36,8 @@ func (o *orphans) keep(ctx context.Context, n *node) (kept bool) {
 	if o.has(n) || o.session.pinCount() >= maxPinsForOrphans {
 		return false
 	}
-	// With other names the kernel may cache the node for ever, which would keep its space.
+	// A file with further hard links is no orphan. The kernel may cache its node for ever, and a pin would then keep
+	// its space in use after the last link has gone.
 	if info.Links > 1 || o.session.Use(ctx, info.Inode) != nil {
 		return false
 	}
@@ -60,7 +61,7 @@ func (o *orphans) release(id uint64) {
 	}
 }
 
-// releaseForgotten lets go of those that the kernel has forgotten.
+// releaseForgotten releases the orphans whose nodes the kernel has forgotten.
 func (o *orphans) releaseForgotten() {
 	o.mu.Lock()
 	all := maps.Clone(o.pinned)

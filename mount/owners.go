@@ -37,16 +37,19 @@ func (fs *fileSystem) ownershipAbove(ctx context.Context, root string) (above in
 	return above, nil
 }
 
-// storedOwner returns the owner of a node in the IDs of the cluster.
+// storedOwner returns the owner of a node in the IDs of the cluster: its own, else the inherited one, else fs.owner.
 func (fs *fileSystem) storedOwner(v inodes.View) fuse.Owner {
+	uid := parseNumber(v.Above.UID, 10, fs.owner.Uid)
+	gid := parseNumber(v.Above.GID, 10, fs.owner.Gid)
 	return fuse.Owner{
-		Uid: number(v.Entry, dfs.AttrUID, 10, parseNumber(v.Above.UID, 10, fs.owner.Uid)),
-		Gid: number(v.Entry, dfs.AttrGID, 10, parseNumber(v.Above.GID, 10, fs.owner.Gid)),
+		Uid: numericAttribute(v.Entry, dfs.AttrUID, 10, uid),
+		Gid: numericAttribute(v.Entry, dfs.AttrGID, 10, gid),
 	}
 }
 
-// shownMode shares an upload with the group of the set-group-ID directory from which it inherits: that group gets
-// the owner's rights, as far as it has them in that directory. An upload that keeps its group out stays as it is.
+// shownMode returns the mode that programs see. That is the stored mode, except for an upload that inherits its group
+// from a set-group-ID directory. That group gets the owner's rights to the upload, as far as the group has those
+// rights in the directory. An upload that has an ACL, or that its group may not read, stays as it is.
 func shownMode(v inodes.View) uint32 {
 	mode := modeOf(v.Entry)
 	dirMode := parseNumber(v.Above.GroupMode, 8, 0) // 0 if nothing is inherited
@@ -55,7 +58,9 @@ func shownMode(v inodes.View) uint32 {
 	}
 	_, hasUID := v.Attributes.Get(dfs.AttrUID)
 	_, hasGID := v.Attributes.Get(dfs.AttrGID)
-	if hasUID || hasGID || mode&syscall.S_IRGRP == 0 || aclOf(v.Entry, xattrAccessACL) != nil {
+	isUpload := !hasUID && !hasGID
+	restricted := mode&syscall.S_IRGRP == 0 || aclOf(v.Entry, xattrAccessACL) != nil
+	if !isUpload || restricted {
 		return mode
 	}
 	return dfs.UnixMode(dfs.SharedMode(v.IsDir(), fileMode(mode), fileMode(dirMode)))
@@ -65,7 +70,8 @@ func changesRights(set map[string]string) bool {
 	return set[dfs.AttrMode] != "" || set[dfs.AttrUID] != "" || set[dfs.AttrGID] != ""
 }
 
-// withInherited returns a change of attributes, which may be nil, that also stores what a node has inherited.
+// withInherited returns the attributes in set, which may be nil, together with the owner, group and mode that a node
+// shows only by inheritance. Those in set take precedence.
 func (fs *fileSystem) withInherited(n *node, set map[string]string) map[string]string {
 	if !fs.config.InheritOwner {
 		return set
@@ -89,7 +95,10 @@ func (fs *fileSystem) withInherited(n *node, set map[string]string) map[string]s
 // storeInherited stores the owner and mode that a node has inherited, before the node gets a name in another
 // directory, dir. The node may be nil.
 func (fs *fileSystem) storeInherited(ctx context.Context, n, dir *node) error {
-	if n == nil || fs.nodes.LastName(n).Dir == dir || len(fs.withInherited(n, nil)) == 0 {
+	if n == nil || fs.nodes.LastName(n).Dir == dir {
+		return nil
+	}
+	if inherited := fs.withInherited(n, nil); len(inherited) == 0 { // it is computed again below, under the file's lock
 		return nil
 	}
 	f := fs.nodes.FileOf(n)

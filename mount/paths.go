@@ -16,9 +16,10 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-// The kernel caches only the names of directories, and Lookup answers from the node table. So the path of a call may
-// be outdated, and a request does not tell which path that was. It may also have begun at a working directory, which
-// must go on working wherever it is moved. So a call that opens or changes something has two tries:
+// The kernel caches the names of directories, and Lookup answers other names from the node table. So a system call may
+// reach a node by an outdated path. Yet the mount cannot refuse every such call: a request does not tell its path, and
+// a path that begins at a working directory must go on working wherever that directory is moved. So a call that opens
+// or changes something has two tries:
 //
 //  1. The first checks the path from the root of the mount, and says ESTALE if that leads elsewhere.
 //  2. The kernel then resolves the path of the call again, without any cache. The second try checks nothing.
@@ -30,18 +31,20 @@ import (
 type try struct {
 	trail    // what the thread's lookups have found; see retries.go
 	first    bool
-	previous *retry // of the thread; may be nil
+	previous *retry // what the thread's last refused call has left; may be nil
 }
 
-// beginTry takes what is known of a thread's call, whose last name is at. The caller drops try.previous.
+// beginTry finds out which try of a thread's call this is; at is the last name of the call's path. It removes the
+// thread's trail and retry from fs.retries. The caller must drop try.previous.
 func (fs *fileSystem) beginTry(thread uint32, at name) try {
 	t := try{trail: fs.retries.takeTrail(thread), previous: fs.retries.take(thread)}
 	t.first = !t.previous.repeats(at) && !fs.retries.mayRepeat(thread)
 	return t
 }
 
-// expect returns the path that a first try checks for a node, or nil. It says ESTALE if that is known to be outdated.
-func (fs *fileSystem) expect(t try, n *node) (*inodes.Expected, error) {
+// expectedPath returns the path that a first try must check for a node, or nil if there is none to check. It returns
+// ESTALE if that path is already known to be outdated.
+func (fs *fileSystem) expectedPath(t try, n *node) (*inodes.Expected, error) {
 	switch {
 	case !t.first:
 		return nil, nil
@@ -51,37 +54,41 @@ func (fs *fileSystem) expect(t try, n *node) (*inodes.Expected, error) {
 	return fs.nodes.Expect(fs.nodes.LastName(n), n)
 }
 
-// checkPath says ESTALE unless a first try has reached a node by the path that the node is known to have.
+// checkPath returns ESTALE if a first try has reached a node by another path than the one that the node has now.
 func (fs *fileSystem) checkPath(t try, n *node) error {
-	expected, err := fs.expect(t, n)
-	if err != nil || expected != nil && expected.Path != fs.nodes.Info(n).Path {
+	expected, err := fs.expectedPath(t, n)
+	moved := expected != nil && expected.Path != fs.nodes.Info(n).Path
+	if err != nil || moved {
 		return fs.nodes.Failed(n, syscall.ESTALE)
 	}
 	return nil
 }
 
-// serveChange answers a request that changes a name.
-func (fs *fileSystem) serveChange(in *fuse.InHeader, at name, change func(context.Context, try) error) fuse.Status {
+// serveTry is serve for a request that has two tries; at is the last name of the call's path. If a first try fails
+// with ESTALE, serveTry records a retry, by which the second try is recognized.
+func (fs *fileSystem) serveTry(in *fuse.InHeader, at name, do func(context.Context, try) error) fuse.Status {
 	t := fs.beginTry(in.Pid, at)
 	t.previous.drop()
-	status := fs.serve(in, func(ctx context.Context) error { return change(ctx, t) })
+	status := fs.serve(in, func(ctx context.Context) error { return do(ctx, t) })
 	if status == fuse.Status(syscall.ESTALE) && t.first {
-		fs.retries.expect(in.Pid, &retry{name: at.Name, dirs: []*node{at.Dir}})
+		fs.retries.put(in.Pid, &retry{name: at.Name, dirs: []*node{at.Dir}})
 	}
 	return status
 }
 
 // Lookup implements fuse.RawFileSystem. That a name is missing is never cached.
 func (fs *fileSystem) Lookup(_ <-chan struct{}, in *fuse.InHeader, text string, out *fuse.EntryOut) fuse.Status {
-	at, r := name{Dir: fs.nodes.Get(in.NodeId), Name: text}, fs.retries.take(in.Pid)
-	if r != nil && r.absent.Dir != nil && r.absent != at { // that call has ended
+	at := name{Dir: fs.nodes.Get(in.NodeId), Name: text}
+	r := fs.retries.take(in.Pid) // nil unless the thread is between two tries
+	if r.endedBefore(at) {
 		r.drop()
 		r = nil
 	}
 	// Answer from the node table, unless the call is being repeated after ESTALE, or a delegation knows the directory.
-	if r == nil && !fs.retries.trailOf(in.Pid).refused && !fs.cluster.Knows(fs.nodes.Info(at.Dir).Inode) {
+	repeated := r != nil || fs.retries.trailOf(in.Pid).refused
+	if !repeated && !fs.cluster.Knows(fs.nodes.Info(at.Dir).Inode) {
 		if n, valid := fs.nodes.Cached(at, fs.pacer.behind.Load()); n != nil {
-			fs.tellFound(in.Pid, at, n, valid, out)
+			fs.answerLookup(in.Pid, at, n, valid, out)
 			return fuse.OK
 		}
 	}
@@ -94,15 +101,17 @@ func (fs *fileSystem) Lookup(_ <-chan struct{}, in *fuse.InHeader, text string, 
 			n, err = fs.lookupFirst(ctx, in.Pid, at)
 		}
 		if err == nil {
-			fs.tellFound(in.Pid, at, n, fs.config.AttrTimeout-time.Since(requestedAt), out)
+			fs.answerLookup(in.Pid, at, n, fs.config.AttrTimeout-time.Since(requestedAt), out)
 		}
 		return err
 	})
 }
 
-// tellFound is tellEntry for a lookup.
-func (fs *fileSystem) tellFound(thread uint32, at name, n *node, valid time.Duration, out *fuse.EntryOut) {
-	if fs.tellEntry(n, valid, out); !out.IsDir() {
+// answerLookup fills in the response to a lookup. Unless the node is a directory, it also records the node in the
+// thread's trail, and tells the pacer that the mount is in use.
+func (fs *fileSystem) answerLookup(thread uint32, at name, n *node, valid time.Duration, out *fuse.EntryOut) {
+	fs.fillEntry(n, valid, out)
+	if !out.IsDir() {
 		fs.retries.found(thread, at, n)
 		fs.pacer.recordUse()
 	}
@@ -122,7 +131,7 @@ func (fs *fileSystem) statName(ctx context.Context, at name) (_ inodes.Inode, re
 	return info, requestedAt, fs.failedIn(ctx, at.Dir, err)
 }
 
-// lookup is statName that counts a lookup of the node.
+// lookup asks the cluster for a name, and returns its node, whose lookup count it raises.
 func (fs *fileSystem) lookup(ctx context.Context, at name) (*node, error) {
 	info, requestedAt, err := fs.statName(ctx, at)
 	if err != nil {
@@ -131,10 +140,12 @@ func (fs *fileSystem) lookup(ctx context.Context, at name) (*node, error) {
 	return fs.nodes.Learn(at, info, requestedAt), nil
 }
 
-// lookupFirst is lookup for a first try. It returns ESTALE, which restarts the call, if the thread may be renaming
-// and may just have found the same node under its former, cached name. The kernel lets a rename between two names of
-// one node succeed without a request. So if two machines claim a job by renaming it from todo to taken, both could
-// succeed.
+// lookupFirst is lookup for a first try. It also guards against a rename that succeeds falsely.
+//
+// Suppose that two machines claim a job by renaming it from todo to taken. The slower one may find the same node under
+// the cached name todo and under taken. The kernel lets a rename between two names of one node succeed without a
+// request, so both machines would win. lookupFirst therefore returns ESTALE, which restarts the call, if the thread may
+// be renaming and may just have found the node under its former name.
 func (fs *fileSystem) lookupFirst(ctx context.Context, thread uint32, at name) (*node, error) {
 	info, requestedAt, err := fs.statName(ctx, at)
 	if err == syscall.ESTALE && fs.missingByPath(ctx, at) {
@@ -146,11 +157,15 @@ func (fs *fileSystem) lookupFirst(ctx context.Context, thread uint32, at name) (
 	}
 	trail := fs.retries.trailOf(thread)
 	former, n := fs.nodes.FormerName(at, info)
-	foundBefore := n != nil && (info.IsDir() || thread == 0 || trail.node == n)
-	if !foundBefore || trail.refused || !mayBeRenaming(thread) {
+	untracked := info.IsDir() || thread == 0 // trails record neither directories nor the lookups of thread 0
+	foundBefore := n != nil && (untracked || trail.node == n)
+	restarts := foundBefore && !trail.refused && mayBeRenaming(thread)
+	if !restarts {
 		return fs.nodes.Learn(at, info, requestedAt), nil
 	}
-	if fs.nodes.Child(at) != nil { // the kernel ignores an error for a name that it has cached, and asks once more
+	if fs.nodes.Child(at) != nil {
+		// The kernel ignores an error for a name that it has cached, and looks the name up once more. That next
+		// lookup takes the other branch, and restarts the call.
 		fs.nodes.Detach(at)
 	} else {
 		fs.nodes.Detach(former)
@@ -174,9 +189,11 @@ func (fs *fileSystem) missingByPath(ctx context.Context, at name) bool {
 	return missing(err)
 }
 
-// lookupAgain is lookup between the two tries of a call. It takes ownership of the retry.
+// lookupAgain is lookup between the two tries of a call. For the last name of an open, it also opens the file. It puts
+// the retry back for the call's next request, or drops the retry if the call ends here.
 func (fs *fileSystem) lookupAgain(ctx context.Context, thread uint32, r *retry, at name) (n *node, err error) {
-	last, began := at.Name == r.name, time.Now()
+	began := time.Now()
+	last := at.Name == r.name
 	if last && r.opens {
 		closeFile(r.opened)
 		n, r.opened, err = fs.lookupToOpen(ctx, at, r.pins)
@@ -193,8 +210,8 @@ func (fs *fileSystem) lookupAgain(ctx context.Context, thread uint32, r *retry, 
 		r.drop()
 		return nil, err
 	}
-	r.since = r.since.Add(time.Since(began)) // the cluster may have been slow
-	fs.retries.expect(thread, r)
+	r.since = r.since.Add(time.Since(began)) // the wait for the cluster does not count towards retryTime
+	fs.retries.put(thread, r)
 	return n, err
 }
 
@@ -203,24 +220,26 @@ func (fs *fileSystem) lookupAgain(ctx context.Context, thread uint32, r *retry, 
 func (fs *fileSystem) catchUpWithLock(ctx context.Context) error {
 	if since := fs.watched.Load(); since == 0 { // the mount is not following the cluster's changes
 		fs.expireAll()
-	} else if _, _, err := fs.takeChanges(ctx, fs.nodes.Info(fs.nodes.Root()).Inode, since, 0); err != nil {
+	} else if _, _, err := fs.takeChanges(ctx, fs.rootInfo().Inode, since, noWait); err != nil {
 		fs.expireAll()
 	}
+	// Verify the directory names that the kernel caches, and that may have changed.
 	for _, dir := range fs.nodes.DoubtfulEntries() {
 		at := fs.nodes.LastName(dir)
 		info, requestedAt, err := fs.statName(ctx, at)
 		if unanswered(err) || ctx.Err() != nil {
 			return err
 		}
-		if missing(err) || err == nil && !fs.nodes.Refresh(dir, info, requestedAt) {
-			_ = fs.kernel.EntryNotify(at.Dir.ID, at.Name) // the kernel may have forgotten it
+		replaced := err == nil && !fs.nodes.Refresh(dir, info, requestedAt)
+		if replaced || missing(err) {
+			_ = fs.kernel.EntryNotify(at.Dir.ID, at.Name) // it fails if the kernel has forgotten the name already
 		}
 		fs.dropAttributes(dir.ID)
 	}
 	return nil
 }
 
-// expireAll is for a mount that cannot learn what has changed.
+// expireAll expires the attributes of all nodes, for a mount that cannot learn what has changed.
 func (fs *fileSystem) expireAll() {
 	fs.nodes.ExpireAll()
 	fs.dropAttributes(inodes.RootID)

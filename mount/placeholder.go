@@ -14,9 +14,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// A bare mount point looks like an empty tree, and no mode keeps root from listing it. A placeholder is a FUSE mount
-// without a process, so the kernel fails every call on it with ENOTCONN. The mount of the cluster lies on top of it.
-// However that mount ends, the placeholder shows in the same moment.
+// While nothing is mounted, a mount point looks like an empty tree, and no mode keeps root from listing it. A
+// placeholder prevents that. It is a FUSE mount without a process, so the kernel fails every call on it with ENOTCONN.
+// The mount of the cluster lies on top of it, and whenever that mount ends, the placeholder shows at once.
 
 const placeholderType = typeName + "-placeholder"
 
@@ -35,7 +35,7 @@ func AddPlaceholder(dir string) error {
 	if err != nil {
 		return dfs.Errorf(dfs.Forbidden, "no placeholder can be mounted at %s, which needs root and /dev/fuse: %w", dir, err)
 	}
-	return unix.Close(device)
+	return unix.Close(device) // the mount stays, without a process
 }
 
 func showsPlaceholder(dir string) bool {
@@ -43,8 +43,8 @@ func showsPlaceholder(dir string) bool {
 	return shows
 }
 
-// newServer mounts at a directory. The library begins with a stat, which a placeholder fails. So there it is
-// given a device that is mounted already.
+// newServer mounts at a directory. go-fuse begins with a stat of the directory, which fails on a placeholder. So on a
+// placeholder, newServer mounts the device itself, and passes go-fuse the descriptor.
 func newServer(calls fuse.RawFileSystem, dir string, options *fuse.MountOptions) (*fuse.Server, error) {
 	if !showsPlaceholder(dir) {
 		return mountPlainly(calls, dir, options)

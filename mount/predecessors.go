@@ -21,13 +21,15 @@ import (
 // a mount serves, it looks at the sessions that hold locks below its root:
 //
 //   - It ends a session whose process has provably died; see sessionFiles.
-//   - It doubts one that has the name of this host or a session file here, and that is not known to run. That is a
-//     predecessor from before a reboot, or a mount of a clone or a container. A program that meets a lock of such a
-//     session waits until the session is renewed, or has gone unrenewed for long enough to lose the lock.
-//   - It also doubts one of which the leader does not say who holds it.
+//   - It doubts a session that is not known to run, if its label names this host or it has a session file here. Such
+//     a session belongs to a mount from before a reboot, or to a mount in a clone or a container.
+//   - It also doubts a session if the leader does not say who holds it.
+//
+// A program that meets a lock of a doubted session waits until the session is renewed, which proves it alive, or has
+// gone unrenewed for long enough to lose the lock.
 
-// doubtTTLs is for how many times the length of a session a doubt lasts at most. Each new leader gives a session that
-// is not renewed its full time again.
+// doubtTTLs bounds how long a doubt lasts, in session TTLs. One TTL is not enough, because each new leader gives an
+// unrenewed session its full TTL again.
 const doubtTTLs = 10
 
 // doubts are the sessions that may be dead predecessors.
@@ -37,7 +39,8 @@ type doubts struct {
 	until    time.Time         // when all doubts end
 }
 
-// add doubts the session of a lock. It is called only before the mount serves, and so takes no mutex.
+// add doubts the session of a lock, unless the leader has not sent its count of renewals, without which the doubt
+// could not be resolved. add is called only before the mount serves, and so takes no mutex.
 func (d *doubts) add(l protocol.Lock) {
 	if l.Renewals != nil {
 		d.renewals[l.Token] = *l.Renewals
@@ -63,7 +66,9 @@ func (d *doubts) resolve(locks []protocol.Lock) {
 	defer d.mu.Unlock()
 	left := make(map[uint64]uint64)
 	for _, l := range locks {
-		if before, doubted := d.renewals[l.Token]; doubted && l.Renewals != nil && *l.Renewals == before {
+		before, doubted := d.renewals[l.Token]
+		unrenewed := l.Renewals != nil && *l.Renewals == before
+		if doubted && unrenewed {
 			left[l.Token] = before
 		}
 	}
@@ -76,9 +81,9 @@ func hostLabel() string {
 	return fmt.Sprintf("%.64s:", host)
 }
 
-// meetPredecessors ends or doubts the sessions that hold locks below the root, as described above. Call it before
+// checkPredecessors ends or doubts the sessions that hold locks below the root, as described above. Call it before
 // the mount opens its own session.
-func (s *session) meetPredecessors(ctx context.Context, config *Config) error {
+func (s *session) checkPredecessors(ctx context.Context, config *Config) error {
 	locks, err := s.requests.Locks(ctx, config.Root)
 	if unanswered(err) || ctx.Err() != nil {
 		return err
@@ -95,7 +100,7 @@ func (s *session) meetPredecessors(ctx context.Context, config *Config) error {
 			continue
 		}
 		seen[l.Token] = true
-		if err := s.meetHolder(ctx, l, config.Replace); err != nil {
+		if err := s.checkHolder(ctx, l, config.Replace); err != nil {
 			return err
 		}
 	}
@@ -103,16 +108,18 @@ func (s *session) meetPredecessors(ctx context.Context, config *Config) error {
 	return nil
 }
 
-// meetHolder ignores, ends or doubts the session of one lock. The cases that do not return doubt it, as does unproven.
-func (s *session) meetHolder(ctx context.Context, l protocol.Lock, replaces bool) error {
+// checkHolder ignores, ends or doubts the session of one lock. replaces is Config.Replace.
+func (s *session) checkHolder(ctx context.Context, l protocol.Lock, replaces bool) error {
 	if l.Holder == nil {
 		s.doubts.add(l)
 		return nil
 	}
-	label, ofFile := l.Holder.Label, l.Holder.PID != nil
+	label := l.Holder.Label
 	switch s.files.livenessOf(label, l.Token) {
 	case running:
-		if ofFile && label == s.label && !replaces {
+		heldByProgram := l.Holder.PID != nil // a lock of flock or fcntl
+		sameMountPoint := label == s.label
+		if heldByProgram && sameMountPoint && !replaces {
 			s.log.Warn("an earlier mount at this directory still serves a program that holds a lock; to that program this mount is another machine, so they must not share a database in WAL mode", "path", l.Path, "owner", l.Owner)
 		}
 		return nil
@@ -126,9 +133,11 @@ func (s *session) meetHolder(ctx context.Context, l protocol.Lock, replaces bool
 			s.log.Info("ended the session of an earlier mount of this machine, which has died", "lease", l.Token, "owner", label)
 			return nil
 		}
-		if !errors.Is(err, client.ErrConflict) { // else it has just ended, or belongs to another key
+		if !errors.Is(err, client.ErrConflict) {
 			return err
 		}
+		// The session has just ended, or belongs to another key. Doubt it.
+	case unproven: // doubt it
 	}
 	s.doubts.add(l)
 	return nil
@@ -145,8 +154,11 @@ func (s *session) awaitDoubts(ctx context.Context, root string, at dfs.Ref, want
 		s.doubts.resolve(locks)
 		wanted.Session = s.current()
 		other, err := s.requests.TestLock(ctx, at, wanted)
-		if err != nil || other.Kind == dfs.LockNone || !s.doubts.has(other.Session) {
+		if err != nil {
 			return err
+		}
+		if other.Kind == dfs.LockNone || !s.doubts.has(other.Session) {
+			return nil
 		}
 		if err := dfs.Sleep(ctx, lockPoll); err != nil {
 			return err

@@ -20,13 +20,13 @@ import (
 )
 
 const (
-	maxPrefetchSize = dfs.BlockSize    // bytes of a file
+	maxPrefetchSize = dfs.BlockSize    // larger files are not prefetched
 	prefetchWindow  = 32               // files ahead of the reader, at most
 	prefetchGap     = 4                // files that a reader may skip and still count as in order
 	maxPrefetched   = 256              // files in memory
-	maxListedNames  = 1 << 16          // of all directories that are remembered
-	prefetchTimeout = 2 * time.Second  // after which the reader fetches the file itself
-	prefetchLife    = 10 * time.Second // of a file that nobody reads
+	maxListedNames  = 1 << 16          // names that are remembered, in all directories together
+	prefetchTimeout = 2 * time.Second  // after this time, the reader fetches the file itself
+	prefetchLife    = 10 * time.Second // after this time, a file that nobody has read is dropped
 )
 
 // prefetcher fetches small files ahead of a program that reads them in the order of their listing. The content
@@ -34,7 +34,7 @@ const (
 type prefetcher struct {
 	mu     sync.Mutex
 	dirs   simplelru.LRUCache[uint64, *siblings] // by the ID of their node
-	names  int                                   // in dirs
+	names  int                                   // how many names dirs holds in all
 	streak int                                   // files that were read in order, also across directories
 	files  map[string]*prefetched                // by path
 }
@@ -56,12 +56,12 @@ type prefetched struct {
 
 func newPrefetcher() *prefetcher {
 	p := &prefetcher{files: make(map[string]*prefetched)}
-	// It fails only for a count below 1. The bound here is in names.
+	// The cache gets no limit of its own, since listed bounds it by names. NewLRU fails only for a limit below 1.
 	p.dirs, _ = simplelru.NewLRU(math.MaxInt, func(_ uint64, s *siblings) { p.names -= len(s.names) })
 	return p
 }
 
-// listed takes note of a page of a listing.
+// listed remembers the names of the small files in a page of a directory's listing.
 func (p *prefetcher) listed(dir *node, page []inodes.Inode) {
 	var names []string
 	for _, info := range page {
@@ -101,7 +101,7 @@ func (p *prefetcher) advance(dir *node, at location) map[string]*prefetched {
 	if !found {
 		return nil
 	}
-	if i >= s.next && i-s.next <= prefetchGap {
+	if skipped := i - s.next; 0 <= skipped && skipped <= prefetchGap {
 		p.streak = min(p.streak+1, prefetchWindow)
 	} else {
 		p.streak = 0
@@ -113,7 +113,8 @@ func (p *prefetcher) advance(dir *node, at location) map[string]*prefetched {
 		return nil
 	}
 	wanted := make(map[string]*prefetched)
-	for ; s.ahead < min(s.next+window, len(s.names)) && len(p.files) < maxPrefetched; s.ahead++ {
+	end := min(s.next+window, len(s.names))
+	for ; s.ahead < end && len(p.files) < maxPrefetched; s.ahead++ {
 		name := path.Join(path.Dir(at.Path), s.names[s.ahead])
 		wanted[name] = &prefetched{since: time.Now(), done: make(chan struct{})}
 		p.files[name] = wanted[name]
@@ -121,7 +122,8 @@ func (p *prefetcher) advance(dir *node, at location) map[string]*prefetched {
 	return wanted
 }
 
-// take waits for a file that is being fetched, and returns nil for any other. It is forgotten after its last read.
+// take returns the prefetched file with a path, after waiting for its fetch, or nil if there is none. last says that
+// this read reaches the end of the file, which is then forgotten.
 func (p *prefetcher) take(name string, last bool) *prefetched {
 	p.mu.Lock()
 	file := p.files[name]
@@ -143,10 +145,12 @@ func (p *prefetcher) expire() {
 
 // readPrefetched returns a range of a file, or nil unless that was prefetched.
 func (fs *fileSystem) readPrefetched(f *file, offset int64, size int) []byte {
-	_, dirty, _ := fs.nodes.Ages(f.Node) // before the version: a commit that ends in between changes that
+	// Look for uncommitted changes before reading the version. A commit that ends in between then shows as a new
+	// version, for which the prefetched content is not used.
+	_, dirtyFor, _ := fs.nodes.Ages(f.Node)
 	info := fs.nodes.Info(f.Node)
 	length := info.Size
-	if length > maxPrefetchSize || offset >= length || dirty > 0 {
+	if length > maxPrefetchSize || offset >= length || dirtyFor > 0 {
 		return nil
 	}
 	at := fs.nodes.LocationOf(f.Node)
@@ -157,7 +161,11 @@ func (fs *fileSystem) readPrefetched(f *file, offset int64, size int) []byte {
 	}
 	end := min(length, offset+int64(size))
 	file := fs.prefetcher.take(at.Path, end == length)
-	if file == nil || file.inode != at.Inode || file.version != info.Version || int64(len(file.data)) != length {
+	if file == nil {
+		return nil
+	}
+	sameVersion := file.inode == at.Inode && file.version == info.Version
+	if !sameVersion || int64(len(file.data)) != length {
 		return nil
 	}
 	if fs.config.prefetched != nil {
@@ -166,7 +174,7 @@ func (fs *fileSystem) readPrefetched(f *file, offset int64, size int) []byte {
 	return file.data[offset:end]
 }
 
-// prefetch leaves errors to the reader, who meets them itself.
+// prefetch reads the file with a path into file. It ignores errors: the reader then fetches the file, and meets them.
 func (fs *fileSystem) prefetch(name string, file *prefetched) {
 	defer close(file.done)
 	ctx, cancel := context.WithTimeout(fs.ctx, prefetchTimeout)

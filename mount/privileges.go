@@ -47,13 +47,17 @@ func withoutSetID(attr fuse.Attr, by fuse.Caller) uint32 {
 		return attr.Mode
 	}
 	mode := attr.Mode &^ syscall.S_ISUID
-	if mode&syscall.S_ISGID != 0 && (mode&syscall.S_IXGRP != 0 || !keepsSetGID(by, attr.Gid)) {
+	if mode&syscall.S_ISGID == 0 {
+		return mode
+	}
+	if mode&syscall.S_IXGRP != 0 || !keepsSetGID(by, attr.Gid) {
 		mode &^= syscall.S_ISGID
 	}
 	return mode
 }
 
-// dropSetID comes before an unprivileged caller changes a file. The caller holds the file's lock.
+// dropSetID clears the set-ID bits of a file that an unprivileged caller is about to change. The caller holds the
+// file's lock.
 func (fs *fileSystem) dropSetID(ctx context.Context, f *file, by fuse.Caller) error {
 	info := fs.nodes.Info(f.Node)
 	attr := fs.attrOf(f.Node)
@@ -65,8 +69,8 @@ func (fs *fileSystem) dropSetID(ctx context.Context, f *file, by fuse.Caller) er
 	return fs.setAttributes(ctx, f, chmod(info.Entry, mode))
 }
 
-// dropCapabilities comes before a write: the kernel removes them only for those through its cache. The caller holds
-// the file's lock.
+// dropCapabilities removes the capabilities of a file before a write. The kernel does that itself only for writes
+// through its page cache. The caller holds the file's lock.
 func (fs *fileSystem) dropCapabilities(ctx context.Context, f *file) error {
 	if _, has := fs.nodes.Info(f.Node).Attributes.Get(xattrCapability); !has {
 		return nil

@@ -38,7 +38,7 @@ func (p *Probe) PinIsIdle(inode uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	held := s.pins[inode]
-	return held != nil && held.users == 0 && held.leaving == nil && time.Since(held.idle) >= pinLinger
+	return held != nil && held.users == 0 && held.unpinning == nil && time.Since(held.idle) >= pinLinger
 }
 
 // UnpinIdle does what a round of the background tasks does.

@@ -16,12 +16,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxDescriptors is how many of a process are looked at. A shell has few.
+// maxDescriptors is how many descriptors of a process heldBy looks at. That is plenty for a shell.
 const maxDescriptors = 1024
 
-// heldBy tells whether a thread is known to have a file of the mount open for writing. It reads
-// only what the kernel knows without asking the mount. It goes by the device, because a bind mount, and the copy of
-// the mount in another namespace, each have an ID of their own.
+// heldBy tells whether a thread is known to have the file with an inode number in this mount open for writing. It
+// reads only what the kernel knows without asking the mount. It recognizes the mount by its device and not by its
+// mount ID, because bind mounts and copies in other namespaces have IDs of their own.
 func (m mounted) heldBy(thread uint32, inode uint64) bool {
 	dir, err := os.Open(fmt.Sprintf("/proc/%d/fdinfo", thread))
 	if err != nil {
@@ -46,7 +46,7 @@ func sameProcess(a, b uint32) bool {
 	return unix.Access(fmt.Sprintf("/proc/%d/task/%d", a, b), unix.F_OK) == nil
 }
 
-// openFlags parses a file of /proc/PID/fdinfo.
+// openFlags returns the flags of open(2) from the text of a file in /proc/PID/fdinfo.
 func openFlags(fdinfo string) uint64 {
 	_, rest, _ := strings.Cut(fdinfo, "\nflags:\t")
 	octal, _, _ := strings.Cut(rest, "\n")
@@ -74,9 +74,11 @@ func hasFatalSignal(thread uint32) bool {
 
 // dying tells whether a thread was killed by a signal, and is closing its files.
 func dying(thread uint32) bool {
-	const flagsField, signaled = 6, 0x400 // counted from the state on; PF_SIGNALED
+	const flagsField, exitCodeField = 6, 49 // indexes among the fields after the program's name, which ends with ')'
+	const signaled = 0x400                  // PF_SIGNALED
 	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/stat", thread))
-	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	afterName := stat[bytes.LastIndexByte(stat, ')')+1:]
+	fields := strings.Fields(string(afterName))
 	if len(fields) <= exitCodeField {
 		return false
 	}
@@ -86,30 +88,28 @@ func dying(thread uint32) bool {
 	return flags&signaled != 0 && syscall.WaitStatus(code).Signaled()
 }
 
-// exitCodeField is the place of exit_code in /proc/PID/stat, counted from the state on.
-const exitCodeField = 49
-
 // programOf returns the name of the program that a thread runs, or "".
 func programOf(thread uint32) string {
 	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", thread)) // without it the name is not known
 	return strings.TrimSpace(string(name))
 }
 
-// mayBeInPageFault is true unless a thread is known to wait in a system call, or not to map a file. Yama, as on
-// Ubuntu, hides the first of these from all but the thread's ancestors.
+// mayBeInPageFault tells whether a thread may be waiting in a page fault on the file with an inode number; in doubt it
+// returns true. It first looks at whether the thread is in a system call. Yama, as on Ubuntu, shows that only to the
+// thread's ancestors, so the fallback is to look at whether the thread maps the file at all.
 func mayBeInPageFault(thread uint32, inode uint64) bool {
 	call, err := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", thread))
 	if err == nil && !bytes.HasPrefix(call, []byte("running")) {
 		return bytes.HasPrefix(call, []byte("-1 ")) // blocked, but not in a system call
 	}
-	maps := make(chan bool, 1)
-	go func() { // a page fault can hold up this read
+	result := make(chan bool, 1)
+	go func() { // the page fault itself can block this read, hence the timeout
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", thread))
-		maps <- err != nil || bytes.Contains(text, fmt.Appendf(nil, " %d ", inode))
+		result <- err != nil || bytes.Contains(text, fmt.Appendf(nil, " %d ", inode))
 	}()
 	select {
-	case mapped := <-maps:
-		return mapped
+	case mayMap := <-result:
+		return mayMap
 	case <-time.After(slowRequest):
 		return true
 	}

@@ -20,8 +20,8 @@ import (
 //
 //   - A handle has a writebuffer.Reader only while the handle can be used. Whoever makes it unusable
 //     closes the reader before anybody is told.
-//   - A version, an overdue write or an overdue backlog that the write buffer has yet to take, and locks that are
-//     lost, send the read to readLocked.
+//   - The read takes the lock after all (readLocked) if the write buffer has yet to take in a newer version, an
+//     overdue write or an overdue backlog, or if the file has lost its flock or fcntl locks.
 //   - The node is marked as cached before the write buffer is looked at, and the kernel keeps a page locked
 //     until its read is answered. So dropping the pages also drops what a read under way will put there.
 //   - A read may overtake a write that is not acknowledged yet. That write drops the page again: see refills.go.
@@ -40,16 +40,18 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 		defer done()
 		h.recordFiller(in.Pid) // see mapped.go
 	}
-	for logged := false; ; logged = true {
+	for first := true; ; first = false {
 		var result fuse.ReadResult
 		var unavailable bool
 		err := fs.await(&in.InHeader, func(ctx context.Context) (err error) {
-			fs.nodes.Caching(h.Node) // also a direct handle can be mapped
+			fs.nodes.Caching(h.Node) // for a direct handle too, since it can be mapped
 			result, err = fs.readUnlocked(ctx, h, buffer, offset)
-			if errors.Is(err, writebuffer.ErrUseOwner) || errors.Is(err, client.ErrConflict) { // the write buffer may have an old path
+			// A conflict may mean that the write buffer has an old path, which readLocked brings up to date.
+			if errors.Is(err, writebuffer.ErrUseOwner) || errors.Is(err, client.ErrConflict) {
 				result, err = fs.readLocked(ctx, h, len(buffer), offset)
 			}
-			unavailable = unanswered(err) && h.Reader() != nil || context.Cause(ctx) == errTimedOut
+			timedOut := context.Cause(ctx) == errTimedOut
+			unavailable = timedOut || (unanswered(err) && h.usable())
 			return err
 		})
 		if err == nil {
@@ -58,21 +60,35 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 		// In a page fault, an error would kill the program with SIGBUS. So such a read retries in two cases: the
 		// cluster refuses it, as when a login has ended, or the cluster is unavailable and collectMapped has dropped
 		// the program's pages.
-		refused := waiting.IsRejection(err) && h.Reader() != nil
-		waits := (refused || unavailable && h.collected.Load()) && fillsPages && (logged || mayBeInPageFault(in.Pid, fs.attrOf(h.Node).Ino))
-		// Give up for a thread that is being killed. Thread 0 is in another PID namespace, so any signal ends its
-		// wait.
-		if !waits || givesUp(in.Pid) || in.Pid == 0 && isClosed(interrupted) || fs.ctx.Err() != nil {
+		refused := waiting.IsRejection(err) && h.usable()
+		droppedInOutage := unavailable && h.collected.Load()
+		retries := fillsPages && (refused || droppedInOutage)
+		if retries && first { // later rounds know already that this may be a page fault
+			retries = mayBeInPageFault(in.Pid, fs.attrOf(h.Node).Ino)
+		}
+		if !retries || fs.readAborted(in.Pid, interrupted) {
 			return nil, fs.status(err)
 		}
-		if !logged {
+		if first {
 			fs.log.Warn("a program waits for a mapped page", "path", fs.nodes.Info(h.Node).Path, "error", err)
 		}
 		time.Sleep(signalPoll)
 	}
 }
 
-// readUnlocked fails with writebuffer.ErrUseOwner if the read needs the file's lock.
+// usable tells whether the handle can still be read from: it is not released, and its file is not lost.
+func (h *handle) usable() bool { return h.Reader() != nil }
+
+// readAborted tells whether a read must stop retrying, because its thread is being killed or the mount has ended.
+// Thread 0 is in another PID namespace, where a fatal signal cannot be told from others, so any signal ends its wait.
+func (fs *fileSystem) readAborted(thread uint32, interrupted <-chan struct{}) bool {
+	if thread == 0 && isClosed(interrupted) {
+		return true
+	}
+	return isBeingKilled(thread) || fs.ctx.Err() != nil
+}
+
+// readUnlocked reads without the file's lock. It fails with writebuffer.ErrUseOwner if the read needs that lock.
 func (fs *fileSystem) readUnlocked(ctx context.Context, h *handle, buffer []byte, offset int64) (fuse.ReadResult, error) {
 	reader, view := h.Reader(), fs.nodes.View(h.Node)
 	if reader == nil || view.Behind || h.backlog.isOverdue() || h.LocksLost() {
@@ -120,8 +136,9 @@ func (fs *fileSystem) readLocked(ctx context.Context, h *handle, size int, offse
 	return fuse.ReadResultData(data[:n]), nil
 }
 
-// loan is bytes of the read-ahead on their way to the kernel. Not to copy them spares a quarter of the
-// time of a long read. Without Slices, go-fuse would call Done before they are there.
+// loan is a fuse.ReadResult whose bytes are borrowed from the read-ahead, until go-fuse calls Done. Avoiding the copy
+// saves a quarter of the time of a long read. Without the method Slices, go-fuse would call Done before it has sent
+// the bytes to the kernel.
 type loan struct {
 	data   []byte // not empty, or go-fuse would not call Done
 	reader *writebuffer.Reader

@@ -22,9 +22,9 @@ import (
 
 const (
 	maxRefills = 1 << 16 // pages in the record of one file; beyond that, every page counts as refilled
-	// heldPageWait bounds how long a write waits for a drop that no other request is blocking. The drop may be
-	// waiting for the write itself: the kernel keeps the last page of a write locked if it was not cached, and does
-	// not say so. Such a page is not stale, so the write can go on. That is rare for a recorded page.
+	// heldPageWait bounds how long a write waits for the drop of its refilled pages, while no other request holds
+	// them. The bound ends a rare deadlock: if the last page of a write was not cached, the kernel keeps that page
+	// locked until the response, without telling the mount. Such a page is not stale, so the write can go on.
 	heldPageWait = 250 * time.Millisecond
 	refillPoll   = 5 * time.Millisecond
 )
@@ -40,29 +40,30 @@ func pagesOf(offset int64, size int) pageRange {
 	return pageRange{offset / pageSize, (offset + int64(size) - 1) / pageSize}
 }
 
-// refills is the record of one file. The zero value is empty. It does not need the file's lock.
+// refills records the pages of one file that were read after a drop. The zero value is empty. It does not need the
+// file's lock.
 type refills struct {
 	mu       sync.Mutex
 	drops    uint64              // how many drops of pages have begun
 	dropping int                 // how many of them have not ended
 	dropped  bool                // a drop has been under way since the last write
-	pages    map[int64]uint64    // that were read since then, each with the value of drops at that time
-	overflow bool                // there were more than maxRefills
-	requests map[*pageRange]bool // the page ranges that the kernel holds for requests under way
+	pages    map[int64]uint64    // the refilled pages, each with the value that drops had at its read
+	overflow bool                // there were more than maxRefills pages
+	held     map[*pageRange]bool // the page ranges that the kernel holds for requests under way
 
-	// The write that is not acknowledged yet; its data is nil if there is none.
+	// The write or the hole that is under way, and not acknowledged yet.
 	offset int64
-	data   []byte
-	hole   *hole // likewise; may be nil
+	data   []byte // nil if no write is under way
+	hole   *hole  // nil if no fallocate is under way
 }
 
-// hole is a range of bytes that are zeros once it is made.
+// hole is the range of bytes of a fallocate. Once made is set, the range is zeros in the write buffer.
 type hole struct {
 	from, to int64
 	made     atomic.Bool
 }
 
-// drop calls notify, which drops a range of pages.
+// drop calls notify, which must have the kernel drop the range of pages, and keeps the record in step with that drop.
 func (r *refills) drop(pages pageRange, notify func()) {
 	r.mu.Lock()
 	r.drops++
@@ -78,57 +79,60 @@ func (r *refills) drop(pages pageRange, notify func()) {
 	r.dropping--
 	// Forget the pages that were read before this drop began: it has removed them.
 	maps.DeleteFunc(r.pages, func(page int64, readAfter uint64) bool {
-		return readAfter < number && pages.first <= page && page <= pages.last
+		inRange := pages.first <= page && page <= pages.last
+		return inRange && readAfter < number
 	})
 }
 
-// read records pages that are about to be filled, if a drop may have happened since the last write. unseenDrops says
-// that pages may have been dropped without a call of drop, so that they are recorded in any case.
-func (r *refills) read(pages pageRange, unseenDrops bool) (recorded bool) {
+// record notes pages that are about to be filled, if a drop may have happened since the last write. With always, it
+// notes them in any case; that is for pages that the kernel may have dropped by itself.
+func (r *refills) record(pages pageRange, always bool) (recorded bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.dropped && !unseenDrops {
+	if !r.dropped && !always {
 		return false
 	}
 	if r.pages == nil {
 		r.pages = make(map[int64]uint64)
 	}
-	r.overflow = r.overflow || len(r.pages) >= maxRefills
+	if len(r.pages) >= maxRefills {
+		r.overflow = true
+	}
 	for page := pages.first; page <= pages.last && !r.overflow; page++ {
 		r.pages[page] = r.drops
 	}
 	return true
 }
 
-// request notes that a drop of some pages has to wait for a request, until done is called.
-func (r *refills) request(pages pageRange) (done func()) {
+// hold notes that the kernel holds pages for a request, until done is called. A drop of those pages has to wait.
+func (r *refills) hold(pages pageRange) (done func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.requests == nil {
-		r.requests = make(map[*pageRange]bool)
+	if r.held == nil {
+		r.held = make(map[*pageRange]bool)
 	}
-	r.requests[&pages] = true
+	r.held[&pages] = true
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		delete(r.requests, &pages)
+		delete(r.held, &pages)
 	}
 }
 
-// requested tells whether the kernel holds one of the pages for a request.
-func (r *refills) requested(pages pageRange) bool {
+// isHeld tells whether the kernel holds one of the pages for a request.
+func (r *refills) isHeld(pages pageRange) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for held := range r.requests {
-		if held.first <= pages.last && pages.first <= held.last {
+	for other := range r.held {
+		if other.first <= pages.last && pages.first <= other.last {
 			return true
 		}
 	}
 	return false
 }
 
-// among returns the shortest range that covers all recorded pages within pages.
-func (r *refills) among(pages pageRange) (refilled pageRange, found bool) {
+// recordedIn returns the shortest range that covers all recorded pages within pages.
+func (r *refills) recordedIn(pages pageRange) (refilled pageRange, found bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.overflow {
@@ -147,7 +151,7 @@ func (r *refills) among(pages pageRange) (refilled pageRange, found bool) {
 	return refilled, found
 }
 
-// beginWrite notes a write until reset is called.
+// beginWrite notes the write that is under way, for overlay, until reset is called.
 func (r *refills) beginWrite(offset int64, data []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -155,7 +159,8 @@ func (r *refills) beginWrite(offset int64, data []byte) {
 	r.data = data
 }
 
-// beginHole notes a hole until reset is called. The caller says when it is made.
+// beginHole notes the hole that is under way, for overlay, until reset is called. The caller sets made once the write
+// buffer has the hole.
 func (r *refills) beginHole(offset, length int64) (made *atomic.Bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -163,8 +168,8 @@ func (r *refills) beginHole(offset, length int64) (made *atomic.Bool) {
 	return &r.hole.made
 }
 
-// overlay copies the write or the hole that is under way into pages that the kernel writes back. They may have been
-// refilled without it, and then dirtied through a mapping.
+// overlay applies the write or the hole that is under way to pages that the kernel writes back. Those pages may have
+// been refilled without that change, and then dirtied through a mapping. They would otherwise undo the change.
 func (r *refills) overlay(offset int64, pages []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -180,7 +185,7 @@ func (r *refills) overlay(offset int64, pages []byte) {
 	}
 }
 
-// reset starts a new record. It is for requests during which the kernel begins no write of the file.
+// reset starts a new record. Call it only while serving a request during which the kernel begins no write of the file.
 func (r *refills) reset() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -193,12 +198,15 @@ func (r *refills) reset() {
 // recordRefill records the pages that a read is about to fill. Call it before reading the write buffer, and call
 // done after the read.
 func (f *file) recordRefill(pages pageRange) (done func()) {
-	written := f.AnyHandle(func(h *openfile.Handle) bool { return h.Writable })
-	// The kernel drops all pages by itself when a direct handle is mapped, and those of a direct write before it.
-	if !written || !f.refills.read(pages, f.AnyHandle(func(h *openfile.Handle) bool { return h.Direct })) {
+	if !f.AnyHandle(func(h *openfile.Handle) bool { return h.Writable }) { // no write can be under way
 		return func() {}
 	}
-	return f.refills.request(pages)
+	// With a direct handle the kernel drops pages by itself: all of them at a mmap, and those of each direct write.
+	kernelDrops := f.AnyHandle(func(h *openfile.Handle) bool { return h.Direct })
+	if recorded := f.refills.record(pages, kernelDrops); !recorded {
+		return func() {}
+	}
+	return f.refills.hold(pages)
 }
 
 // invalidate has the kernel write back and drop pages of a file, and tells whether the kernel knows the file.
@@ -216,10 +224,10 @@ func (fs *fileSystem) invalidate(f *file, pages pageRange) (known bool) {
 	return known
 }
 
-// dropRefills drops the pages of a write that were refilled before the write buffer had it. The caller must not hold
-// the file's lock.
+// dropRefills drops the pages of a write that were refilled before the write buffer had the write. It waits for the
+// drop, within the bound of heldPageWait. The caller must not hold the file's lock.
 func (fs *fileSystem) dropRefills(ctx context.Context, f *file, written pageRange) error {
-	refilled, found := f.refills.among(written)
+	refilled, found := f.refills.recordedIn(written)
 	if !found {
 		return nil
 	}
@@ -239,10 +247,10 @@ func (fs *fileSystem) dropRefills(ctx context.Context, f *file, written pageRang
 			return ctx.Err()
 		case <-poll.C:
 		}
-		if f.refills.requested(refilled) {
+		if f.refills.isHeld(refilled) { // the drop waits for another request, and so is not deadlocked
 			idle = 0
 		}
-		_, found = f.refills.among(refilled) // another drop may have ended
+		_, found = f.refills.recordedIn(refilled) // another drop may have removed the pages meanwhile
 	}
 	return nil
 }
@@ -252,15 +260,18 @@ func (fs *fileSystem) dropRefills(ctx context.Context, f *file, written pageRang
 func (fs *fileSystem) dropFailed(f *file, offset int64, size int) {
 	f.refills.beginWrite(0, nil) // no write is under way any more
 	pages := pagesOf(offset, size)
-	// The kernel holds a last page that it has not cached, and takes nothing in it for valid.
-	if (offset+int64(size))%pageSize != 0 && pages.last*pageSize >= fs.nodes.Info(f.Node).Size {
+	// Leave out a partly written last page beyond the end of the file. It was not cached, so the kernel keeps it locked
+	// until the response, and does not take its content for valid.
+	endsInsidePage := (offset+int64(size))%pageSize != 0
+	if endsInsidePage && pages.last*pageSize >= fs.nodes.Info(f.Node).Size {
 		pages.last--
 	}
 	if pages.last < pages.first {
 		return
 	}
-	f.refills.read(pages, true)
+	const always = true
+	f.refills.record(pages, always) // so that dropRefills takes them for refilled
 	ctx, cancel := context.WithTimeout(fs.ctx, slowRequest)
 	defer cancel()
-	_ = fs.dropRefills(ctx, f, pages) // the drop goes on
+	_ = fs.dropRefills(ctx, f, pages) // after a timeout the drop goes on in the background
 }

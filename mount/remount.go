@@ -27,6 +27,7 @@ func Remount(config Config) error {
 	}
 	if config.ReadOnly {
 		flags |= unix.MS_RDONLY
+		// Reading drainAttribute has the mount commit all its writes; see unsaved.go.
 		if _, err := unix.Getxattr(dir, drainAttribute, nil); slices.Contains(drainErrors, err) {
 			return dfs.Errorf(dfs.Unavailable, "some writes to %s are not stored (%w); the log of the mount says why. It is still writable", dir, err)
 		}

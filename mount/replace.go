@@ -19,14 +19,18 @@ import (
 // moveMountBeneath is MOVE_MOUNT_BENEATH of move_mount(2), which came with Linux 6.5.
 const moveMountBeneath = 0x200
 
-// replacement puts a new mount in the place of an old one. The new one begins at a staging directory. A clone of it
-// is attached beneath the old one, which is then detached. So every path leads into one of the two.
-// Programs that have the old one in use stay there, and to them the new one is like another machine.
-// So it refuses unless they have only plain open files; see users.go. All methods but clone may be called on nil.
+// replacement puts a new mount in the place of an old mount, so that the mount point is never empty:
+//
+//  1. beginReplacement makes a staging directory, at which the caller then mounts the new mount.
+//  2. clone makes a detached clone of the new mount.
+//  3. complete attaches the clone beneath the old mount, and detaches the old mount.
+//
+// Programs that use the old mount stay there, and to them the new mount is like another machine. So complete refuses
+// unless they have only plain open files; see users.go. complete and close do nothing on a nil replacement.
 type replacement struct {
 	dir, staging string // the mount point, and where the new mount begins
 	replaced     mounted
-	old          *os.File // keeps the old mount alive, so that a service manager hears of the new process first
+	old          *os.File // keeps the old mount's process alive until a service manager has heard of the new process
 	tree         *os.File // the clone; nil before there is one
 }
 
@@ -68,13 +72,15 @@ func (r *replacement) clone() (id string, _ error) {
 	return id, nil
 }
 
-// complete swaps the mounts. The old one first commits all, so that programs find in the new one what they have written.
+// complete swaps the mounts. The old mount first commits its writes, so that programs find them in the new mount.
 func (r *replacement) complete(lockHolders func(root string) ([]string, error)) error {
 	if r == nil {
 		return nil
 	}
 	// Reading drainAttribute has the old mount commit all its writes; see unsaved.go.
-	if _, err := unix.Getxattr(r.dir, drainAttribute, nil); slices.Contains(drainErrors, err) && !isFenced(r.dir) {
+	// A fenced mount can never do so, and is replaced anyway.
+	_, err := unix.Getxattr(r.dir, drainAttribute, nil)
+	if slices.Contains(drainErrors, err) && !isFenced(r.dir) {
 		return dfs.Errorf(dfs.Unavailable, "some writes to %s are not stored (%w); the log of its mount says why. It was not replaced. A loss is reported once; repeat the command", r.dir, err)
 	}
 	if err := r.checkUsers(lockHolders); err != nil { // last, since programs come and go
@@ -83,10 +89,10 @@ func (r *replacement) complete(lockHolders func(root string) ([]string, error)) 
 	if err := unix.MoveMount(int(r.tree.Fd()), "", unix.AT_FDCWD, r.dir, unix.MOVE_MOUNT_F_EMPTY_PATH|moveMountBeneath); err != nil {
 		return r.rejection(err)
 	}
-	return unmount(r.dir, true)
+	return unmount(r.dir, unmountLazily)
 }
 
-// checkUsers refuses if a program would be harmed. A mount that is dead or fenced is of no use to any.
+// checkUsers fails if the replacement would harm a program. A dead or fenced mount serves no program, so it passes.
 func (r *replacement) checkUsers(lockHolders func(root string) ([]string, error)) error {
 	const mostNamed = 10
 	if _, err := unix.Getxattr(r.dir, aliveAttribute, nil); errors.Is(err, unix.ENOTCONN) || isFenced(r.dir) {
@@ -96,7 +102,7 @@ func (r *replacement) checkUsers(lockHolders func(root string) ([]string, error)
 	if err != nil {
 		return dfs.Errorf(dfs.Unavailable, "the mount at %s was not replaced, because its locks are not known: %w", r.dir, err)
 	}
-	uses := append(r.replaced.harmed(r.dir), holders...)
+	uses := append(r.replaced.harmedProcesses(r.dir), holders...)
 	if len(uses) == 0 {
 		return nil
 	}
@@ -107,8 +113,8 @@ func (r *replacement) checkUsers(lockHolders func(root string) ([]string, error)
 		r.dir, strings.Join(uses, "; "))
 }
 
-// lockHolders describes the processes that hold locks through the other mount at this one's directory,
-// given the root of that mount.
+// lockHolders describes the processes that hold locks through the old mount, whose directory in the cluster is root.
+// The old mount has the same host and mount point as this one, and so its session has the same label.
 func (s *session) lockHolders(ctx context.Context, root string) (holders []string, _ error) {
 	locks, err := s.requests.Locks(ctx, root)
 	for _, l := range locks {
@@ -133,16 +139,17 @@ func (r *replacement) rejection(cause error) error {
 	return dfs.Errorf(dfs.Unavailable, "the mount at %s cannot be replaced (%w), which needs Linux 6.5; stop its programs, run `dfs umount %[1]s`, and mount again", r.dir, cause)
 }
 
-// close may be repeated. A new mount that has not taken the place of the old one ends with it.
+// close removes the staging directory, and lets go of both mounts. Unless complete has swapped them, that ends the new
+// mount. close may be called more than once.
 func (r *replacement) close() {
 	if r == nil || r.old == nil {
 		return
 	}
 	if r.staging != "" {
-		_ = unmount(r.staging, true) // nothing may be mounted there yet
-		_ = os.Remove(r.staging)     // an empty directory does no harm
+		_ = unmount(r.staging, unmountLazily) // nothing may be mounted there yet
+		_ = os.Remove(r.staging)              // an empty directory does no harm
 	}
-	_ = r.tree.Close() // it may be nil, and neither was opened for writing
+	_ = r.tree.Close() // tree may be nil; neither file was opened for writing
 	_ = r.old.Close()
 	r.old = nil
 }

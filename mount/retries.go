@@ -18,19 +18,21 @@ const retryTime = 5 * time.Second
 // only once. So those lookups ask the cluster, and the last one of an open also opens the file: otherwise a file
 // that is replaced often could not be opened.
 type retry struct {
-	name string  // the last of the path
-	dirs []*node // that the call has used, and that were looked up since
+	name string  // the last name of the call's path
+	dirs []*node // the directory that the call has used, and the nodes that were looked up since
 
-	absent name // that a lookup has not found; only a request for that name can still follow
+	// absent is set when the lookup of the last name has found nothing. The call goes on only if the thread's next
+	// request is for this same name.
+	absent name
 
 	opens  bool         // the call is an open
-	pins   bool         // for writing
-	node   *node        // that the second open may take
+	pins   bool         // the open is for writing, so its file must be pinned
+	node   *node        // the node that the second try is expected to open
 	opened *client.File // the file that the lookup has opened; nil until then
 	since  time.Time    // for expire
 }
 
-// drop may be called on nil.
+// drop closes the file that the retry holds. It may be called on nil.
 func (r *retry) drop() {
 	if r != nil {
 		closeFile(r.opened)
@@ -42,24 +44,32 @@ func (r *retry) repeats(at name) bool {
 	return r != nil && r.name == at.Name && slices.Contains(r.dirs, at.Dir)
 }
 
+// endedBefore tells whether a lookup of a name shows that the call has ended; see absent. It may be called on nil.
+func (r *retry) endedBefore(lookup name) bool {
+	if r == nil || r.absent.Dir == nil {
+		return false
+	}
+	return lookup != r.absent
+}
+
 // trail is what the lookups of a thread have found since its last open or change.
 type trail struct {
-	at      name // of the last lookup that has found something other than a directory
-	node    *node
-	refused bool // a lookup has said ESTALE, so the call has no try left
+	at      name  // the name of the last lookup that has found something other than a directory
+	node    *node // what that lookup has found
+	refused bool  // a lookup has said ESTALE, so the call has no try left
 	since   time.Time
 }
 
 // retries holds the retry and the trail of each thread; paths.go explains the two tries. The kernel reports all
 // threads outside this PID namespace as thread 0, so neither is kept for thread 0. The zero value is empty.
 type retries struct {
-	mu         sync.Mutex
-	byThread   map[uint32]*retry
-	trails     map[uint32]trail
-	unnumbered time.Time // when thread 0 was last refused
+	mu             sync.Mutex
+	byThread       map[uint32]*retry
+	trails         map[uint32]trail
+	thread0Refused time.Time // when a call of thread 0 was last refused
 }
 
-// take returns nil unless the thread is between two tries.
+// take removes and returns the retry of a thread. It returns nil unless the thread is between two tries.
 func (s *retries) take(thread uint32) *retry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -68,15 +78,15 @@ func (s *retries) take(thread uint32) *retry {
 	return r
 }
 
-// expect notes that a thread is between two tries.
-func (s *retries) expect(thread uint32, r *retry) {
+// put notes that a thread is between two tries. It takes ownership of r.
+func (s *retries) put(thread uint32, r *retry) {
 	s.mu.Lock()
 	dropped := r // thread 0 keeps no retry; for others, the earlier one is dropped
 	if r.since.IsZero() {
 		r.since = time.Now()
 	}
 	if thread == 0 {
-		s.unnumbered = r.since
+		s.thread0Refused = r.since
 	} else {
 		if s.byThread == nil {
 			s.byThread = make(map[uint32]*retry)
@@ -92,7 +102,7 @@ func (s *retries) expect(thread uint32, r *retry) {
 func (s *retries) mayRepeat(thread uint32) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return thread == 0 && time.Since(s.unnumbered) < retryTime
+	return thread == 0 && time.Since(s.thread0Refused) < retryTime
 }
 
 // found notes that a lookup has found something other than a directory.
@@ -108,13 +118,13 @@ func (s *retries) found(thread uint32, at name, n *node) {
 	t := s.trails[thread]
 	t.at = at
 	t.node = n
-	if !t.refused {
+	if !t.refused { // later lookups must not keep a refusal from expiring
 		t.since = time.Now()
 	}
 	s.trails[thread] = t
 }
 
-// setRefused notes that a lookup has said ESTALE, or that the lookups of the second try are over.
+// setRefused notes whether a lookup has failed with ESTALE. If that changes, the thread's trail begins anew.
 func (s *retries) setRefused(thread uint32, refused bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -44,9 +44,9 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 		defer own.Close()
 		c = own
 	}
-	life, end := context.WithCancel(context.WithoutCancel(ctx))
-	defer end()
-	fs, err := newFileSystem(ctx, life, end, c, config)
+	life, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the mount outlives ctx while its files are open
+	defer cancel()
+	fs, err := newFileSystem(ctx, life, cancel, c, config)
 	if err != nil {
 		return err
 	}
@@ -68,19 +68,11 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 		fs.kernel.Serve()
 		ended <- fs.end(fs.finish)
 	}()
-	if !config.Standalone { // NewServer has completed the handshake; this only turns off polling
-		if err = fs.kernel.WaitMount(); err != nil {
-			err = dfs.Errorf(dfs.Unavailable, "the mount at %s does not work: %w", config.Dir, err)
-		}
-	}
-	if err == nil {
-		widenReadAhead(fs.mounted.device)
-		err = swap.complete(func(root string) ([]string, error) { return fs.session.lockHolders(ctx, root) })
-	}
+	err = fs.activate(ctx, swap)
 	if err == nil {
 		ready()
 	}
-	swap.close()
+	swap.close() // only after ready, since this lets the process of the old mount end
 	if err == nil {
 		select {
 		case <-life.Done(): // somebody else has unmounted
@@ -88,12 +80,25 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 		}
 	}
 	if life.Err() == nil {
-		fs.leave()
+		fs.detach()
 	}
-	return cmp.Or(err, fs.awaitEnd(ended))
+	endErr := fs.awaitEnd(ended)
+	return cmp.Or(err, endErr)
 }
 
-// attach mounts. The result is nil unless that is to replace another mount.
+// activate completes the setup of a mount that is serving already, and puts it in the place of the old mount, if any.
+func (fs *fileSystem) activate(ctx context.Context, swap *replacement) error {
+	if !fs.config.Standalone { // NewServer has completed the handshake; WaitMount only turns off polling
+		if err := fs.kernel.WaitMount(); err != nil {
+			return dfs.Errorf(dfs.Unavailable, "the mount at %s does not work: %w", fs.config.Dir, err)
+		}
+	}
+	widenReadAhead(fs.mounted.device)
+	return swap.complete(func(root string) ([]string, error) { return fs.session.lockHolders(ctx, root) })
+}
+
+// attach mounts the file system at Config.Dir, and returns nil. If it is to replace a mount there, attach mounts it at
+// a staging directory instead, and returns the replacement that has yet to be completed.
 func (fs *fileSystem) attach() (swap *replacement, err error) {
 	config, point := &fs.config, fs.config.Dir
 	if _, occupied := mountedAt(config.Dir); occupied && config.Replace {
@@ -102,7 +107,8 @@ func (fs *fileSystem) attach() (swap *replacement, err error) {
 		}
 		point = swap.staging
 	}
-	fs.kernel, err = newServer(fs.calls(), point, config.options(fs.session.isPossible()))
+	options := config.options(fs.session.isPossible())
+	fs.kernel, err = newServer(fs.handler(), point, options)
 	if err != nil {
 		swap.close()
 		return nil, notMounted(config.Dir, err, tryDevice())
@@ -124,7 +130,7 @@ func (fs *fileSystem) attach() (swap *replacement, err error) {
 
 // awaitEnd commits what was written, and waits until the kernel has let go of the mount or Config.Stop ends it.
 func (fs *fileSystem) awaitEnd(ended <-chan error) error {
-	fs.running.Go(func() { _ = fs.files.CommitAll(fs.ctx) }) // a loss is recorded
+	fs.running.Go(func() { _ = fs.files.CommitAll(fs.ctx) }) // the files record their failures themselves
 	stopReporting := reportBusy(fs.config.Busy, &fs.handles)
 	defer stopReporting()
 	select {
@@ -133,7 +139,7 @@ func (fs *fileSystem) awaitEnd(ended <-chan error) error {
 		return lost
 	case <-fs.config.Stop:
 	}
-	defer fs.session.close(fs.ctx)
+	defer fs.session.close(fs.ctx) // not fs.close, since the kernel goes on sending requests until the process exits
 	fs.log.Warn("the mount ends while it is in use; it commits what was written, and refuses more")
 	fs.stopped.Store(true)
 	fs.running.Go(func() {
@@ -156,33 +162,40 @@ func tryDevice() error {
 	return device.Close()
 }
 
-// notMounted explains a failure of the library, given the result of tryDevice.
-func notMounted(dir string, failure, device error) error {
+// notMounted explains why go-fuse has failed to mount. deviceErr is the result of tryDevice.
+func notMounted(dir string, failure, deviceErr error) error {
 	advice := "a user other than root needs the package fuse3, and for --allow-other the line user_allow_other in /etc/fuse.conf"
 	switch {
-	case errors.Is(device, os.ErrPermission):
+	case errors.Is(deviceErr, os.ErrPermission):
 		advice = "have root run `chmod 666 /dev/fuse`, or give the container that device"
-	case device != nil:
+	case deviceErr != nil:
 		advice = "have root run `modprobe fuse`, or give the container that device"
 	}
-	return dfs.Errorf(dfs.Unavailable, "%s cannot be mounted (%s); %s", dir, strings.TrimSpace(cmp.Or(device, failure).Error()), advice)
+	cause := cmp.Or(deviceErr, failure)
+	return dfs.Errorf(dfs.Unavailable, "%s cannot be mounted (%s); %s", dir, strings.TrimSpace(cause.Error()), advice)
 }
 
-// leave unmounts, unless somebody else has: then what is at the directory is not this mount.
-func (fs *fileSystem) leave() {
-	if m, _ := mountedAt(fs.config.Dir); m != fs.mounted || unmount(fs.config.Dir, false) == nil {
+// detach unmounts this mount, lazily if it is in use.
+func (fs *fileSystem) detach() {
+	if m, _ := mountedAt(fs.config.Dir); m != fs.mounted { // somebody else has unmounted or replaced it
+		return
+	}
+	if err := unmount(fs.config.Dir, unmountNow); err == nil {
 		return
 	}
 	fs.log.Info("the mount is in use, and is unmounted when its last file or directory is closed")
-	if err := unmount(fs.config.Dir, true); err != nil {
+	if err := unmount(fs.config.Dir, unmountLazily); err != nil {
 		fs.log.Error("the mount stays", "error", err)
 	}
 }
 
 // prepare fills in defaults, and refuses directories that will not do.
 func (c *Config) prepare() (err error) {
-	c.Root, c.SpoolSize, c.round = cmp.Or(c.Root, "/"), cmp.Or(c.SpoolSize, DefaultSpoolSize), cmp.Or(c.round, defaultRound)
-	c.CommitInterval, c.maxNodes = cmp.Or(c.CommitInterval, DefaultCommitInterval), cmp.Or(c.maxNodes, defaultMaxNodes)
+	c.Root = cmp.Or(c.Root, "/")
+	c.SpoolSize = cmp.Or(c.SpoolSize, DefaultSpoolSize)
+	c.round = cmp.Or(c.round, defaultRound)
+	c.CommitInterval = cmp.Or(c.CommitInterval, DefaultCommitInterval)
+	c.maxNodes = cmp.Or(c.maxNodes, defaultMaxNodes)
 	c.memory = cmp.Or(c.memory, int64(admission.DefaultMemory()))
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
@@ -194,24 +207,28 @@ func (c *Config) prepare() (err error) {
 		return dfs.Errorf(dfs.Forbidden, "only root can mount with --allow-devices or --allow-setid")
 	}
 	spoolGiven := c.SpoolDir != ""
-	c.Dir, c.SpoolDir = resolve(c.Dir), resolve(cmp.Or(c.SpoolDir, os.TempDir()))
+	c.Dir = resolve(c.Dir)
+	c.SpoolDir = resolve(cmp.Or(c.SpoolDir, os.TempDir()))
 	_, occupied := mountedAt(c.Dir)
 	if occupied && !c.Replace {
 		return dfs.Errorf(dfs.Exists, "%s is mounted already, or its mount has died; run `dfs umount %[1]s` first", c.Dir)
 	}
 	// A placeholder is a FUSE mount without a process, which fails all calls while no cluster is mounted on it.
 	onPlaceholder := showsPlaceholder(c.Dir)
-	if onPlaceholder && !c.Standalone { // the library could not turn off polling
+	if onPlaceholder && !c.Standalone { // there, go-fuse cannot turn off polling; see Config.Standalone
 		return dfs.Errorf(dfs.Exists, "%s has a placeholder, on which only a standalone mount works; run `umount %[1]s` first", c.Dir)
 	}
 	if !occupied && !onPlaceholder && !isDirectory(c.Dir) {
 		return dfs.Errorf(dfs.NotFound, "there is no local directory %s to mount on; make it first", c.Dir)
 	}
 	c.savedDir = c.SpoolDir
-	if !spoolGiven { // also for a read-only mount, which a remount can make writable
+	// By default, unsaved changes go to a directory that survives a reboot. A read-only mount needs one too, since a
+	// remount can make it writable.
+	if !spoolGiven {
 		c.savedDir = cmp.Or(durableDir(c.Dir, stateDirs(os.Geteuid())), c.SpoolDir)
 	}
-	if c.ReadOnly && !occupied { // it needs no spool, the local directory for uncommitted writes
+	// A read-only mount needs no spool directory, unless it replaces a mount, for which it is staged there.
+	if c.ReadOnly && !occupied {
 		return nil
 	}
 	if c.spoolsInside() {
@@ -230,10 +247,12 @@ func isDirectory(name string) bool {
 	return err == nil && info.IsDir()
 }
 
-// mountFlags say noatime, since reads never store one: with relatime, find -atime would name files in daily use.
+// mountFlags include noatime, because reads never store an atime. With relatime, programs would trust the atime, and
+// find -atime would list files in daily use as unused.
 const mountFlags = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOATIME
 
-// mountPlainly tries mount(2), and then fusermount3. Only the latter takes noatime as an option.
+// mountPlainly mounts through go-fuse: first with mount(2), then with fusermount3. mount(2) gets noatime in
+// mountFlags, while fusermount3 needs it as an option.
 func mountPlainly(calls fuse.RawFileSystem, dir string, options *fuse.MountOptions) (*fuse.Server, error) {
 	if server, err := fuse.NewServer(calls, dir, options); err == nil {
 		return server, nil
@@ -295,12 +314,17 @@ func Unmount(dir string, lazy bool) error {
 			return err
 		}
 	}
-	// A mount answers this without asking the cluster. Nobody has any use of one that is dead.
+	// A live mount answers this without asking the cluster. A dead mount serves nobody, so it goes even if in use.
 	_, err := unix.Getxattr(dir, aliveAttribute, nil)
-	return unmount(dir, lazy || errors.Is(err, syscall.ENOTCONN))
+	dead := errors.Is(err, syscall.ENOTCONN)
+	return unmount(dir, lazy || dead)
 }
 
-// unmount sends the mount no request, so its own process may call it; see Config.Standalone.
+// The values for the parameter lazy of unmount.
+const unmountNow, unmountLazily = false, true
+
+// unmount unmounts with umount(2), or with fusermount3 if that is not permitted. It sends the mount no request, so the
+// mount's own process may call it; see Config.Standalone.
 func unmount(dir string, lazy bool) error {
 	flags, option := unix.UMOUNT_NOFOLLOW, "-u"
 	if lazy {
@@ -308,9 +332,10 @@ func unmount(dir string, lazy bool) error {
 	}
 	err := unix.Unmount(dir, flags)
 	if errors.Is(err, syscall.EPERM) {
-		var said []byte
-		if said, err = exec.Command("fusermount3", option, dir).CombinedOutput(); err != nil && len(said) > 0 {
-			err = errors.New(strings.TrimSpace(string(said)))
+		var output []byte
+		output, err = exec.Command("fusermount3", option, dir).CombinedOutput()
+		if err != nil && len(output) > 0 {
+			err = errors.New(strings.TrimSpace(string(output)))
 		}
 	}
 	if errors.Is(err, syscall.EBUSY) {
@@ -322,8 +347,8 @@ func unmount(dir string, lazy bool) error {
 	return nil
 }
 
-// resolve returns the name by which the kernel lists a mount. It does not look into the directory,
-// whose mount may be dead.
+// resolve returns the absolute path of a directory without symbolic links, under which the kernel lists its mount.
+// Unlike filepath.EvalSymlinks, it does not stat the directory itself, whose mount may be dead.
 func resolve(dir string) string {
 	const maxLinks = 40
 	for range maxLinks {

@@ -41,33 +41,37 @@ type session struct {
 
 	cluster *delegation.Delegator // whose queue may have files to pin
 
-	clock func() time.Duration // that also counts while the machine sleeps
+	clock func() time.Duration // keeps running while the machine is suspended
 
-	calls chan struct{} // held while the lease is renewed or replaced
+	leaseLock chan struct{} // a mutex, held while the lease is renewed or replaced
 
 	mu        sync.Mutex
-	token     uint64   // 0 while there is none
-	file      *os.File // the session file of the token; nil if there is none
-	renewed   time.Time
-	denial    error           // of the last request for a new session; nil after a success
+	token     uint64          // 0 while there is no session
+	file      *os.File        // the session file of the token; nil if there is none
+	renewed   time.Time       // when the last request for the lease began, even if it was refused
+	openErr   error           // why the last request for a new session failed; nil after a success
 	rejection error           // why the last renewal was refused, if the key was the cause; else nil
 	awake     time.Duration   // on the clock, when the process was last seen running
 	sleeps    int             // how often the process was suspended for longer than ttl; see Term
 	pins      map[uint64]*pin // by inode
-	revoked   []uint64        // the inodes whose locks it has lost, as of the last renewal; sorted
+	revoked   []uint64        // the inodes whose locks the session has lost, as of the last renewal; sorted
 }
 
-// pin is the state of the pin of a file that is open, or was until lately.
+// pin is the state of the pin of a file that is open, or was until lately. Use and Done count its users, recordPin
+// notes the requests that pin it, and unpinIdle ends it pinLinger after the last user.
 type pin struct {
 	users     int           // between Use and Done
 	requested uint64        // token of the session that may have pinned it
 	held      uint64        // token of the session that is known to have pinned it
 	idle      time.Time     // since when it has no users
-	leaving   chan struct{} // not nil while it is being unpinned; closed then
+	unpinning chan struct{} // not nil while an unpin request is under way; closed at its end
 }
 
 func newSession(clock func() time.Duration, c *client.Client, cluster *delegation.Delegator, log hclog.Logger, ttl time.Duration, label string) *session {
-	return &session{clock: clock, awake: clock(), c: c, requests: inodes.NewClient(c), cluster: cluster, log: log, ttl: ttl, label: label, calls: make(chan struct{}, 1), pins: make(map[uint64]*pin)}
+	return &session{
+		c: c, requests: inodes.NewClient(c), cluster: cluster, log: log, ttl: ttl, label: label,
+		clock: clock, awake: clock(), leaseLock: make(chan struct{}, 1), pins: make(map[uint64]*pin),
+	}
 }
 
 // current returns the token, or 0.
@@ -101,22 +105,29 @@ func (s *session) Rejection() error {
 func (s *session) isPossible() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !s.rejectsAnonymous(s.denial)
+	return !s.rejectsAnonymous(s.openErr)
 }
 
+// rejectsAnonymous tells whether err is the refusal of a client that has no credential.
 func (s *session) rejectsAnonymous(err error) bool {
-	return !clientcore.Of(s.c).HasCredential() && (errors.Is(err, client.ErrUnauthenticated) || errors.Is(err, client.ErrForbidden))
+	return !clientcore.Of(s.c).HasCredential() && deniesAccess(err)
 }
 
-// recordDenial takes the result of a request for a session. A key that may not read gets none, and has no use for one.
-func (s *session) recordDenial(err error) {
+func deniesAccess(err error) bool {
+	return errors.Is(err, client.ErrUnauthenticated) || errors.Is(err, client.ErrForbidden)
+}
+
+// recordOpenResult stores the result of a request for a new session, and logs the first of a series of failures. It
+// does not log for a key that may not read, which gets no session and needs none.
+func (s *session) recordOpenResult(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	needless := errors.Is(err, client.ErrForbidden) || s.rejectsAnonymous(err)
-	if err != nil && s.denial == nil && !needless {
+	firstFailure := err != nil && s.openErr == nil
+	if firstFailure && !needless {
 		s.log.Warn("the mount has no session; until it gets one, locks fail and open files are not pinned", "error", err)
 	}
-	s.denial = err
+	s.openErr = err
 }
 
 func (s *session) renewalDue() bool {
@@ -129,30 +140,31 @@ func (s *session) renewalDue() bool {
 // returns the token, or 0 if no lease could be taken.
 func (s *session) Renew(ctx context.Context) uint64 {
 	select {
-	case s.calls <- struct{}{}:
-		defer func() { <-s.calls }()
+	case s.leaseLock <- struct{}{}:
+		defer func() { <-s.leaseLock }()
 	case <-ctx.Done():
 		return s.current()
 	}
 	token, began := s.current(), time.Now()
 	var rejection error
 	if token != 0 {
-		err := s.sendRenewal(ctx, token, 0)
-		if errors.Is(err, client.ErrUnauthenticated) || errors.Is(err, client.ErrForbidden) {
+		const noInode = 0
+		err := s.sendRenewal(ctx, token, noInode)
+		if deniesAccess(err) {
 			rejection = err
 		}
 		if errors.Is(err, client.ErrConflict) {
 			s.log.Warn("the session has ended: its locks are lost, and so are open files that were moved or deleted", "error", err)
 			token = 0
-			s.set(0, began)
-		} else if unanswered(err) {
+			s.setToken(0, began)
+		} else if unanswered(err) { // leave s.renewed as it is, so that the next round tries again
 			return token
 		}
 	}
 	if token == 0 {
 		lease, err := s.requests.NewSession(ctx, s.ttl, s.label)
 		token = lease.Token
-		s.recordDenial(err)
+		s.recordOpenResult(err)
 		if errors.Is(err, client.ErrUnauthenticated) && clientcore.Of(s.c).HasCredential() {
 			rejection = err
 		}
@@ -160,11 +172,12 @@ func (s *session) Renew(ctx context.Context) uint64 {
 	s.mu.Lock()
 	s.rejection = rejection
 	s.mu.Unlock()
-	s.set(token, began)
+	s.setToken(token, began)
 	return token
 }
 
-// sendRenewal also acknowledges the loss of the locks of an inode, unless that is 0. The caller holds calls.
+// sendRenewal renews the lease, and updates s.revoked. Unless acknowledge is 0, it also acknowledges that the locks on
+// that inode were lost. The caller holds leaseLock.
 func (s *session) sendRenewal(ctx context.Context, token, acknowledge uint64) error {
 	revoked, err := s.requests.Renew(ctx, token, acknowledge)
 	if err != nil {
@@ -194,8 +207,8 @@ func (s *session) hasRevoked() bool {
 // Acknowledge implements openfile.Session.
 func (s *session) Acknowledge(ctx context.Context, inode uint64) error {
 	select {
-	case s.calls <- struct{}{}:
-		defer func() { <-s.calls }()
+	case s.leaseLock <- struct{}{}:
+		defer func() { <-s.leaseLock }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -205,11 +218,13 @@ func (s *session) Acknowledge(ctx context.Context, inode uint64) error {
 	return s.sendRenewal(ctx, s.current(), inode)
 }
 
-func (s *session) set(token uint64, renewed time.Time) {
+// setToken records the token of the lease, or 0 for none. For another token it also replaces the session file.
+func (s *session) setToken(token uint64, renewed time.Time) {
 	s.mu.Lock()
 	if token != s.token {
 		s.revoked = nil
-		s.closeFile(true)
+		const ended = true
+		s.closeFile(ended)
 		s.createFile(token)
 	}
 	s.token, s.renewed = token, renewed
@@ -217,7 +232,7 @@ func (s *session) set(token uint64, renewed time.Time) {
 	s.cluster.SetSession(token)
 }
 
-// createFile and closeFile are called with mu held.
+// createFile creates the session file of a token. The caller holds mu.
 func (s *session) createFile(token uint64) {
 	if token == 0 {
 		return
@@ -228,7 +243,8 @@ func (s *session) createFile(token uint64) {
 	}
 }
 
-// closeFile leaves the file to the next mount unless the session has ended.
+// closeFile closes the session file, and removes it if the session has ended. Otherwise the file stays, so that the
+// next mount can end the session. The caller holds mu.
 func (s *session) closeFile(ended bool) {
 	if s.file == nil {
 		return
@@ -240,9 +256,9 @@ func (s *session) closeFile(ended bool) {
 	s.file = nil
 }
 
-// with calls do with the session's token. After client.ErrConflict it renews the session, and calls do once more if
-// the session was replaced or has lost locks.
-func (s *session) with(ctx context.Context, do func(token uint64) error) error {
+// withToken calls do with the session's token, which may be 0. After client.ErrConflict it renews the session, and
+// calls do once more if the session was replaced or has lost locks.
+func (s *session) withToken(ctx context.Context, do func(token uint64) error) error {
 	token := s.current()
 	err := do(token)
 	if token != 0 && errors.Is(err, client.ErrConflict) {
@@ -253,27 +269,29 @@ func (s *session) with(ctx context.Context, do func(token uint64) error) error {
 	return err
 }
 
-// Use implements openfile.Session. It waits for an unpin of the file that is under way.
+// Use implements openfile.Session. It counts a user of a file's pin, which then is not ended before Done. If the file
+// is being unpinned, Use first waits for that.
 func (s *session) Use(ctx context.Context, inode uint64) error {
 	for {
 		s.mu.Lock()
 		p := s.pinOf(inode)
-		leaving := p.leaving
-		if leaving == nil {
+		unpinning := p.unpinning
+		if unpinning == nil {
 			p.users++
 		}
 		s.mu.Unlock()
-		if leaving == nil {
+		if unpinning == nil {
 			return nil
 		}
 		select {
-		case <-leaving:
+		case <-unpinning:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
+// pinOf returns the entry of an inode in s.pins, and adds one if necessary. The caller holds mu.
 func (s *session) pinOf(inode uint64) *pin {
 	if s.pins[inode] == nil {
 		s.pins[inode] = &pin{idle: time.Now()}
@@ -286,31 +304,43 @@ func (s *session) Done(inode uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.pins[inode]
-	if p.users, p.idle = p.users-1, time.Now(); p.users == 0 && p.requested == 0 {
+	p.users--
+	p.idle = time.Now()
+	if p.users == 0 && p.requested == 0 { // it was never pinned, so there is nothing to end
 		delete(s.pins, inode)
 	}
 }
 
-// record notes that a request has asked to pin a file in a session. held says that it is known to have succeeded.
-func (s *session) record(token, inode uint64, held bool) {
+// The values for the parameter held of recordPin.
+const pinRequested, pinHeld = false, true
+
+// recordPin notes that a request has asked to pin a file in a session. held says that it is known to have succeeded.
+func (s *session) recordPin(token, inode uint64, held bool) {
 	if token == 0 {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.pinOf(inode)
-	if p.requested = max(p.requested, token); held {
+	p.requested = max(p.requested, token)
+	if held {
 		p.held = token
 	}
 }
 
-// state tells whether the session has been asked to pin a file, and whether it is known to have.
-// Both are true when there is no session.
-func (s *session) state(inode uint64) (requested, held bool) {
+// pinState tells whether the session has been asked to pin a file, and whether it is known to have done so. Without a
+// session both are true, so that callers send no pin request.
+func (s *session) pinState(inode uint64) (requested, held bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.token == 0 {
+		return true, true
+	}
 	p := s.pins[inode]
-	return s.token == 0 || p != nil && p.requested == s.token, s.token == 0 || p != nil && p.held == s.token
+	if p == nil {
+		return false, false
+	}
+	return p.requested == s.token, p.held == s.token
 }
 
 // pin pins at most dfs.MaxPinsPerRequest files that are in use, and tells whether it has found all.
@@ -318,14 +348,14 @@ func (s *session) pin(ctx context.Context, refs ...dfs.Ref) (all bool, err error
 	if err := s.cluster.Flush(ctx); err != nil {
 		return false, err
 	}
-	err = s.with(ctx, func(token uint64) error {
+	err = s.withToken(ctx, func(token uint64) error {
 		if token == 0 {
 			return nil
 		}
 		count, err := s.requests.KeepOpen(ctx, token, nil, refs)
 		all = err == nil && count == len(refs)
 		for _, ref := range refs {
-			s.record(token, ref.Inode, all)
+			s.recordPin(token, ref.Inode, all)
 		}
 		return err
 	})
@@ -340,26 +370,27 @@ type editable struct {
 
 // openToEdit opens and pins a file that is in use. Its result has no File unless both have succeeded.
 func (s *session) openToEdit(ctx context.Context, at location) (granted editable, err error) {
-	err = s.with(ctx, func(token uint64) (err error) {
+	err = s.withToken(ctx, func(token uint64) (err error) {
 		if token == 0 {
 			return nil
 		}
-		_, held := s.state(at.Inode)
+		_, held := s.pinState(at.Inode)
 		granted.File, granted.FreeSpace, err = s.requests.OpenToEdit(ctx, token, at.Path, at.Ref, held)
-		s.record(token, at.Inode, err == nil && !held)
+		newlyPinned := err == nil && !held // with held, the request does not pin, and so proves nothing
+		s.recordPin(token, at.Inode, newlyPinned)
 		return err
 	})
 	return granted, err
 }
 
-// hold pins a file that is about to be used, unless it is pinned already, and tells whether it is pinned now. The
-// pin lasts for pinLinger at least.
-func (s *session) hold(ctx context.Context, ref dfs.Ref) bool {
+// ensurePinned pins a file that is about to be used, unless it is pinned already, and tells whether it is pinned now.
+// The pin lasts for pinLinger at least.
+func (s *session) ensurePinned(ctx context.Context, ref dfs.Ref) bool {
 	if s.Use(ctx, ref.Inode) != nil {
 		return false
 	}
 	defer s.Done(ref.Inode)
-	if _, held := s.state(ref.Inode); held && s.current() != 0 {
+	if _, held := s.pinState(ref.Inode); held && s.current() != 0 {
 		return true
 	}
 	pinned, err := s.pin(ctx, ref)
@@ -369,22 +400,26 @@ func (s *session) hold(ctx context.Context, ref dfs.Ref) bool {
 	return pinned
 }
 
-// unpinIdle lets go of the files that nobody has used for a while.
+// unpinIdle unpins the files that nobody has used for pinLinger, in batches. After a failure their entries stay, so
+// that the next call tries again.
 func (s *session) unpinIdle(ctx context.Context) {
 	for more := true; more; {
-		token, inodes, leaving := s.pickIdle()
+		token, inodes, unpinning := s.pickIdle()
 		var err error
 		if len(inodes) > 0 {
 			err = s.unpin(ctx, token, inodes)
 		}
 		s.mu.Lock()
 		for _, inode := range inodes {
-			if s.pins[inode].leaving, s.pins[inode].held = nil, 0; err == nil {
+			p := s.pins[inode]
+			p.unpinning = nil
+			p.held = 0 // even a request that has failed may have unpinned the file
+			if err == nil {
 				delete(s.pins, inode)
 			}
 		}
 		s.mu.Unlock()
-		close(leaving)
+		close(unpinning)
 		more = err == nil && len(inodes) == dfs.MaxPinsPerRequest
 	}
 }
@@ -399,21 +434,23 @@ func (s *session) unpin(ctx context.Context, token uint64, inodes []uint64) erro
 	return err
 }
 
-// pickIdle marks up to one request's worth of idle pins as leaving, and returns them. The caller must close leaving.
-func (s *session) pickIdle() (token uint64, inodes []uint64, leaving chan struct{}) {
+// pickIdle marks up to one request's worth of idle pins with the channel unpinning, and returns their inodes. The
+// caller must close that channel. pickIdle also forgets the idle pins of earlier sessions.
+func (s *session) pickIdle() (token uint64, inodes []uint64, unpinning chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	leaving = make(chan struct{})
+	unpinning = make(chan struct{})
 	for inode, p := range s.pins {
 		switch {
 		case p.users > 0 || time.Since(p.idle) < pinLinger: // it stays
 		case p.requested != s.token || s.token == 0: // it has ended with its session
 			delete(s.pins, inode)
 		case len(inodes) < dfs.MaxPinsPerRequest:
-			p.leaving, inodes = leaving, append(inodes, inode)
+			p.unpinning = unpinning
+			inodes = append(inodes, inode)
 		}
 	}
-	return s.token, inodes, leaving
+	return s.token, inodes, unpinning
 }
 
 // close ends the lease, with all its pins and locks.
@@ -424,7 +461,7 @@ func (s *session) close(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	err := s.c.Release(ctx, token) // else it expires, or the next mount ends it
+	err := s.c.Release(ctx, token) // after a failure the lease expires, or the next mount ends it
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closeFile(err == nil)

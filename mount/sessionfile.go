@@ -19,7 +19,9 @@ import (
 type sessionFiles struct{ dir string }
 
 func sessionFilesOf(config Config) sessionFiles {
-	if config.spoolsInside() { // a read-only mount may; it would wait for itself, so it keeps no files
+	// A read-only mount may have its spool inside itself, and would wait for itself if it created a file there. So it
+	// gets a path that is no directory, under which no file can be created.
+	if config.spoolsInside() {
 		return sessionFiles{os.DevNull}
 	}
 	return sessionFiles{config.SpoolDir}
@@ -67,8 +69,8 @@ func (s sessionFiles) create(label string, token uint64) (*os.File, error) {
 	return f, nil
 }
 
-// identityOf refuses a file that another user could have written. Otherwise it returns the text that a genuine session
-// file holds: the boot ID, and the file's device and inode.
+// identityOf returns the text that a genuine session file holds: the boot ID, and the file's device and inode. It
+// fails for a file that another user could have written.
 func identityOf(f *os.File) (string, error) {
 	var status syscall.Stat_t
 	if err := syscall.Fstat(int(f.Fd()), &status); err != nil {

@@ -11,34 +11,39 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
-// truncate is File.Truncate, after which the kernel drops the pages itself.
+// truncate sets the size of a file; through is nil for truncate(2). The kernel drops the affected pages itself.
 func (f *file) truncate(ctx context.Context, through *openfile.Handle, size int64) error {
 	f.refills.reset() // see refills.go
 	return f.Truncate(ctx, through, size)
 }
 
-// truncateAtOpen is O_TRUNC. Unlike during ftruncate, the kernel goes on writing back mapped pages until it has the
-// response. So those that are changed already come first, and later ones find the file empty. The caller must not
-// hold the file's lock.
+// truncateAtOpen applies O_TRUNC. Unlike during ftruncate, the kernel goes on writing back mapped pages until it has
+// the response, and such a page must not bring old content back. So the pages that are dirty already are collected
+// before the truncation, and fileSystem.write discards later ones while openedEmpty is set. The caller must not hold
+// the file's lock.
 func (h *handle) truncateAtOpen(ctx context.Context, fs *fileSystem) error {
-	if len(h.Handles()) > 1 { // a mapping keeps its handle
+	if len(h.Handles()) > 1 { // a mapping keeps its handle open, so with only this new handle there is no mapping
 		if err := fs.collectMapped(ctx, h.Node); err != nil {
 			return err
 		}
 	}
 	return h.WithLock(ctx, func() error {
 		err := h.truncate(ctx, h.Handle, 0)
-		h.openedEmpty = h.openedEmpty || err == nil
+		if err == nil {
+			h.openedEmpty = true
+		}
 		return err
 	})
 }
 
-// resize is truncate(2), which has no close that would commit.
+// resize serves truncate(2), which has no handle: it opens the file for the duration of the call, and commits at once.
+// The caller holds the file's lock.
 func (fs *fileSystem) resize(ctx context.Context, f *file, t try, size int64) error {
-	opened, err := fs.current(ctx, f.Node)
-	if err == syscall.ESTALE && !t.first { // a directory above it may have been moved
+	opened, err := fs.openByPath(ctx, f.Node)
+	// A second try must not fail because a directory above the file has moved. Learn the new path, and open that.
+	if err == syscall.ESTALE && !t.first {
 		if err = fs.restat(ctx, f.Node); err == nil {
-			opened, err = fs.current(ctx, f.Node)
+			opened, err = fs.openByPath(ctx, f.Node)
 		}
 	}
 	if err == nil {
@@ -51,28 +56,31 @@ func (fs *fileSystem) resize(ctx context.Context, f *file, t try, size int64) er
 	return f.truncate(ctx, nil, size)
 }
 
-// tellSize updates the kernel's size of a file that was just opened. Invalidating the attributes is not enough: a
+// pushSize updates the kernel's size of a file that was just opened. Invalidating the attributes is not enough: a
 // mapping never asks for them, and the kernel ignores a response that an invalidation overtakes. The only way to
 // raise the size at once is to store a dummy last byte in the page cache, and drop it again. That is done only if
 // nobody else has the file open. The caller holds the file's lock, so no request can then see that byte or hold its
 // page.
-func (fs *fileSystem) tellSize(f *file) {
+func (fs *fileSystem) pushSize(f *file) {
 	id, last := f.Node.ID, f.Size()-1
-	if f.HasOneUser() && last >= 0 && fs.invalidate(f, pagesOf(last, 1)) { // a pipe may still hold the old page
-		_ = fs.kernel.InodeNotifyStoreCache(id, last, []byte{0}) // else the size comes with the attributes
-		fs.invalidate(f, pagesOf(last, 1))
+	if f.HasOneUser() && last >= 0 {
+		// Drop the old last page first. A pipe may still hold it (splice), and must not get the dummy byte.
+		if known := fs.invalidate(f, pagesOf(last, 1)); known {
+			_ = fs.kernel.InodeNotifyStoreCache(id, last, []byte{0}) // if it fails, the size comes with the attributes
+			fs.invalidate(f, pagesOf(last, 1))
+		}
 	}
 	fs.dropAttributes(id)
 }
 
-// sizeUntold tells whether the kernel may take a file for shorter than it is. The caller holds the file's lock.
-func (f *file) sizeUntold() bool { return f.Size() > f.Shown }
+// kernelSizeLags tells whether the kernel may take a file for shorter than it is. The caller holds the file's lock.
+func (f *file) kernelSizeLags() bool { return f.Size() > f.Shown }
 
-// raiseSize is tellSize for a file that others have open: copy_file_range, sendfile and mappings stop at the size
-// that the kernel knows. The cached byte can be seen, so it must be the real one. The caller must not hold the
-// file's lock.
+// raiseSize raises the kernel's size of a file that others may have open, because copy_file_range, sendfile and
+// mappings stop at the size that the kernel knows. Like pushSize, it stores the last byte in the page cache. Others can
+// read that byte, so it must be the real one. The caller must not hold the file's lock.
 func (fs *fileSystem) raiseSize(ctx context.Context, h *handle, thread uint32) error {
-	if fs.mayBeMapped(h.file, thread) { // the byte could overwrite a store
+	if fs.mayBeMapped(h.file, thread) { // the byte could overwrite what a program has stored through its mapping
 		return nil
 	}
 	var size int64
@@ -90,11 +98,12 @@ func (fs *fileSystem) raiseSize(ctx context.Context, h *handle, thread uint32) e
 	if err != nil {
 		return err
 	}
-	fs.dropPages(h.Node) // the old last page ends with zeros
-	if !fs.kernel.InodeNotifyStoreCache(h.Node.ID, max(0, size-1), last).Ok() {
+	fs.dropPages(h.Node) // the old last page has zeros where the file now has content
+	lastOffset := max(0, size-1)
+	if !fs.kernel.InodeNotifyStoreCache(h.Node.ID, lastOffset, last).Ok() {
 		return syscall.EIO
 	}
-	fs.invalidate(h.file, pagesOf(max(0, size-1), 1))
+	fs.invalidate(h.file, pagesOf(lastOffset, 1))
 	return h.WithLock(ctx, func() error {
 		h.Shown = size // the size that the kernel is known to have
 		return nil

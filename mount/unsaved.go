@@ -27,16 +27,18 @@ const (
 	reasonAttribute = "security.dfs-reason" // says why the last such wait has failed
 )
 
-// drainErrors are those with which drainAttribute tells of a lost file. Others come from the kernel.
+// drainErrors are the errors with which a mount answers drainAttribute when writes are not stored. Any other error
+// means success (ENODATA), or comes from the kernel.
 var drainErrors = []error{syscall.EIO, syscall.EDQUOT, syscall.ENOSPC, syscall.EINTR}
 
-// drain waits for all that was written to a mount. A dead one has nothing.
+// drain waits until the mount at a directory has stored all its writes. It succeeds for a dead mount, which has none.
 func drain(dir string) error {
 	_, err := unix.Getxattr(dir, drainAttribute, nil)
 	if !slices.Contains(drainErrors, err) {
 		return nil
 	}
-	reason, text := "the log of the mount says why", make([]byte, 1<<16)
+	reason := "the log of the mount says why"
+	text := make([]byte, 1<<16)
 	if n, err := unix.Getxattr(dir, reasonAttribute, text); err == nil {
 		reason = string(text[:n])
 	}
@@ -47,7 +49,8 @@ func drain(dir string) error {
 func (fs *fileSystem) serveDrain(in *fuse.InHeader, name string, dest []byte) (uint32, fuse.Status) {
 	if name == reasonAttribute {
 		reason := fs.drainReason.Load()
-		if reason == nil || in.Uid != 0 && in.Uid != fs.owner.Uid { // it may name a file of another user
+		mayRead := in.Uid == 0 || in.Uid == fs.owner.Uid // the reason may name a file of another user
+		if reason == nil || !mayRead {
 			return 0, fuse.ENOATTR
 		}
 		return fill(dest, []byte(*reason))
@@ -56,8 +59,11 @@ func (fs *fileSystem) serveDrain(in *fuse.InHeader, name string, dest []byte) (u
 	if err == nil {
 		return 0, fuse.ENOATTR // success: all is stored
 	}
-	fs.drainReason.Store(new(explainDrain(err, fs.config.savedDir)))
-	if status := fs.status(err); slices.Contains(drainErrors, error(syscall.Errno(status))) {
+	reason := explainDrain(err, fs.config.savedDir)
+	fs.drainReason.Store(&reason)
+	// drain takes any error outside drainErrors for a success, so such an error is sent as EIO.
+	status := fs.status(err)
+	if slices.Contains(drainErrors, error(syscall.Errno(status))) {
 		return 0, status
 	}
 	return 0, fuse.EIO
@@ -77,11 +83,12 @@ func explainDrain(err error, savedDir string) string {
 	return fmt.Sprintf(kept+". Without access to the cluster, that loses those of which --spool-dir had no room for a copy", err, savedDir)
 }
 
-// stateDirs returns the places for the lost bytes of a user that a reboot does not empty, the best first.
+// stateDirs returns the directories in which a user's unsaved changes would survive a reboot, the best first.
 func stateDirs(uid int) []string {
 	own := "/var/lib/dfs-mount/saved" // under sudo, HOME may be that of another user
 	if uid != 0 {
-		own = filepath.Join(cmp.Or(os.Getenv("XDG_STATE_HOME"), filepath.Join(os.Getenv("HOME"), ".local/state")), "dfs/saved")
+		state := cmp.Or(os.Getenv("XDG_STATE_HOME"), filepath.Join(os.Getenv("HOME"), ".local/state"))
+		own = filepath.Join(state, "dfs/saved")
 	}
 	return []string{own, fmt.Sprint("/var/tmp/dfs-saved-", uid)}
 }
@@ -97,9 +104,10 @@ func (c *Config) spaceForCopies() int64 {
 	return int64(disk.Bavail) * int64(disk.Bsize) / share
 }
 
-// spareDir is for lost bytes that do not fit into savedDir.
+// spareDir returns a second directory for unsaved changes that do not fit into savedDir, or "".
 func (c *Config) spareDir() string {
-	return durableDir(c.Dir, slices.DeleteFunc(stateDirs(os.Geteuid()), func(dir string) bool { return dir == c.savedDir }))
+	others := slices.DeleteFunc(stateDirs(os.Geteuid()), func(dir string) bool { return dir == c.savedDir })
+	return durableDir(c.Dir, others)
 }
 
 // durableDir makes and returns the first of some directories that is private to this user, and that depends on
@@ -107,7 +115,10 @@ func (c *Config) spareDir() string {
 func durableDir(point string, candidates []string) string {
 	inside := func(dir string) bool { return strings.HasPrefix(dir+"/", point+"/") }
 	for _, dir := range candidates {
-		if !filepath.IsAbs(dir) || inside(dir) || os.MkdirAll(dir, 0o700) != nil {
+		if !filepath.IsAbs(dir) || inside(dir) {
+			continue
+		}
+		if err := os.MkdirAll(dir, 0o700); err != nil {
 			continue
 		}
 		var status unix.Stat_t

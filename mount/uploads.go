@@ -67,12 +67,14 @@ func (u *uploader) Create(interrupted <-chan struct{}, in *fuse.CreateIn, text s
 	})
 }
 
+// begin checks that the key may upload a file under a name, and creates the file's spool file and node.
 func (u *uploader) begin(ctx context.Context, in *fuse.CreateIn, at name, out *fuse.CreateOut) error {
 	p, err := u.writableLocation(try{}, at) // the refused Create has checked the path
 	if err != nil {
 		return err
 	}
-	if err := u.c.Preflight(ctx).Put(p.Path, client.Amount{Files: 1}, true); err != nil {
+	const permanent = true
+	if err := u.c.Preflight(ctx).Put(p.Path, client.Amount{Files: 1}, permanent); err != nil {
 		return err
 	}
 	attributes, err := u.firstAttributes(at, in.Owner, newNode{mode: syscall.S_IFREG | in.Mode, umask: in.Umask})
@@ -89,13 +91,14 @@ func (u *uploader) begin(ctx context.Context, in *fuse.CreateIn, at name, out *f
 	n := u.nodes.AddQueued(at, client.Entry{Name: p.Name, Path: p.Path, Type: client.TypeFile, MTime: time.Now(), Attributes: attributes})
 	overwrite := in.Flags&(syscall.O_TRUNC|syscall.O_EXCL) == syscall.O_TRUNC
 	u.open.Store(n.ID, &upload{file: u.nodes.FileOf(n), at: at, opener: in.Pid, overwrite: overwrite, spool: spool})
-	u.tellEntry(n, 0, &out.EntryOut)
+	u.fillEntry(n, 0, &out.EntryOut)
 	out.OpenOut = fuse.OpenOut{OpenFlags: fuse.FOPEN_DIRECT_IO}
 	return nil
 }
 
-// locally calls do, which does not ask the cluster, holding the file's lock of an upload that has not failed.
-func (u *uploader) locally(in *fuse.InHeader, up *upload, do func() error) fuse.Status {
+// serveLocked answers a request by calling do with the file's lock, unless the upload has failed. do must not ask the
+// cluster.
+func (u *uploader) serveLocked(in *fuse.InHeader, up *upload, do func() error) fuse.Status {
 	return u.serve(in, func(ctx context.Context) error {
 		if err := up.file.Take(ctx); err != nil {
 			return err
@@ -108,8 +111,8 @@ func (u *uploader) locally(in *fuse.InHeader, up *upload, do func() error) fuse.
 	})
 }
 
-// change writes data, and gives the file a size. After a failure nothing is uploaded, because the key
-// could not replace a file that is cut short.
+// change writes data, which may be nil, to the spool file, and sets the size of that file. After a failure nothing is
+// uploaded, because the key could not replace a file that is cut short.
 func (u *uploader) change(up *upload, data []byte, offset, size int64) error {
 	if up.sent {
 		return errUploaded
@@ -128,24 +131,26 @@ func (u *uploader) change(up *upload, data []byte, offset, size int64) error {
 	return nil
 }
 
-// abandon saves and reports a file that is not stored, and returns what its writer is told.
+// abandon marks an upload as failed, reports the loss, and returns the error for the writer. If up.sent is set, it also
+// saves the content locally.
 func (u *uploader) abandon(up *upload, cause error) error {
 	up.err = openfile.AboutContent(cause)
 	var content *io.SectionReader
-	if up.sent { // else a write has failed, since the spool has no room
+	if up.sent { // otherwise a write to the spool has failed, and the content is incomplete
 		content = io.NewSectionReader(up.spool, 0, up.size)
 	}
 	u.files.LoseUpload(u.nodes.Info(up.file.Node).Path, content, cause)
 	return up.err
 }
 
-// saveUnsent is for a mount that has ended. A file that is still open may be incomplete, so it is not uploaded.
+// saveUnsent saves the files that are still open locally, when the mount has ended. They may be incomplete, so they
+// are not uploaded.
 func (u *uploader) saveUnsent() (err error) {
 	for _, found := range u.open.Range {
 		up := found.(*upload)
 		_ = up.file.TakeAtLast(context.Background()) // it fails only with the context
 		if !up.sent && up.err == nil {
-			up.sent = true
+			up.sent = true // so that abandon saves the content, and no later close uploads it
 			cause := dfs.Errorf(dfs.Unavailable, "the mount has ended before %s was closed; its log says where that is saved", u.nodes.Info(up.file.Node).Path)
 			err = errors.Join(err, u.abandon(up, cause))
 		}
@@ -161,12 +166,13 @@ func (u *uploader) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data []b
 		return u.fileSystem.Write(interrupted, in, data)
 	}
 	offset := int64(in.Offset)
-	return uint32(len(data)), u.locally(&in.InHeader, up, func() error {
+	return uint32(len(data)), u.serveLocked(&in.InHeader, up, func() error {
 		return u.change(up, data, offset, max(up.size, offset+int64(len(data))))
 	})
 }
 
-// Read implements fuse.RawFileSystem. Refusing it also rules out mappings, which could outlast the upload.
+// Read implements fuse.RawFileSystem. It refuses to read an upload. That also rules out mappings, through which a
+// program could change the file after it was sent.
 func (u *uploader) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer []byte) (fuse.ReadResult, fuse.Status) {
 	if u.find(in.NodeId) != nil {
 		return nil, fuse.EACCES
@@ -180,7 +186,7 @@ func (u *uploader) SetAttr(interrupted <-chan struct{}, in *fuse.SetAttrIn, out 
 	if up == nil {
 		return u.fileSystem.SetAttr(interrupted, in, out)
 	}
-	return u.locally(&in.InHeader, up, func() error {
+	return u.serveLocked(&in.InHeader, up, func() error {
 		if up.sent {
 			return errUploaded
 		}
@@ -220,16 +226,18 @@ func (u *uploader) CopyFileRange(interrupted <-chan struct{}, in *fuse.CopyFileR
 	return u.fileSystem.CopyFileRange(interrupted, in)
 }
 
-// Flush implements fuse.RawFileSystem. Shells and their children close a file several times. A thread
-// in another PID namespace has no number, so its last close is known only by the Release.
+// Flush implements fuse.RawFileSystem. It sends an upload at its last close. Shells and their children close a file
+// several times, so Flush looks in /proc for descriptors that are still open. It cannot do so for thread 0, which is in
+// another PID namespace. For that thread, the first close of a file with content counts as the last.
 func (u *uploader) Flush(interrupted <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	up := u.find(in.NodeId)
 	if up == nil {
 		return u.fileSystem.Flush(interrupted, in)
 	}
 	attr := u.attrOf(up.file.Node)
-	held := u.mounted.heldBy(in.Pid, attr.Ino) || u.mounted.heldBy(up.opener, attr.Ino)
-	if held || in.Pid == 0 && attr.Size == 0 { // not the last close, or not known to be
+	stillOpen := u.mounted.heldBy(in.Pid, attr.Ino) || u.mounted.heldBy(up.opener, attr.Ino)
+	mayBeOpen := in.Pid == 0 && attr.Size == 0
+	if stillOpen || mayBeOpen { // a later close or Release sends the file
 		return fuse.OK
 	}
 	return u.serveSend(&in.InHeader, up)
@@ -257,12 +265,14 @@ func (u *uploader) send(up *upload) error {
 		return up.err
 	}
 	up.sent = true
-	if err := u.restat(waiting.Persist(u.ctx, &u.outages), up.at.Dir); err != nil { // after a rename above it, another may have its old path
+	// Learn the directory's current path. After a rename above it, another directory may have its old path.
+	if err := u.restat(waiting.Persist(u.ctx, &u.outages), up.at.Dir); err != nil {
 		return u.abandon(up, err)
 	}
 	info := u.nodes.Info(up.file.Node)
 	target := path.Join(u.nodes.Info(up.at.Dir).Path, info.Name)
-	options := client.UploadOptions{Size: up.size, Anchor: 1, Overwrite: up.overwrite, Attributes: info.Attributes}
+	const parent = 1 // as the anchor: the directory must exist
+	options := client.UploadOptions{Size: up.size, Anchor: parent, Overwrite: up.overwrite, Attributes: info.Attributes}
 	err := u.cluster.Alone(u.ctx, func() error {
 		_, err := u.c.Upload(waiting.Persist(u.ctx, &u.outages), target, io.NewSectionReader(up.spool, 0, up.size), options)
 		return err
@@ -284,9 +294,10 @@ func (u *uploader) Release(interrupted <-chan struct{}, in *fuse.ReleaseIn) {
 		err := u.send(up)
 		u.open.Delete(up.file.Node.ID)
 		u.spooled.Add(-up.size)
-		u.nodes.Forget(up.file.Node.ID, 1)
+		u.nodes.Forget(up.file.Node.ID, 1) // AddQueued has counted these two lookups for the uploader
 		u.nodes.Forget(up.at.Dir.ID, 1)
 		return cmp.Or(err, up.spool.Close())
 	}
-	_ = u.await(&in.InHeader, func(ctx context.Context) error { return up.file.Eventually(ctx, end) }) // send has recorded a loss
+	// The kernel takes no result, and send records a failure itself.
+	_ = u.await(&in.InHeader, func(ctx context.Context) error { return up.file.Eventually(ctx, end) })
 }

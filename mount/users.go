@@ -11,19 +11,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What a process has of a mount stays with that mount when another takes its place. A plain open file goes on
-// working, since both mounts share it through the cluster. All else is state of the kernel, and so of one mount.
+// When a mount is replaced, processes keep using the old mount. A plain open file goes on working, since both mounts
+// share it through the cluster. Any other use, such as a working directory, a mapping or a socket, is state in the
+// kernel, which the new mount cannot share.
 
 // users finds the processes that a replacement of a mount would harm. It needs root. A process that ends meanwhile,
-// or that cannot be looked at, has no use of the mount; so errors are passed over throughout.
+// or that cannot be looked at, counts as not using the mount, so errors are ignored throughout.
 type users struct {
-	dir        string
-	device     uint64
-	namespaces map[string]bool // of mounts, that were looked at
+	dir        string          // the mount point
+	device     uint64          // of the mount
+	namespaces map[string]bool // the mount namespaces that were looked at
 }
 
-// harmed describes each such process, like "bash (pid 7) has its working directory there".
-func (m mounted) harmed(dir string) (all []string) {
+// harmedProcesses describes each process that a replacement of the mount at dir would harm, like
+// "bash (pid 7) has its working directory there".
+func (m mounted) harmedProcesses(dir string) (all []string) {
 	var major, minor uint32
 	_, _ = fmt.Sscanf(m.device, "%d:%d", &major, &minor) // the kernel has written it
 	u := users{dir: dir, device: unix.Mkdev(major, minor), namespaces: make(map[string]bool)}
@@ -44,7 +46,7 @@ func describeUse(pid uint32, use string) string {
 	return fmt.Sprintf("%q (pid %d) %s", programOf(pid), pid, use)
 }
 
-// useOf returns the first use by a process, or "".
+// useOf describes the first use of the mount by a process that a replacement would harm, or returns "".
 func (u *users) useOf(pid int, m mounted) string {
 	process := fmt.Sprint("/proc/", pid)
 	if _, there := u.typeAt(process + "/cwd"); there {
@@ -73,8 +75,9 @@ func (u *users) useOf(pid int, m mounted) string {
 	return ""
 }
 
-// typeAt returns the type of what a path leads to, and whether that lies in the mount. It takes what the kernel has cached.
-// Of another user's mount the kernel tells only the device, and only if nothing else is asked for.
+// typeAt tells whether a path leads into the mount, and if so returns its file type, or 0 if that is unknown. It uses
+// only what the kernel has cached. It needs two calls, because for another user's mount the kernel tells only the
+// device, and only if nothing else is asked for.
 func (u *users) typeAt(path string) (kind uint16, there bool) {
 	var status unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, path, unix.AT_STATX_DONT_SYNC|unix.AT_NO_AUTOMOUNT, 0, &status)
@@ -126,7 +129,7 @@ func (u *users) useOfDescriptor(pid int, number string) string {
 		return ""
 	case kind != unix.S_IFREG:
 		return fmt.Sprintf("has %q open, which is no regular file", target)
-	case strings.Contains(info(), "\nlock:"): // one that the kernel keeps
+	case strings.Contains(info(), "\nlock:"): // a lock in the kernel; session.lockHolders finds those in the cluster
 		return fmt.Sprintf("has locked %q", target)
 	case openFlags(info())&unix.O_TMPFILE == unix.O_TMPFILE: // link(2) does not cross mounts
 		return "has a file of O_TMPFILE there"
@@ -140,7 +143,8 @@ func isUnixSocket(link string) bool {
 	return err == nil && strings.HasPrefix(string(protocol), "UNIX")
 }
 
-// isBound asks a copy of the descriptor for its file. The name that was given to bind(2) may be relative, or outdated.
+// isBound tells whether a process's Unix socket is bound to a file in the mount. It asks a copy of the descriptor for
+// that file, because the name that was given to bind(2) may be relative, or outdated.
 func (u *users) isBound(pid int, number string) bool {
 	const openSocketFile = unix.SIOCPROTOPRIVATE // SIOCUNIXFILE of linux/un.h
 	descriptor, _ := strconv.Atoi(number)

@@ -13,11 +13,14 @@ import (
 
 const (
 	minPoll   = 100 * time.Millisecond // the shortest wait for the cluster's changes that is worth a request
-	pollPause = 250 * time.Millisecond // from a poll of an idle mount that has found changes to the next
-	idleAfter = time.Second            // without a lookup of a file
+	pollPause = 250 * time.Millisecond // after a poll that has found changes, an idle mount waits so long for the next
+	idleAfter = time.Second            // a mount is idle after so long without a lookup of a file
+
+	noWait time.Duration = 0 // has takeChanges return at once, even if nothing has changed
 )
 
-// pacer keeps each change of a busy mount from costing every other mount a poll. A mount is in one of these states:
+// pacer slows down the polls of an idle mount, so that each change by a busy mount does not cost every other mount a
+// poll. A mount is in one of these states:
 //
 //	current  a poll is under way, so a change is known a round trip after its commit
 //	behind   it is idle and has paused after a poll with changes; a lookup of a file then asks the cluster
@@ -29,7 +32,7 @@ type pacer struct {
 	wake   chan struct{} // has room for one
 }
 
-// recordUse is for a lookup that has found a file.
+// recordUse notes that a lookup has found a file, and ends a pause.
 func (p *pacer) recordUse() {
 	p.used.Store(time.Now().UnixNano())
 	if !p.behind.Load() {
@@ -59,26 +62,29 @@ func (p *pacer) pause(ctx context.Context, length time.Duration) {
 // cache current only as of the moment of its request, so a poll waits a third of AttrTimeout at most. While polls
 // fail, attributes expire, and the cluster is asked for each.
 func (fs *fileSystem) watch() {
-	var top, since uint64 // the root's inode, and the log index reached; 0 begins anew
+	var root uint64  // the inode of the watched directory
+	var since uint64 // the log index up to which changes were taken in; 0 begins anew
 	for fs.ctx.Err() == nil {
-		if root := fs.nodes.Info(fs.nodes.Root()).Inode; root != top {
-			top, since = root, 0
+		if inode := fs.rootInfo().Inode; inode != root { // the first poll, or another directory has become the root
+			root = inode
+			since = 0
 			fs.watched.Store(0)
 		}
 		requestedAt := time.Now()
 		wait := fs.config.AttrTimeout / 3
 		if fs.pacer.behind.Load() {
-			wait = 0 // catch up at once
+			wait = noWait // catch up at once
 		}
-		next, changed, err := fs.takeChanges(fs.ctx, top, since, wait)
+		next, changed, err := fs.takeChanges(fs.ctx, root, since, wait)
 		if !changed {
 			fs.pacer.behind.Store(false)
 		}
 		if err != nil {
 			fs.log.Debug("the changes of the cluster are not known, so nothing is cached for long", "error", err)
 			pause := time.Second
-			if !unanswered(err) { // the key may not read the root, or that is gone
-				pause, since = 10*time.Second, 0
+			if !unanswered(err) { // the key may not read the root, or the root is gone
+				pause = 10 * time.Second
+				since = 0
 				fs.watched.Store(0)
 			}
 			select {
@@ -90,24 +96,27 @@ func (fs *fileSystem) watch() {
 		since = next
 		fs.watched.Store(since)
 		if changed {
-			fs.pacer.pause(fs.ctx, min(pollPause, fs.config.AttrTimeout/3)-time.Since(requestedAt))
+			interval := min(pollPause, fs.config.AttrTimeout/3)
+			fs.pacer.pause(fs.ctx, interval-time.Since(requestedAt))
 		}
 	}
 }
 
-// takeChanges takes in what has changed below a directory after a log index, and returns the index to go on from.
-func (fs *fileSystem) takeChanges(ctx context.Context, top, since uint64, wait time.Duration) (next uint64, changed bool, _ error) {
+// takeChanges fetches what has changed below the directory root after the log index since, and invalidates those
+// nodes. The cluster waits up to wait for a change. takeChanges returns the index to go on from.
+func (fs *fileSystem) takeChanges(ctx context.Context, root, since uint64, wait time.Duration) (next uint64, changed bool, _ error) {
 	requestedAt := time.Now()
-	changes, next, err := fs.requests.Changes(ctx, top, since, wait)
+	changes, next, err := fs.requests.Changes(ctx, root, since, wait)
 	if err != nil {
 		return 0, false, err
 	}
+	first := since == 0 // the first response only says where to begin
 	// A change of inode 0 means that anything may have changed.
-	if since != 0 && slices.ContainsFunc(changes, func(c protocol.Invalidation) bool { return c.Inode == 0 }) {
+	if !first && slices.ContainsFunc(changes, func(c protocol.Invalidation) bool { return c.Inode == 0 }) {
 		fs.expireAll()
 	}
 	for _, id := range fs.nodes.Invalidate(changes, requestedAt) {
 		fs.dropAttributes(id)
 	}
-	return next, since != 0 && len(changes) > 0, nil // the first response only says where to begin
+	return next, !first && len(changes) > 0, nil
 }

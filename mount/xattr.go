@@ -16,7 +16,7 @@ import (
 
 const aliveAttribute = "security.alive" // is read to learn whether the process of a mount still runs
 
-// attributeOf returns the attribute that stores an extended attribute other than an ACL.
+// attributeOf returns the name of the cluster's attribute that stores an extended attribute other than an ACL.
 func attributeOf(name string) (string, fuse.Status) {
 	attribute, rejection := posix.AttributeOf(name)
 	return attribute, fuse.Status(rejection)
@@ -40,7 +40,8 @@ func (fs *fileSystem) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, name string
 	if !status.Ok() && !posix.IsACL(name) {
 		return 0, status
 	}
-	// These two never wait for the cluster. The kernel asks for the first before writes.
+	// Two names never wait for the cluster: the kernel asks for xattrCapability before writes, and aliveAttribute must
+	// be answered during an outage.
 	if name != xattrCapability && name != aliveAttribute {
 		if status := fs.revalidate(in); !status.Ok() {
 			return 0, status
@@ -51,9 +52,12 @@ func (fs *fileSystem) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, name string
 		if acl := aclOf(entry, name); acl != nil {
 			return fill(dest, posix.EncodeACL(fs.ids.shownACL(acl)))
 		}
-	} else if text, ok := entry.Attributes.Get(attribute); ok {
+		return 0, fuse.ENOATTR
+	}
+	if text, ok := entry.Attributes.Get(attribute); ok {
 		return fill(dest, posix.DecodeValue(text))
-	} else if name == "security.selinux" { // ls -l then stops asking, which spares it two of five requests for each name
+	}
+	if name == "security.selinux" { // after ENOTSUP, ls -l stops asking, which saves two of five requests for each name
 		return 0, fuse.ENOTSUP
 	}
 	return 0, fuse.ENOATTR
@@ -67,8 +71,12 @@ func (fs *fileSystem) ListXAttr(_ <-chan struct{}, in *fuse.InHeader, dest []byt
 	entry := fs.nodes.Info(fs.nodes.Get(in.NodeId)).Entry
 	var names []byte
 	for attribute := range entry.Attributes.All() {
-		name, kept := posix.XattrOf(attribute)
-		if kept && (!strings.HasPrefix(name, "trusted.") || capable(in.Caller, unix.CAP_SYS_ADMIN)) {
+		name, isXattr := posix.XattrOf(attribute)
+		if !isXattr {
+			continue
+		}
+		hidden := strings.HasPrefix(name, "trusted.") && !capable(in.Caller, unix.CAP_SYS_ADMIN)
+		if !hidden {
 			names = append(names, name+"\x00"...)
 		}
 	}
@@ -107,7 +115,7 @@ func (fs *fileSystem) RemoveXAttr(_ <-chan struct{}, in *fuse.InHeader, name str
 	if !status.Ok() {
 		return status
 	}
-	// Answer locally: a request would make a delegation store its queue early.
+	// Report a missing attribute from the cache, since a request would make a delegation store its queue early.
 	if _, there := fs.nodes.Info(fs.nodes.Get(in.NodeId)).Attributes.Get(attribute); !there {
 		return fuse.ENOATTR
 	}
@@ -116,6 +124,7 @@ func (fs *fileSystem) RemoveXAttr(_ <-chan struct{}, in *fuse.InHeader, name str
 	})
 }
 
+// changeXAttr sets and removes attributes of the node id, if the attribute name meets the flags of setxattr(2).
 func (fs *fileSystem) changeXAttr(ctx context.Context, id uint64, name string, flags uint32, set map[string]string, remove ...string) error {
 	f := fs.nodes.FileOf(fs.nodes.Get(id))
 	if err := f.Take(ctx); err != nil {
