@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -15,15 +14,15 @@ import (
 
 const (
 	adoptInterval = time.Second
-	adoptShare    = 20          // looking for new chunks takes at most one part in so many of the time
-	adoptAtOnce   = 4           // stripes
+	adoptShare    = 20          // looking for new chunks takes at most 1/adoptShare of the time
+	adoptAtOnce   = 4           // stripes that are tried concurrently
 	adoptBackoff  = time.Minute // the longest pause between tries
 )
 
 // adopter is the task that recovers erasure coding after a restore. Files that were coded after the backup was taken
 // may have one replica or none, and the restored state does not know their parity. The adopter finds that parity
-// among the unknown chunks that the restore has retained ("kept"), has a DataNode verify it, and records the stripes
-// in the state. That is to adopt them.
+// among the kept chunks, which are unknown chunks that the restore has retained. It has a DataNode verify the parity,
+// and then adopts the stripe: it records the stripe in the state.
 type adopter struct {
 	*group
 	repair  *Repair
@@ -31,7 +30,7 @@ type adopter struct {
 
 	next     time.Time                    // no round begins before then; see adoptShare
 	examined map[dfs.ChunkID]bool         // the kept chunks that a DataNode has described
-	found    map[dfs.ChunkID]*foundStripe // by its ID
+	found    map[dfs.ChunkID]*foundStripe // by the ID of the stripe
 }
 
 // foundStripe is a stripe as its parity describes it.
@@ -43,14 +42,16 @@ type foundStripe struct {
 	done   bool // adopted, or found to be useless
 }
 
+// round asks the DataNodes about the kept chunks that are new, and tries to adopt the stripes that are due.
 func (d *adopter) round() {
 	began := time.Now()
-	var kept bool
-	d.Read(func(s *fsm.State) { kept = s.LastKept() != 0 }) // some chunks are kept
-	if !kept {
+	var anyKept bool
+	d.Read(func(s *fsm.State) { anyKept = s.LastKept() != 0 })
+	if !anyKept {
 		d.examined, d.found = nil, nil
+		return
 	}
-	if !kept || began.Before(d.next) {
+	if began.Before(d.next) {
 		return
 	}
 	if d.examined == nil {
@@ -60,9 +61,9 @@ func (d *adopter) round() {
 	state := d.Freeze()
 	unexamined := d.unexamined(state)
 	d.next = began.Add(adoptShare * time.Since(began))
-	at := addresses(state.Nodes())
+	book := addresses(state.Nodes())
 	for num, ids := range unexamined {
-		d.describe(at[num], ids)
+		d.describe(book[num], ids)
 	}
 	var work errgroup.Group
 	work.SetLimit(adoptAtOnce)
@@ -75,6 +76,7 @@ func (d *adopter) round() {
 	maps.DeleteFunc(d.found, func(_ dfs.ChunkID, f *foundStripe) bool { return f.done })
 }
 
+// upHolders returns the DataNodes that hold a chunk and are up.
 func upHolders(s *fsm.State, id dfs.ChunkID) []fsm.NodeNum {
 	return slices.DeleteFunc(s.Holders(id), func(num fsm.NodeNum) bool {
 		node, known := s.NodeByNum(num)
@@ -97,7 +99,8 @@ func (d *adopter) unexamined(s *fsm.State) map[fsm.NodeNum][]dfs.ChunkID {
 	return byNode
 }
 
-// describe asks a DataNode which of some chunks are parity. What fails is left to the next round.
+// describe asks a DataNode which of some chunks are parity, and adds their stripes to d.found. After a failure, the
+// next round asks again.
 func (d *adopter) describe(node protocol.Target, ids []dfs.ChunkID) {
 	for batch := range slices.Chunk(ids, protocol.MaxContents) {
 		reply, err := d.dataNodes.Examine(d.ctx, node, protocol.ContentRequest{IDs: batch, Describe: true})
@@ -107,13 +110,16 @@ func (d *adopter) describe(node protocol.Target, ids []dfs.ChunkID) {
 		}
 		for i, c := range reply.Chunks {
 			d.examined[batch[i]] = c.Error == nil
-			// No parity, or an impossible description.
-			if c.Stripe == nil || c.Stripe.Data < 1 || c.Stripe.Data >= len(c.Stripe.Shards) {
+			isParity := c.Stripe != nil
+			if !isParity || c.Stripe.Data < 1 || c.Stripe.Data >= len(c.Stripe.Shards) { // or an impossible layout
 				continue
 			}
-			f := cmp.Or(d.found[c.Stripe.ID()], &foundStripe{layout: c.Stripe, stored: make(map[dfs.ChunkID]dfs.Checksum)})
+			f := d.found[c.Stripe.ID()]
+			if f == nil {
+				f = &foundStripe{layout: c.Stripe, stored: make(map[dfs.ChunkID]dfs.Checksum)}
+				d.found[c.Stripe.ID()] = f
+			}
 			f.stored[batch[i]] = c.Stored.CRC32C
-			d.found[c.Stripe.ID()] = f
 		}
 	}
 }
@@ -122,7 +128,8 @@ func (d *adopter) describe(node protocol.Target, ids []dfs.ChunkID) {
 func (d *adopter) due(s *fsm.State) []*foundStripe {
 	var urgent, others []*foundStripe
 	unreadable := func(shard protocol.Shard) bool { return len(upHolders(s, shard.ID)) == 0 }
-	for _, id := range slices.Backward(slices.Sorted(maps.Keys(d.found))) {
+	ids := slices.Sorted(maps.Keys(d.found))
+	for _, id := range slices.Backward(ids) {
 		switch f := d.found[id]; {
 		case time.Now().Before(f.retry): // not yet
 		case slices.ContainsFunc(f.layout.Shards[:f.layout.Data], unreadable):
@@ -134,7 +141,8 @@ func (d *adopter) due(s *fsm.State) []*foundStripe {
 	return append(urgent, others...)
 }
 
-// try attempts to adopt a stripe, and schedules the next attempt. dfs.Conflict means "not yet", and is not returned.
+// try attempts to adopt a stripe, and schedules the next attempt. It returns only unexpected errors: dfs.Conflict
+// means "not yet", and dfs.Invalid means "never".
 func (d *adopter) try(f *foundStripe) error {
 	err := d.adopt(f)
 	f.done = err == nil || dfs.CodeOf(err) == dfs.Invalid
@@ -150,18 +158,19 @@ func (d *adopter) try(f *foundStripe) error {
 // that were found. It returns dfs.Invalid for a stripe that can never be adopted.
 func (d *adopter) adopt(f *foundStripe) (err error) {
 	command := f.command()
-	var prover protocol.Target
+	var verifier protocol.Target
 	d.Read(func(s *fsm.State) {
 		if err = s.CheckAdoption(command.Data, command.Parity); err == nil {
-			prover, err = f.locate(s)
+			verifier, err = f.locate(s)
 		}
 	})
 	if err != nil {
 		return err
 	}
-	reply, err := d.dataNodes.Examine(d.ctx, prover, protocol.ContentRequest{IDs: []dfs.ChunkID{}, Stripe: f.layout})
+	// With a Stripe in place of IDs, the reply describes the parity chunks that the DataNode has computed.
+	reply, err := d.dataNodes.Examine(d.ctx, verifier, protocol.ContentRequest{IDs: []dfs.ChunkID{}, Stripe: f.layout})
 	if err != nil {
-		return dfs.Errorf(dfs.Unavailable, "DataNode %s cannot prove stripe %s: %w", prover.ID, f.layout.ID(), err)
+		return dfs.Errorf(dfs.Unavailable, "DataNode %s cannot prove stripe %s: %w", verifier.ID, f.layout.ID(), err)
 	}
 	for i := range command.Parity {
 		parity := &command.Parity[i]
@@ -186,25 +195,26 @@ func (f *foundStripe) command() *fsm.AdoptStripe {
 	return &fsm.AdoptStripe{Data: shards[:f.layout.Data], Parity: shards[f.layout.Data:]}
 }
 
-// locate fills in the holders of the shards, and returns one that has parity.
-func (f *foundStripe) locate(s *fsm.State) (prover protocol.Target, _ error) {
-	at := addresses(s.Nodes())
+// locate fills in f.layout with the holders of all shards, and the checksums of the parity. It returns the DataNode
+// that is to verify the stripe, which is a holder of parity.
+func (f *foundStripe) locate(s *fsm.State) (verifier protocol.Target, _ error) {
+	book := addresses(s.Nodes())
 	for i := range f.layout.Shards {
 		shard := &f.layout.Shards[i]
 		holders := upHolders(s, shard.ID)
-		shard.Holders = at.of(holders[:min(len(holders), protocol.MaxShardHolders)])
+		shard.Holders = book.of(holders[:min(len(holders), protocol.MaxShardHolders)])
 		if i < f.layout.Data || len(holders) == 0 {
 			continue
 		}
 		sum, found := f.stored[shard.ID]
 		if !found {
-			return prover, dfs.Errorf(dfs.Conflict, "chunk %s has not described itself as parity", shard.ID)
+			return verifier, dfs.Errorf(dfs.Conflict, "chunk %s has not described itself as parity", shard.ID)
 		}
 		shard.CRC32C = sum
-		prover = shard.Holders[0]
+		verifier = shard.Holders[0]
 	}
-	if prover.ID == "" {
-		return prover, dfs.Errorf(dfs.Conflict, "no holder of the parity of stripe %s is up", f.layout.ID())
+	if verifier.ID == "" {
+		return verifier, dfs.Errorf(dfs.Conflict, "no holder of the parity of stripe %s is up", f.layout.ID())
 	}
-	return prover, nil
+	return verifier, nil
 }

@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	maxSources = 3                     // DataNodes that are named for one range
-	stockPoll  = 20 * time.Millisecond // between looks whether chunks were reserved
-	stockWait  = 5 * time.Second
+	maxSources = 3                     // DataNodes that are named as sources of one range
+	stockPoll  = 20 * time.Millisecond // between tries to take an ID from an empty stock
+	stockWait  = 5 * time.Second       // for all those tries
 )
 
-// assembler makes new chunks of ranges of old ones. No byte passes through the leader.
+// assembler builds new chunks from byte ranges of existing chunks. No byte passes through the leader.
 type assembler struct {
 	*group
 	stock   *Stock
@@ -40,35 +40,31 @@ func (a *assembler) assemble(ranges []dfs.Extent, replication int, compress bool
 			request.Replication = 1
 		}
 	})
-	plan, err := a.flights.Place(request, true) // true: reserve space as for an upload that is storing
+	const moving = true // reserves the space as for an upload that is already storing chunks
+	placed, err := a.flights.Place(request, moving)
 	if err != nil {
 		return 0, stored, err
 	}
-	targets := plan[0]
+	targets := placed[0]
 	if pool, stored.ID, err = a.reserve(targets, stored.Size); err != nil {
 		return 0, stored, err
 	}
-	at := addresses(a.nodes())
-	info, err := a.dataNodes.Assemble(a.ctx, at[targets[0]], protocol.AssembleRequest{ID: stored.ID, Size: stored.Size, Ranges: a.locate(ranges, targets[0], at), Compress: compress})
+	book := addresses(a.nodes())
+	builder := book[targets[0]]
+	sources := a.locate(ranges, targets[0], book)
+	build := protocol.AssembleRequest{ID: stored.ID, Size: stored.Size, Ranges: sources, Compress: compress}
+	info, err := a.dataNodes.Assemble(a.ctx, builder, build)
 	if err != nil {
-		return 0, stored, dfs.Errorf(dfs.Unavailable, "DataNode %s could not assemble a chunk: %w", at[targets[0]].ID, err)
+		return 0, stored, dfs.Errorf(dfs.Unavailable, "DataNode %s could not assemble a chunk: %w", builder.ID, err)
 	}
-	if info.Size < stored.Size && compress { // it was compressed
-		if err := a.recordContent(pool, at[targets[0]], info, stored.Size); err != nil {
+	if compress && info.Size < stored.Size { // the builder has stored it compressed
+		if err := a.recordContent(pool, builder, info, stored.Size); err != nil {
 			return 0, stored, err
 		}
 		stored.Size = info.Size
 	}
-	whole := protocol.LocatedChunk{ID: stored.ID, Size: stored.Size, CRC32C: info.CRC32C, Locations: at.of(targets[:1]), Extent: &protocol.Extent{Length: stored.Size}}
-	failures := make([]error, len(targets))
-	var copies sync.WaitGroup
-	for i := 1; i < len(targets); i++ {
-		copies.Go(func() {
-			_, failures[i] = a.dataNodes.Assemble(a.ctx, at[targets[i]], protocol.AssembleRequest{ID: stored.ID, Size: stored.Size, Ranges: []protocol.LocatedChunk{whole}})
-		})
-	}
-	copies.Wait()
 	stored.Checksum = info.CRC32C
+	failures := a.replicate(stored, targets, book)
 	for i, num := range targets {
 		if failures[i] == nil {
 			stored.Nodes = append(stored.Nodes, num)
@@ -83,7 +79,26 @@ func (a *assembler) assemble(ranges []dfs.Extent, replication int, compress bool
 	return pool, stored, nil
 }
 
-// recordContent has a DataNode decompress a new chunk, and tells the state what readers get of it.
+// replicate has the other targets copy a chunk from targets[0]: each assembles it from a single range, the whole
+// chunk. It returns the error of each target.
+func (a *assembler) replicate(chunk fsm.StoredChunk, targets []fsm.NodeNum, book addressBook) []error {
+	whole := protocol.LocatedChunk{
+		ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.Checksum, Locations: book.of(targets[:1]),
+		Extent: &protocol.Extent{Length: chunk.Size},
+	}
+	failures := make([]error, len(targets))
+	var copies sync.WaitGroup
+	for i := 1; i < len(targets); i++ {
+		copies.Go(func() {
+			request := protocol.AssembleRequest{ID: chunk.ID, Size: chunk.Size, Ranges: []protocol.LocatedChunk{whole}}
+			_, failures[i] = a.dataNodes.Assemble(a.ctx, book[targets[i]], request)
+		})
+	}
+	copies.Wait()
+	return failures
+}
+
+// recordContent has a DataNode decompress a new chunk, and records the length and checksum of the result in the state.
 func (a *assembler) recordContent(pool dfs.UploadID, holder protocol.Target, info protocol.ChunkInfo, length int64) error {
 	reply, err := a.dataNodes.Examine(a.ctx, holder, protocol.ContentRequest{IDs: []dfs.ChunkID{info.ID.Decompressed()}})
 	if err != nil {
@@ -100,36 +115,44 @@ func (a *assembler) recordContent(pool dfs.UploadID, holder protocol.Target, inf
 
 // reserve takes a chunk ID from the stock, and waits up to stockWait if the stock is empty.
 func (a *assembler) reserve(targets []fsm.NodeNum, size int64) (pool dfs.UploadID, id dfs.ChunkID, err error) {
-	for began := time.Now(); time.Since(began) < stockWait && a.ctx.Err() == nil; a.rest(stockPoll) {
+	began := time.Now()
+	for time.Since(began) < stockWait && a.ctx.Err() == nil {
 		var ok bool
-		if a.Read(func(s *fsm.State) { pool, id, ok = a.stock.Take(s, targets, size) }); ok {
+		a.Read(func(s *fsm.State) { pool, id, ok = a.stock.Take(s, targets, size) })
+		if ok {
 			return pool, id, nil
 		}
+		a.rest(stockPoll)
 	}
 	return 0, 0, dfs.Errorf(dfs.Unavailable, "no chunk ID could be reserved")
 }
 
-// locate says where the ranges are to be read: on the assembling DataNode itself, if it can be.
-func (a *assembler) locate(ranges []dfs.Extent, self fsm.NodeNum, at addressBook) (located []protocol.LocatedChunk) {
+// locate returns the ranges with the DataNodes to read them from: the builder itself first, then the others in the
+// order up, suspect, down.
+func (a *assembler) locate(ranges []dfs.Extent, builder fsm.NodeNum, book addressBook) (located []protocol.LocatedChunk) {
 	a.Read(func(s *fsm.State) {
 		rank := func(num fsm.NodeNum) int {
-			if num == self {
+			if num == builder {
 				return -1 // before any liveness
 			}
 			node, _ := s.NodeByNum(num)
 			return int(node.Liveness)
 		}
+		isDown := func(num fsm.NodeNum) bool { return rank(num) == int(fsm.Down) }
 		offset := int64(0)
 		for _, r := range ranges {
 			if r.Chunk != 0 { // 0 stands for zeros, which need no source
-				c, _ := s.Chunk(r.Chunk) // the DataNode refuses one that is gone
-				slices.SortStableFunc(c.Replicas, func(a, b fsm.NodeNum) int { return rank(a) - rank(b) })
-				if decoders := s.ParityHolders(r.Chunk); len(decoders) > 0 { // they reconstruct it when its one replica fails
-					c.Replicas = slices.DeleteFunc(append(c.Replicas, decoders...), func(num fsm.NodeNum) bool { return rank(num) == int(fsm.Down) })
+				c, _ := s.Chunk(r.Chunk) // a chunk that is gone gets no sources, and the builder refuses it
+				sources := c.Replicas
+				slices.SortStableFunc(sources, func(x, y fsm.NodeNum) int { return rank(x) - rank(y) })
+				// The holders of parity can reconstruct an erasure-coded chunk whose only replica fails.
+				if decoders := s.ParityHolders(r.Chunk); len(decoders) > 0 {
+					sources = slices.DeleteFunc(append(sources, decoders...), isDown)
 				}
+				sources = sources[:min(len(sources), maxSources)]
 				id, size, sum := c.ToRead()
 				located = append(located, protocol.LocatedChunk{
-					ID: cmp.Or(id, r.Chunk), Size: size, CRC32C: sum, Locations: at.of(c.Replicas[:min(len(c.Replicas), maxSources)]),
+					ID: cmp.Or(id, r.Chunk), Size: size, CRC32C: sum, Locations: book.of(sources),
 					Extent: &protocol.Extent{Offset: offset, Length: int64(r.Length), Skip: int64(r.Skip)},
 				})
 			}

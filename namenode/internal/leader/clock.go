@@ -11,12 +11,14 @@ import (
 // The Clock decides what time a leader stamps into the log, and whether it may delete
 // by age. Doubt about the clock pauses that deletion, and nothing else.
 //
-//	the leader's clock is            the cluster's time                        things expire
+//	the leader's wall clock is       the cluster's time                        things expire
 //	confirmed by a majority          follows it                                yes
 //	not confirmed                    runs on, at least at the earliest clock   no
 //	not confirmed after an outage    runs on, at least at the latest clock     no
 //	the only one                     follows it                                yes
 //	the only one, and has jumped     follows it                                no
+//
+// "Runs on" means that it advances with the monotonic clock. The earliest and the latest clock are those of the voters.
 //
 // An outage is assumed if no voter that responds has been running since the previous leadership. It
 // is over when a majority first confirms the clock.
@@ -69,25 +71,25 @@ type Clock struct {
 	saveJump func(time.Time) error
 
 	mu         sync.Mutex
-	vote       ClockVote
-	voted      moment    // when the vote began
-	settled    bool      // some vote has shown that no outage is missing from the time
-	time       time.Time // the cluster's, as of read
-	read       time.Time // monotonic
-	jumpedFrom time.Time
-	setting    bool // Accept is under way, so the time of the state does not count
+	vote       ClockVote // the result of the last vote
+	voted      moment    // when that vote began
+	outageOver bool      // some vote has ended in ClockConfirmed or ClockAlone
+	time       time.Time // the cluster's time, as of advancedAt
+	advancedAt time.Time // monotonic
+	jumpedFrom time.Time // see ClockReading.JumpedFrom
+	accepting  bool      // Accept is under way, so the cluster's time may be behind the state's
 }
 
-// moment is a reading of both clocks.
+// moment is a reading of the wall clock and the monotonic clock.
 type moment struct{ wall, monotonic time.Time }
 
 // NewClock returns a Clock that is unconfirmed until Compare.
 func NewClock(config ClockConfig) *Clock {
 	c := &Clock{
 		wall: config.Wall, state: config.State, saveJump: config.SaveJump,
-		time: config.State(), read: time.Now(), jumpedFrom: config.JumpedFrom,
+		time: config.State(), advancedAt: time.Now(), jumpedFrom: config.JumpedFrom,
 	}
-	if c.time.UnixMilli() == 0 { // the founder's clock is all there is
+	if c.time.UnixMilli() == 0 { // a new cluster has no time yet, and starts from the wall clock
 		c.time = c.moment().wall
 	}
 	return c
@@ -107,7 +109,7 @@ func (c *Clock) Compare(vote func() (result ClockVote, skews []time.Duration)) {
 	c.vote = result
 	c.voted = began
 	if result == ClockConfirmed || result == ClockAlone {
-		c.settled = true
+		c.outageOver = true
 		return
 	}
 	now := c.moment()
@@ -115,12 +117,12 @@ func (c *Clock) Compare(vote func() (result ClockVote, skews []time.Duration)) {
 		return
 	}
 	c.catchUp(now.wall, skews)
-	if result == ClockRestarted && !c.settled {
+	if result == ClockRestarted && !c.outageOver {
 		c.coverOutage(now.wall, skews)
 	}
 }
 
-// catchUp moves the time to the earliest clock, because the cluster may have been without a leader.
+// catchUp advances the time to the earliest clock of a voter, because the cluster may have been without a leader.
 // A clock that is far behind the cluster's time has been reset, and does not count.
 func (c *Clock) catchUp(wall time.Time, skews []time.Duration) {
 	for _, skew := range slices.Sorted(slices.Values(skews)) {
@@ -131,8 +133,8 @@ func (c *Clock) catchUp(wall time.Time, skews []time.Duration) {
 	}
 }
 
-// coverOutage moves the time to the latest clock, because the others may have stood still while their
-// machines were off. A date that is too late deletes nothing early, and one that is too early does.
+// coverOutage advances the time to the latest clock of a voter, because the other clocks may have stood still while
+// their machines were off. Late is the safe side: a change that is dated too early would also expire too early.
 func (c *Clock) coverOutage(wall time.Time, skews []time.Duration) {
 	limit := c.time.Add(maxOutage)
 	for _, skew := range skews {
@@ -165,7 +167,8 @@ func (r ClockReading) JumpUndone() bool {
 	if r.JumpedFrom.IsZero() || !r.Uncontested || r.Ahead <= ClockTolerance {
 		return false
 	}
-	passed := r.Time.Add(-r.Ahead).Sub(r.JumpedFrom)
+	wall := r.Time.Add(-r.Ahead)
+	passed := wall.Sub(r.JumpedFrom)
 	return passed >= -ClockTolerance && passed <= MaxClockJump
 }
 
@@ -185,27 +188,30 @@ func (c *Clock) stepped(now moment) bool {
 // advance brings the cluster's time up to date, by the table at the top of this file. The caller holds mu.
 func (c *Clock) advance() ClockReading {
 	now := c.moment()
-	elapsed := now.monotonic.Sub(c.read)
+	elapsed := now.monotonic.Sub(c.advancedAt)
 	expected := c.time.Add(elapsed)
 	confirmed := c.vote == ClockConfirmed && !c.stepped(now)
-	follows := confirmed || c.vote == ClockAlone
+	uncontested := confirmed || c.vote == ClockAlone
+	wallAhead := now.wall.Sub(expected)
+	follows := uncontested // whether the cluster's time follows the wall clock
 	switch {
-	case confirmed && now.wall.Sub(expected) >= -ClockTolerance: // a majority confirms the clock, which ends a jump
+	case confirmed && wallAhead >= -ClockTolerance: // a majority confirms the clock, which ends a jump
 		c.setJump(time.Time{})
-	// A lone clock has jumped. It is followed only once the jump is stored.
-	case c.vote == ClockAlone && c.jumpedFrom.IsZero() && now.wall.Sub(expected) > MaxClockJump:
-		follows = c.setJump(expected) // or else a restart would find the new time in the state, and trust it
+	case c.vote == ClockAlone && c.jumpedFrom.IsZero() && wallAhead > MaxClockJump:
+		// A lone clock has jumped. Follow it only once the jump is stored: otherwise a restart would find the new
+		// time in the state, and trust it.
+		follows = c.setJump(expected)
 	}
 	if follows {
 		c.time = later(now.wall, c.time.Add(elapsed/2)) // half speed while it is ahead
 	} else {
 		c.time = expected
 	}
-	if !c.setting {
+	if !c.accepting {
 		c.time = later(c.time, c.state())
 	}
-	c.read = now.monotonic
-	return ClockReading{Time: c.time, Ahead: c.time.Sub(now.wall), Uncontested: confirmed || c.vote == ClockAlone, JumpedFrom: c.jumpedFrom}
+	c.advancedAt = now.monotonic
+	return ClockReading{Time: c.time, Ahead: c.time.Sub(now.wall), Uncontested: uncontested, JumpedFrom: c.jumpedFrom}
 }
 
 // setJump stores the time from which the clock has jumped (zero for no jump), and tells whether that succeeded.
@@ -235,7 +241,7 @@ func (c *Clock) Accept(commit func() error) (ClockReading, error) {
 	err = commit()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.setting = false
+	c.accepting = false
 	if err != nil {
 		c.time = before.Time
 		return before, err
@@ -246,18 +252,19 @@ func (c *Clock) Accept(commit func() error) (ClockReading, error) {
 	return before, nil
 }
 
+// beginAccept returns the current reading. Unless that is trusted, it also sets the time to the wall clock.
 func (c *Clock) beginAccept() (ClockReading, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before := c.advance()
 	switch {
-	case c.setting:
+	case c.accepting:
 		return before, dfs.Errorf(dfs.Conflict, "the cluster's time is being set by another request; see 'dfs status'")
 	case !before.Uncontested:
 		return before, dfs.Errorf(dfs.Conflict, "most NameNodes do not confirm the leader's clock; 'dfs status' shows which clock to correct first")
 	case !before.Trusted():
 		c.time = before.Time.Add(-before.Ahead)
-		c.setting = true
+		c.accepting = true
 	}
 	return before, nil
 }

@@ -24,10 +24,10 @@ func newClockOf(self *member.Self) *Clock {
 	})
 }
 
-// compareClocks calls look, which dials the other NameNodes, and takes their clocks as a vote on this one.
-func (l *Leader) compareClocks(look func()) {
+// compareClocks calls dial, which dials the other NameNodes, and takes their clocks as a vote on this one.
+func (l *Leader) compareClocks(dial func()) {
 	l.Clock.Compare(func() (ClockVote, []time.Duration) {
-		look()
+		dial()
 		switch {
 		case l.NameNodes.OnlyVoter():
 			return ClockAlone, nil
@@ -42,21 +42,22 @@ func (l *Leader) compareClocks(look func()) {
 	})
 }
 
-// WatchClocks compares the clocks regularly, and at once when the members have changed. It is
-// the only receiver of such changes, so it tells membersChanged of each.
+// WatchClocks compares the clocks of the NameNodes regularly, and at once when the members have changed. It is the
+// only receiver of Raft's notices of such changes, so it passes each notice on by calling membersChanged.
 func (l *Leader) WatchClocks(membersChanged func()) error {
 	ticker := time.NewTicker(l.config.ReachInterval / 2) // twice as often as the DataNodes are probed
 	defer ticker.Stop()
-	for look := l.NameNodes.LookAround; ; {
-		l.compareClocks(look)
+	dial := l.NameNodes.LookAround // the full check; a change of members gets the quicker DialForClock
+	for {
+		l.compareClocks(dial)
 		l.UndoClockJump()
 		select {
 		case <-l.ctx.Done():
 			return l.ctx.Err()
 		case <-ticker.C:
-			look = l.NameNodes.LookAround
+			dial = l.NameNodes.LookAround
 		case <-l.self.Raft.MembersChanged():
-			look = l.NameNodes.DialForClock
+			dial = l.NameNodes.DialForClock
 			membersChanged()
 		}
 	}
@@ -75,7 +76,8 @@ func (l *Leader) UndoClockJump() {
 	l.logger.Warn("the clock is corrected, and the cluster's time with it", "from", before.Time.UTC(), "by", -before.Ahead)
 }
 
-// TimeAhead returns how far the cluster's time is from a clock that nobody contests, or 0 if they agree.
+// TimeAhead returns how far the cluster's time is ahead of the leader's wall clock; negative if it is behind. It
+// returns 0 if the two agree, or if the wall clock is contested.
 func (l *Leader) TimeAhead() time.Duration {
 	if now := l.Clock.Read(); now.Uncontested && now.Ahead.Abs() > ClockTolerance {
 		return now.Ahead

@@ -32,16 +32,21 @@ func (d *Repair) UnderWay() (copies, trims int) {
 // Beat returns how long a DataNode may wait before its next heartbeat. Commands travel in heartbeat responses, so
 // the interval is shorter while there are commands, or may be some soon.
 func (d *Leader) Beat() time.Duration {
-	imminent := d.Repair.imminent() // read first: a survey stores its report before this turns false
+	// Ask this before reading the report. A survey stores its report before imminent turns false, so one of the two
+	// shows the work.
+	imminent := d.Repair.imminent()
 	report := d.Repair.Surveyed()
-	lacking := report != nil && (report.Under > report.Missing || report.Draining > 0)
-	if len(d.queue.Pending().Open) > 0 || lacking || imminent || d.Stripes.busy.Load() {
+	// Under includes the missing chunks, which cannot be copied.
+	copiesNeeded := report != nil && (report.Under > report.Missing || report.Draining > 0)
+	queued := len(d.queue.Pending().Open) > 0
+	if queued || copiesNeeded || imminent || d.Stripes.busy.Load() {
 		return min(d.config.RepairBeat, d.config.HeartbeatInterval)
 	}
 	return d.config.HeartbeatInterval
 }
 
-// RecordResults takes in what a heartbeat says of commands, as commands.Queue.Report does.
+// RecordResults updates a DataNode's queued commands from its heartbeat. fenced says that the DataNode knew of this
+// leader's term when it sent the heartbeat, and so has dropped the trims of earlier leaders.
 func (d *Leader) RecordResults(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, fenced bool) {
 	d.queue.Report(d.running.Now(), num, heartbeat, fenced)
 }
@@ -49,16 +54,20 @@ func (d *Leader) RecordResults(num fsm.NodeNum, heartbeat *protocol.HeartbeatReq
 // Commands returns the commands for a DataNode's heartbeat response. It returns none unless a quorum confirms that
 // this NameNode still leads.
 func (d *Leader) Commands(ctx context.Context, target fsm.NodeNum, incarnation uint64) []protocol.Command {
-	if !d.queue.Waiting(d.running.Now(), target) || d.ReadIndex(ctx) != nil || d.ctx.Err() != nil {
+	if !d.queue.Waiting(d.running.Now(), target) {
+		return nil
+	}
+	if d.ReadIndex(ctx) != nil || d.ctx.Err() != nil {
 		return nil
 	}
 	view := d.Repair.view()
 	rows := plan.NodeRows(view.Nodes)
-	most := maxCommandBytes / largestCommand(rows)
+	maxCommands := maxCommandBytes / largestCommand(rows)
 	r := &response{
-		state: d.Freeze(), at: addresses(rows), retainedOf: repair.RetainedIn(view), deleted: &d.current.DeletedReplicas,
-		onlyAdds: d.reclaim.paused(), mayTrim: !d.Repair.outdated.Load(), mayTrimShards: !d.Stripes.outdated.Load(),
-		copies: most, trims: most, stripes: maxStripeCommands,
+		state: d.Freeze(), book: addresses(rows), retainedOf: repair.RetainedIn(view),
+		deleted: &d.current.DeletedReplicas, onlyAdds: d.reclaim.paused(),
+		mayTrim: !d.Repair.outdated.Load(), mayTrimShards: !d.Stripes.outdated.Load(),
+		copiesLeft: maxCommands, trimsLeft: maxCommands, stripesLeft: maxStripeCommands,
 	}
 	return d.queue.Take(d.running.Now(), target, incarnation, r.build)
 }
@@ -66,34 +75,38 @@ func (d *Leader) Commands(ctx context.Context, target fsm.NodeNum, incarnation u
 // response builds the commands for one heartbeat.
 type response struct {
 	state      *fsm.State
-	at         addressBook
-	retainedOf func(*repair.Trim) []fsm.NodeNum
-	deleted    *atomic.Int64 // counts replicas
+	book       addressBook
+	retainedOf func(*repair.Trim) []fsm.NodeNum // the DataNodes whose replicas remain after a trim
+	deleted    *atomic.Int64                    // Current.DeletedReplicas
 
 	// onlyAdds withholds the commands that delete. It is set while the state may have been rolled back: a replica
 	// that the state does not know may then be the only one of a file in the lost history.
 	onlyAdds               bool
 	mayTrim, mayTrimShards bool // no replication has changed since the planner's scan began
-	copies, trims, stripes int  // how many more fit
+
+	copiesLeft, trimsLeft, stripesLeft int // how many more commands of each kind fit into the response
 }
 
 // build turns a queued command into its wire form. ok is false if the command must not be sent in this response.
 func (r *response) build(c *commands.Command) (command protocol.Command, ok bool) {
-	if command.Kind = c.Kind; r.onlyAdds && !command.Additive() { // Additive: it removes nothing
+	command.Kind = c.Kind
+	if r.onlyAdds && !command.Additive() {
 		return command, false
 	}
 	switch work := c.Work.(type) {
 	case *repair.Copy:
 		command = commandFor(c.Kind, &work.Chunk)
-		command.Sources = r.at.of(work.Sources)
+		command.Sources = r.book.of(work.Sources)
 		command.Urgent = work.Kind == repair.Under && len(work.Sources) == 1 // the sources are all live replicas
-		return command, takeOne(&r.copies)
+		return command, takeOne(&r.copiesLeft)
 	case *repair.Trim:
 		command = commandFor(c.Kind, &work.Chunk)
-		command.Retained, command.Keep = r.at.of(r.retainedOf(work)), work.Wanted
-		return command, r.mayTrim && len(command.Retained) > 0 && takeOne(&r.trims)
+		command.Retained = r.book.of(r.retainedOf(work))
+		command.Keep = work.Wanted
+		return command, r.mayTrim && len(command.Retained) > 0 && takeOne(&r.trimsLeft)
 	case *striping.Task:
-		if (r.mayTrimShards || len(c.Trims) == 0) && takeOne(&r.stripes) {
+		allowed := r.mayTrimShards || len(c.Trims) == 0
+		if allowed && takeOne(&r.stripesLeft) {
 			return work.Build(r.state)
 		}
 	case *gc.Command:
@@ -113,7 +126,8 @@ func takeOne(left *int) bool {
 	return *left >= 0
 }
 
-// settle is commands.Settle that logs the failures.
+// settle ends the queued commands with work of type W that check finds no longer needed. It logs and returns those
+// that have failed for good.
 func settle[W any](g *group, nodes []fsm.Node, check commands.Check[W]) []commands.Failure[W] {
 	failures := commands.Settle(g.queue, g.running.Now(), nodes, check)
 	logFailures(g, failures)
@@ -142,7 +156,7 @@ func commandFor(kind string, chunk *fsm.Chunk) protocol.Command {
 	return protocol.Command{Kind: kind, Chunk: chunk.ID, Size: chunk.Size, CRC32C: chunk.Checksum}
 }
 
-// addressBook is where the DataNodes are.
+// addressBook maps the number of a DataNode to its ID and URL.
 type addressBook map[fsm.NodeNum]protocol.Target
 
 func addresses(nodes []fsm.Node) addressBook {
@@ -153,7 +167,7 @@ func addresses(nodes []fsm.Node) addressBook {
 	return book
 }
 
-// of leaves out those that are not known any more.
+// of returns the addresses of some DataNodes. It leaves out DataNodes that are no longer known.
 func (b addressBook) of(nums []fsm.NodeNum) []protocol.Target {
 	targets := make([]protocol.Target, 0, len(nums))
 	for _, num := range nums {

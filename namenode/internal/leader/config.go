@@ -12,22 +12,22 @@ import (
 type Config struct {
 	HeartbeatInterval time.Duration // asked of DataNodes
 	SuspectAfter      time.Duration // silence of a DataNode after which it gets no new chunks
-	ReachInterval     time.Duration // between two looks at whether a DataNode answers at its URL
+	ReachInterval     time.Duration // between two probes of each DataNode at its URL
 	UnreachableAfter  time.Duration // after which the heartbeats of a DataNode that nobody reaches are refused
 	ForgetDrained     time.Duration // after which a drained DataNode that is down is forgotten
 
-	RepairInterval time.Duration // between looks at whether something is to be repaired
+	RepairInterval time.Duration // between two rounds of Repair, and of Stripes
 	RepairBeat     time.Duration // between heartbeats during repair: commands travel with the responses
-	SurveyPause    time.Duration // between surveys while some lack replicas
+	SurveyPause    time.Duration // between surveys while some chunks lack replicas
 	SurveyCalm     time.Duration // between surveys when replicas are only to be removed or moved
 	SurveyAnyway   time.Duration // between surveys when nothing seems to be wrong
 
-	Copies repair.Limits // of batches of copies under way at once for chunks that lack replicas
+	Copies repair.Limits // bounds the batches of copies under way for chunks that lack replicas
 
-	Moves        repair.Limits // of batches of copies under way at once to make DataNodes equally full
-	BalanceSlack int64         // bytes by which they may differ
+	Moves        repair.Limits // bounds the batches of copies under way that make DataNodes equally full
+	BalanceSlack int64         // bytes by which DataNodes may differ and still count as equally full
 
-	CompactIdle time.Duration // without a write, after which a fragmented file is compacted in full
+	CompactIdle time.Duration // a fragmented file without a write for so long is compacted in full
 
 	LifecycleInterval time.Duration // between two passes of the lifecycle rules
 	LifecycleDay      time.Duration // the length of a day in those rules; only tests change it
@@ -41,27 +41,27 @@ func DefaultConfig() (c Config) {
 
 // SetDefaults fills in the zero fields. The timeouts for silent DataNodes are multiples of HeartbeatInterval.
 func (c *Config) SetDefaults() {
-	set(&c.HeartbeatInterval, 2*time.Second)
-	set(&c.SuspectAfter, 3*c.HeartbeatInterval)
-	set(&c.ReachInterval, 10*time.Second)
-	set(&c.UnreachableAfter, 10*c.HeartbeatInterval)
-	set(&c.ForgetDrained, time.Minute)
-	set(&c.RepairInterval, 250*time.Millisecond)
-	set(&c.RepairBeat, 500*time.Millisecond)
-	set(&c.SurveyPause, 500*time.Millisecond)
-	set(&c.SurveyCalm, 2*time.Second)
-	set(&c.SurveyAnyway, time.Minute)
+	setDefault(&c.HeartbeatInterval, 2*time.Second)
+	setDefault(&c.SuspectAfter, 3*c.HeartbeatInterval)
+	setDefault(&c.ReachInterval, 10*time.Second)
+	setDefault(&c.UnreachableAfter, 10*c.HeartbeatInterval)
+	setDefault(&c.ForgetDrained, time.Minute)
+	setDefault(&c.RepairInterval, 250*time.Millisecond)
+	setDefault(&c.RepairBeat, 500*time.Millisecond)
+	setDefault(&c.SurveyPause, 500*time.Millisecond)
+	setDefault(&c.SurveyCalm, 2*time.Second)
+	setDefault(&c.SurveyAnyway, time.Minute)
 	// These limits count queued commands. A DataNode runs few at a time, and needs enough in its queue to stay busy
 	// until the response to its next report.
-	set(&c.Copies, repair.Limits{PerTarget: 16, PerSource: 16, InCluster: 256, TargetBytes: 128 << 20})
-	set(&c.Moves, repair.Limits{PerTarget: 2, PerSource: 4, InCluster: 8})
-	set(&c.BalanceSlack, 4*dfs.DefaultChunkSize)
-	set(&c.CompactIdle, 10*time.Minute)
-	set(&c.LifecycleInterval, 10*time.Minute)
-	set(&c.LifecycleDay, 24*time.Hour)
+	setDefault(&c.Copies, repair.Limits{PerTarget: 16, PerSource: 16, InCluster: 256, TargetBytes: 128 << 20})
+	setDefault(&c.Moves, repair.Limits{PerTarget: 2, PerSource: 4, InCluster: 8})
+	setDefault(&c.BalanceSlack, 4*dfs.DefaultChunkSize)
+	setDefault(&c.CompactIdle, 10*time.Minute)
+	setDefault(&c.LifecycleInterval, 10*time.Minute)
+	setDefault(&c.LifecycleDay, 24*time.Hour)
 }
 
-func set[T comparable](field *T, value T) {
+func setDefault[T comparable](field *T, value T) {
 	var zero T
 	if *field == zero {
 		*field = value

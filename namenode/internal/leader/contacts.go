@@ -18,6 +18,7 @@ import (
 // The contacts files verify that the other daemons can be reached at the addresses that they advertise, and that
 // the leader can be reached itself. No advertised address is trusted: the leader dials a daemon before admitting
 // it, and asks another daemon, a witness, to do the same (docs/decisions/0018-addresses-are-probed.md).
+// A witness that fails must then reach a control, a daemon that should be reachable, or its failure does not count.
 //
 //   - contacts_sightings.go: what follows from who reached a daemon and who did not
 //   - this file: dials somebody, and asks witnesses
@@ -31,7 +32,9 @@ const (
 
 // Dialer reaches daemons where they are said to be, and has others do so.
 type Dialer interface {
+	// Dial checks that the wanted daemon responds at url. The problem is "" if it does.
 	Dial(ctx context.Context, url string, want probe.Want) (probe.Response, probe.Problem)
+	// Ask has a witness dial a daemon. ok is false if the witness itself gave no answer.
 	Ask(ctx context.Context, witness probe.Witness, request protocol.ReachRequest) (reached, ok bool)
 }
 
@@ -43,7 +46,7 @@ type Prober struct {
 
 	ownDataNode      dfs.NodeID      // in the leader's process; "" for none
 	runningTime      *runclock.Clock // stands still while the leader is stalled; nil until its tasks are prepared
-	suspectAfter     time.Duration   // silence after which a DataNode says nothing about whom the leader reaches
+	suspectAfter     time.Duration   // see Config.SuspectAfter
 	unreachableAfter time.Duration   // see Config.UnreachableAfter
 	maxWaiting       int             // see Options.MaxWaiting
 }
@@ -56,7 +59,7 @@ func (p *Prober) running() time.Time {
 	return p.runningTime.Now()
 }
 
-// Itself is the leader as others should see it.
+// Itself returns the leader as the subject of a probe by others.
 func (p *Prober) Itself() Subject {
 	self := p.self
 	return Subject{URL: self.URL(), Want: probe.Want{
@@ -77,7 +80,7 @@ func (s *Subject) request() protocol.ReachRequest {
 	}
 }
 
-// Dial makes the leader's own attempt.
+// Dial has the leader itself dial a subject, at its URL and at its Raft address. The problem is "" on success.
 func (p *Prober) Dial(ctx context.Context, s Subject) (probe.Response, probe.Problem) {
 	response, problem := p.Dialer.Dial(ctx, s.URL, s.Want)
 	if problem == "" && s.RaftAddr != "" {
@@ -90,26 +93,27 @@ func (p *Prober) Dial(ctx context.Context, s Subject) (probe.Response, probe.Pro
 func (p *Prober) See(ctx context.Context, s Subject) (Sightings, probe.Response) {
 	response, problem := p.Dial(ctx, s)
 	seen := p.sighting(s, response, problem)
-	seen.confirm(p.askWitnesses(ctx, s, seen.enough()))
+	reachedBy, deniedBy := p.askWitnesses(ctx, s, seen.enough())
+	seen.confirm(reachedBy, deniedBy)
 	return seen, response
 }
 
-// sighting is what came of the leader's own attempt.
+// sighting returns the Sightings that follow from the leader's own attempt, before any witness is asked.
 func (p *Prober) sighting(s Subject, response probe.Response, problem probe.Problem) Sightings {
 	isOwn := s.Want.Role == dfs.RoleDataNode && s.Want.ID == p.ownDataNode
-	return Sightings{leader: p.self.ID, own: problem, starved: isOwn && response.Slow}
+	return Sightings{leader: p.self.ID, own: problem, onlySlow: isOwn && response.Slow}
 }
 
-// askWitnesses asks other daemons to dial the subject, and stops once enough of them have reached it. A witness that
-// fails is ignored unless it is credible.
+// askWitnesses asks other daemons to dial the subject, and stops once enough of them have reached it. deniedBy has
+// the witnesses that failed to reach it and are credible.
 func (p *Prober) askWitnesses(ctx context.Context, s Subject, enough int) (reachedBy, deniedBy []dfs.NodeID) {
 	witnesses := p.witnesses(s)
 	ctx, cancel := context.WithCancel(ctx)
-	type testimony struct {
-		reached, ok bool
-		by          dfs.NodeID
+	type result struct {
+		witness         dfs.NodeID
+		reached, denied bool // neither, if the witness gave no answer or is not credible
 	}
-	heard := make(chan testimony, len(witnesses))
+	results := make(chan result, len(witnesses))
 	var asking sync.WaitGroup
 	defer func() {
 		cancel()
@@ -118,16 +122,16 @@ func (p *Prober) askWitnesses(ctx context.Context, s Subject, enough int) (reach
 	for _, w := range witnesses {
 		asking.Go(func() {
 			reached, ok := p.Dialer.Ask(ctx, w, s.request())
-			heard <- testimony{reached, ok && (reached || p.credible(ctx, w, s)), w.ID}
+			denied := ok && !reached && p.credible(ctx, w, s)
+			results <- result{witness: w.ID, reached: ok && reached, denied: denied}
 		})
 	}
 	for range witnesses {
-		switch said := <-heard; {
-		case !said.ok: // it could not be asked, or is not credible
-		case said.reached:
-			reachedBy = append(reachedBy, said.by)
-		default:
-			deniedBy = append(deniedBy, said.by)
+		switch r := <-results; {
+		case r.reached:
+			reachedBy = append(reachedBy, r.witness)
+		case r.denied:
+			deniedBy = append(deniedBy, r.witness)
 		}
 		if len(reachedBy) >= enough {
 			break
@@ -151,17 +155,17 @@ func (p *Prober) credible(ctx context.Context, w probe.Witness, about Subject) b
 	return false
 }
 
-// witnesses are the daemons that may be asked about the subject. DataNodes
-// cannot dial Raft addresses.
+// witnesses picks at random a few NameNodes and DataNodes to ask about the subject.
 func (p *Prober) witnesses(s Subject) []probe.Witness {
 	var members, nodes []probe.Witness
 	p.self.Machine.Read(func(state *fsm.State) {
 		for _, m := range state.Members() {
-			if !m.Removed && m.URL != "" && m.ID != p.self.ID && m.ID != s.Want.ID {
+			thirdParty := m.ID != p.self.ID && m.ID != s.Want.ID
+			if thirdParty && !m.Removed && m.URL != "" {
 				members = append(members, probe.Witness{Role: dfs.RoleNameNode, ID: m.ID, URL: m.URL})
 			}
 		}
-		if s.RaftAddr != "" {
+		if s.RaftAddr != "" { // DataNodes cannot dial Raft addresses
 			return
 		}
 		for _, node := range state.Nodes() {
@@ -170,25 +174,26 @@ func (p *Prober) witnesses(s Subject) []probe.Witness {
 			}
 		}
 	})
-	return append(some(members, maxWitnessMembers), some(nodes, maxWitnessNodes)...)
+	return append(sample(members, maxWitnessMembers), sample(nodes, maxWitnessNodes)...)
 }
 
-// controls are DataNodes that a witness should be able to reach.
+// controls picks at random a few DataNodes that a witness should be able to reach. about is the daemon in question.
 func (p *Prober) controls(witness, about dfs.NodeID) (controls []Subject) {
 	p.self.Machine.Read(func(state *fsm.State) {
 		for _, node := range state.Nodes() {
-			if node.Liveness == fsm.Up && node.URL != "" && node.ID != witness && node.ID != about {
+			thirdParty := node.ID != witness && node.ID != about
+			if thirdParty && node.Liveness == fsm.Up && node.URL != "" {
 				controls = append(controls, Subject{URL: node.URL, Want: probe.Want{ID: node.ID, Role: dfs.RoleDataNode, Instance: node.Instance}})
 			}
 		}
 	})
-	return some(controls, maxWitnessNodes)
+	return sample(controls, maxWitnessNodes)
 }
 
-// some shuffles list in place, and returns up to most of its elements.
-func some[T any](list []T, most int) []T {
+// sample shuffles list in place, and returns at most limit of its elements.
+func sample[T any](list []T, limit int) []T {
 	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
-	return list[:min(len(list), most)]
+	return list[:min(len(list), limit)]
 }
 
 // MustReach returns dfs.Unreachable unless the expected daemon is verified at the subject's address, by the rule of
@@ -224,13 +229,13 @@ func (p *Prober) knows(id dfs.NodeID) (known bool) {
 	return known
 }
 
-// recordClock logs when a clock goes wrong, or is right again.
-func (p *Prober) recordClock(id dfs.NodeID, before, now time.Duration) {
-	was, is := clockProblem(before, p.self.ID), clockProblem(now, p.self.ID)
+// logClockChange logs when a daemon's clock goes wrong, or is right again.
+func (p *Prober) logClockChange(id dfs.NodeID, oldSkew, newSkew time.Duration) {
+	oldProblem, problem := clockProblem(oldSkew, p.self.ID), clockProblem(newSkew, p.self.ID)
 	switch {
-	case is != "" && was == "":
-		p.self.Logger.Warn("a clock is wrong; have NTP set both", "id", id, "problem", is)
-	case is == "" && was != "":
+	case problem != "" && oldProblem == "":
+		p.self.Logger.Warn("a clock is wrong; have NTP set both", "id", id, "problem", problem)
+	case problem == "" && oldProblem != "":
 		p.self.Logger.Info("a clock is right again", "id", id)
 	}
 }

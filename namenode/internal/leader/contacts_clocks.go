@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -32,7 +33,7 @@ func (f *NameNodeContacts) DialForClock() {
 			f.mu.Lock()
 			f.known[m.ID] = seen
 			f.mu.Unlock()
-			if f.majorityHas(0, members) {
+			if f.majorityConfirms(members) {
 				cancel()
 			}
 		})
@@ -54,26 +55,27 @@ func (f *NameNodeContacts) forgetClocks() {
 // OnlyVoter tells whether this NameNode has nobody to confirm its clock.
 func (f *NameNodeContacts) OnlyVoter() bool {
 	members, err := f.peers.Members()
-	for _, m := range members {
-		if m.Voter && m.ID != f.self.ID {
-			return false
-		}
+	if err != nil {
+		return false
 	}
-	return err == nil
+	return !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Voter && m.ID != f.self.ID })
 }
 
 // ClockConfirmed tells whether a majority of the voters, this one included, had about the same
 // time when they were last reached.
 func (f *NameNodeContacts) ClockConfirmed() bool {
 	members, err := f.peers.Members()
-	return err == nil && f.majorityHas(0, members)
+	return err == nil && f.majorityConfirms(members)
 }
 
 // VoterSkews returns how far the clock of each voter that was last reached is ahead of this one. It
-// returns nil unless those voters, this one included, are a majority. AllRestarted says that none of
-// their processes has been a member under an earlier leader.
+// returns nil unless those voters, this one included, are a majority. allRestarted says that all those voters
+// have restarted since the previous leadership.
 func (f *NameNodeContacts) VoterSkews() (skews []time.Duration, allRestarted bool) {
 	members, err := f.peers.Members()
+	if err != nil {
+		return nil, false
+	}
 	voters := 0
 	allRestarted = true
 	for _, m := range members {
@@ -83,33 +85,39 @@ func (f *NameNodeContacts) VoterSkews() (skews []time.Duration, allRestarted boo
 		voters++
 		if skew, known := f.skewOf(m.ID); known {
 			skews = append(skews, skew)
-			allRestarted = allRestarted && f.hasRestarted(m.ID)
+			if allRestarted && !f.hasRestarted(m.ID) {
+				allRestarted = false
+			}
 		}
 	}
-	if err != nil || 2*len(skews) <= voters {
+	if 2*len(skews) <= voters {
 		return nil, false
 	}
 	return skews, allRestarted
 }
 
-// hasRestarted tells whether a member that was reached is another process than the one that the state
-// had when this leadership began.
+// hasRestarted tells whether a member that was reached runs as a different process from the one that the state
+// listed when this leadership began.
 func (f *NameNodeContacts) hasRestarted(id dfs.NodeID) bool {
-	nonce := f.of(id).nonce
+	nonce := f.lastSeen(id).nonce
 	if id == f.self.ID {
 		nonce = f.Itself().Want.Nonce
 	}
-	return nonce != f.seated[id] // each process has a random nonce of its own
+	return nonce != f.noncesAtStart[id] // each process has a random nonce of its own
 }
 
-// skewOf returns how far a member's clock is ahead of this one, if it was reached.
+// skewOf returns how far a member's clock is ahead of this one, if it was reached. For this NameNode it returns 0.
 func (f *NameNodeContacts) skewOf(id dfs.NodeID) (skew time.Duration, known bool) {
-	seen := f.of(id)
+	seen := f.lastSeen(id)
 	return seen.skew, seen.reached || id == f.self.ID
 }
 
-// majorityHas tells whether the clocks of most voters are about skew ahead of this one. With 0, it tells whether they
-// confirm this clock.
+// majorityConfirms tells whether most voters have about the same time as this NameNode.
+func (f *NameNodeContacts) majorityConfirms(members []cluster.Member) bool {
+	return f.majorityHas(0, members)
+}
+
+// majorityHas tells whether the clocks of most voters are ahead of this one by about the given skew.
 func (f *NameNodeContacts) majorityHas(skew time.Duration, members []cluster.Member) bool {
 	voters, agreeing := 0, 0
 	for _, m := range members {
@@ -117,16 +125,17 @@ func (f *NameNodeContacts) majorityHas(skew time.Duration, members []cluster.Mem
 			continue
 		}
 		voters++
-		if its, known := f.skewOf(m.ID); known && (its-skew).Abs() <= ClockTolerance {
+		if voterSkew, known := f.skewOf(m.ID); known && (voterSkew-skew).Abs() <= ClockTolerance {
 			agreeing++
 		}
 	}
 	return 2*agreeing > voters
 }
 
-// handOverIfClockIsWrong hands the leadership to a voter whose clock a majority confirms, if none confirms this one.
+// handOverIfClockIsWrong hands the leadership to a voter whose clock a majority confirms, if no majority confirms
+// this NameNode's clock.
 func (f *NameNodeContacts) handOverIfClockIsWrong(members []cluster.Member) {
-	if f.majorityHas(0, members) || time.Since(f.peers.HandedOver()) < handOverPause {
+	if f.majorityConfirms(members) || time.Since(f.peers.HandedOver()) < handOverPause {
 		return
 	}
 	var successors []dfs.NodeID

@@ -21,16 +21,16 @@ import (
 // unreachableAfter. A stranger is a sender of heartbeats whose ID is not registered.
 
 const (
-	admissionTimeout = time.Second // that a heartbeat waits for its DataNode to be dialled
-	admissionRetry   = time.Second // before a DataNode that was refused is dialled again
-	maxDials         = 64          // of DataNodes that are not let in yet, or that somebody complains of
-	maxContacts      = 1 << 13     // DataNodes that are not registered included
-	maxLooks         = 64          // contacts that hasCapacity examines for eviction
-	strangerAge      = time.Minute // after which one that is not registered and unresponsive is forgotten
+	admissionTimeout = time.Second // how long a heartbeat waits for its DataNode to be probed
+	admissionRetry   = time.Second // before a DataNode that was refused is probed again
+	maxDials         = 64          // concurrent probes outside Round, which itself runs half as many
+	maxContacts      = 1 << 13     // once there are so many, strangers get no new contact
+	maxEvictionScan  = 64          // contacts that hasCapacity examines for eviction
+	strangerAge      = time.Minute // a stranger that has been silent for so long is forgotten
 
 	complaintPause = 2 * time.Second  // before a DataNode is dialled again because somebody complains
-	complaintAge   = 30 * time.Second // for which a complaint is shown
-	maxComplaints  = 16               // of one DataNode
+	complaintAge   = 30 * time.Second // how long a complaint is shown
+	maxComplaints  = 16               // that are kept about one DataNode
 )
 
 // Claim is who a DataNode says it is, and where.
@@ -41,12 +41,12 @@ type Claim struct {
 	Incarnation uint64
 }
 
-// ClaimOf is the claim that a DataNode was registered with.
+// ClaimOf returns the claim that a DataNode was registered with.
 func ClaimOf(node *fsm.Node) Claim {
 	return Claim{node.ID, node.URL, node.Instance, node.Incarnation}
 }
 
-// Subject is the DataNode as it is to be reached.
+// Subject returns the DataNode as the subject of a probe.
 func (c *Claim) Subject(cluster dfs.ClusterID) Subject {
 	return Subject{URL: c.URL, Want: probe.Want{
 		ID: c.ID, Role: dfs.RoleDataNode, ClusterID: cluster, Instance: c.Instance, Incarnation: c.Incarnation,
@@ -54,24 +54,29 @@ func (c *Claim) Subject(cluster dfs.ClusterID) Subject {
 }
 
 // contact is what the leader knows about reaching one DataNode. It belongs to one Claim: a heartbeat with another
-// URL, instance or incarnation starts a new contact.
+// URL, instance or incarnation starts a new contact. A contact is in one of three states:
+//
+//   - admitted: counts is set, and Round dials the DataNode regularly;
+//   - refused: rejection is set, and a heartbeat starts a new probe after admissionRetry;
+//   - undecided: neither is set, and a heartbeat starts a probe and waits for it.
 type contact struct {
 	claim     Claim
 	counts    bool          // its heartbeats are accepted
-	heard     time.Time     // last heartbeat
-	reached   time.Time     // last by anybody, or when the leader began to look; in running time
-	tried     time.Time     // last attempt
-	lost      time.Time     // when the leader ceased to reach it
-	own       bool          // the leader itself reached it in the last attempt
-	rejection error         // why it does not count
+	rejection error         // the response to its heartbeats while it is refused
+	heard     time.Time     // its last heartbeat
+	reached   time.Time     // when anybody last reached it, or else when the contact was made; in running time
+	tried     time.Time     // the last attempt to reach it
 	dialing   chan struct{} // closed when the attempt under way is over; nil when there is none
+
+	leaderReaches bool      // the leader itself reached it in the last attempt
+	lost          time.Time // when the leader ceased to reach it
 
 	stranger bool // its ID was not registered when it was last heard
 	outdated bool // its heartbeats are refused for its version
 
 	problem    string        // what the last probe has found wrong; "" for nothing
-	reason     string        // why it takes no chunks, as it said last; "" while it takes some
-	vitals     health.Vitals // as it said last
+	reason     string        // the last reason that it gave for taking no chunks
+	vitals     health.Vitals // from its last heartbeat
 	version    string
 	skew       time.Duration        // how far its clock is ahead of the leader's
 	complaints map[string]time.Time // who complained, and when
@@ -86,7 +91,7 @@ type DataNodeContacts struct {
 
 	mu      sync.Mutex // guards all that follows, and each contact
 	nodes   map[dfs.NodeID]*contact
-	moves   map[dfs.NodeID]string // where operators have said that DataNodes are
+	moves   map[dfs.NodeID]string // the new URLs of DataNodes that an operator has readdressed
 	waiting int                   // heartbeats that are blocked in Admit
 }
 
@@ -98,8 +103,7 @@ func newDataNodeContacts(ctx context.Context, p *Prober) *DataNodeContacts {
 	}
 }
 
-// Run makes the attempts that heartbeats and complaints give rise to, until the
-// leadership ends.
+// Run carries out the probes that heartbeats and complaints have asked for, until the leadership ends.
 func (c *DataNodeContacts) Run() error {
 	var attempts sync.WaitGroup
 	defer attempts.Wait()
@@ -122,14 +126,14 @@ func (c *DataNodeContacts) Admit(ctx context.Context, who Claim, known, settled 
 	timeout := time.NewTimer(admissionTimeout)
 	defer timeout.Stop()
 	for {
-		dialing, err := c.look(who, known, settled)
+		dialing, err := c.tryAdmit(who, known, settled)
 		if dialing == nil {
 			return err
 		}
 		select {
 		case <-dialing:
 			c.leaveQueue()
-			continue
+			continue // to read the result of the probe
 		case <-timeout.C:
 		case <-ctx.Done():
 		case <-c.ctx.Done():
@@ -149,9 +153,9 @@ func (c *DataNodeContacts) leaveQueue() {
 	c.waiting--
 }
 
-// look is one try of Admit. It returns either the decision, with a nil channel, or a channel that is closed when the
-// probe ends. After waiting on the channel, the caller must call leaveQueue.
-func (c *DataNodeContacts) look(who Claim, known, settled bool) (dialing <-chan struct{}, err error) {
+// tryAdmit is one try of Admit. It returns either the decision, with a nil channel, or a channel that is closed when
+// the probe ends. After waiting on the channel, the caller must call leaveQueue.
+func (c *DataNodeContacts) tryAdmit(who Claim, known, settled bool) (dialing <-chan struct{}, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
@@ -163,12 +167,15 @@ func (c *DataNodeContacts) look(who Claim, known, settled bool) (dialing <-chan 
 		k = &contact{claim: who, counts: settled, reached: c.running()}
 		c.nodes[who.ID] = k
 	}
-	k.heard, k.stranger, k.outdated = now, !known, false
+	k.heard = now
+	k.stranger = !known
+	k.outdated = false
 	if k.counts {
 		return nil, nil
 	}
-	if k.dialing == nil && (k.rejection == nil || now.Sub(k.tried) >= admissionRetry) {
-		c.begin(k, c.admission)
+	probeDue := k.rejection == nil || now.Sub(k.tried) >= admissionRetry
+	if probeDue && k.dialing == nil {
+		c.startProbe(k, c.probeAndAdmit)
 	}
 	switch {
 	case k.rejection != nil:
@@ -183,11 +190,12 @@ func (c *DataNodeContacts) look(who Claim, known, settled bool) (dialing <-chan 
 // hasCapacity tells whether another contact fits. If the table is full, it first evicts strangers whose probes have
 // failed. The caller holds mu.
 func (c *DataNodeContacts) hasCapacity() bool {
-	looks := 0
+	examined := 0
 	for id, k := range c.nodes {
-		if looks++; len(c.nodes) < maxContacts || looks > maxLooks {
+		if len(c.nodes) < maxContacts || examined == maxEvictionScan {
 			break
 		}
+		examined++
 		if k.stranger && k.rejection != nil && k.dialing == nil {
 			delete(c.nodes, id)
 		}
@@ -195,9 +203,9 @@ func (c *DataNodeContacts) hasCapacity() bool {
 	return len(c.nodes) < maxContacts
 }
 
-// begin makes an attempt in the background, if not too many are under way. The
-// caller holds mu.
-func (c *DataNodeContacts) begin(k *contact, attempt func(*contact)) {
+// startProbe has Run call attempt in the background, and sets k.dialing until that has returned. It does nothing if
+// maxDials probes are under way. The caller holds mu.
+func (c *DataNodeContacts) startProbe(k *contact, attempt func(*contact)) {
 	select {
 	case c.dials <- struct{}{}:
 	default:
@@ -215,19 +223,20 @@ func (c *DataNodeContacts) begin(k *contact, attempt func(*contact)) {
 	}
 }
 
-// admission probes a DataNode that does not count yet, and admits or refuses it.
-func (c *DataNodeContacts) admission(k *contact) {
+// probeAndAdmit probes a DataNode that does not count yet, and admits or refuses it.
+func (c *DataNodeContacts) probeAndAdmit(k *contact) {
 	seen, response := c.See(c.ctx, k.claim.Subject(c.self.ClusterID()))
 	if c.ctx.Err() != nil {
-		return // what was cut short says nothing
+		return // a cancelled probe says nothing about the DataNode
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now := time.Now()
-	k.own, k.tried = seen.own == "", now
+	k.leaderReaches = seen.own == ""
+	k.tried = time.Now()
 	c.record(k, response)
 	if seen.Admits() {
-		k.counts, k.rejection, k.reached = true, nil, c.running()
+		k.counts, k.rejection = true, nil
+		k.reached = c.running()
 		k.problem = seen.Problem(k.claim.URL)
 		return
 	}
@@ -237,21 +246,22 @@ func (c *DataNodeContacts) admission(k *contact) {
 // record notes the version and the clock skew from a probe's response. The caller holds mu.
 func (c *DataNodeContacts) record(k *contact, response probe.Response) {
 	if response.ID == k.claim.ID {
-		c.recordClock(k.claim.ID, k.skew, response.Skew)
+		c.logClockChange(k.claim.ID, k.skew, response.Skew)
 		k.version, k.skew = response.Version, response.Skew
 	}
 }
 
 // refuse makes Admit reject the DataNode's heartbeats. The caller holds mu.
 func (c *DataNodeContacts) refuse(k *contact, seen *Sightings) {
-	news := k.rejection == nil
-	k.counts, k.problem = false, seen.Problem(k.claim.URL)
+	alreadyRefused := k.rejection != nil
+	k.counts = false
+	k.problem = seen.Problem(k.claim.URL)
 	why := DescribeProblem(seen.own)
-	if seen.own == "" {
+	if seen.own == "" { // the leader has reached it, but no witness has
 		why = listed(seen.deniedBy) + " cannot reach it there"
 	}
 	k.rejection = dfs.Errorf(dfs.Unreachable, "this DataNode cannot be reached at %s: %s; set -self to a URL that the NameNodes and the clients reach (on a server, --advertise to such a host)", k.claim.URL, why)
-	if news {
+	if !alreadyRefused {
 		c.self.Logger.Warn("DataNode is not used: it cannot be reached", "id", k.claim.ID, "url", k.claim.URL, "because", why)
 	}
 }
@@ -262,20 +272,22 @@ func (c *DataNodeContacts) RecordOutdated(who Claim) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k := c.nodes[who.ID]
-	if k != nil && k.claim != who && k.counts && time.Since(k.heard) < c.suspectAfter {
-		return // another process has that ID, and works
-	}
 	if k == nil || k.claim != who {
+		if k != nil && k.counts && time.Since(k.heard) < c.suspectAfter {
+			return // another process has that ID, and works
+		}
 		k = &contact{claim: who}
 		c.nodes[who.ID] = k
 	}
-	k.heard, k.counts, k.outdated = time.Now(), false, true
+	k.heard = time.Now()
+	k.counts = false
+	k.outdated = true
 	if k.version == "" && k.dialing == nil && time.Since(k.tried) >= complaintPause {
-		c.begin(k, func(k *contact) { c.dialOwn(k) })
+		c.startProbe(k, func(k *contact) { c.dialFromLeader(k) })
 	}
 }
 
-// Lost makes a DataNode that is down be dialled before it counts again.
+// Lost notes that a DataNode is down. It must pass a new probe before its heartbeats are accepted again.
 func (c *DataNodeContacts) Lost(id dfs.NodeID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -284,14 +296,15 @@ func (c *DataNodeContacts) Lost(id dfs.NodeID) {
 	}
 }
 
-// Moved notes a DataNode that was just reached at a new address.
+// Moved admits a DataNode that an operator has readdressed, and that was just reached at its new URL.
 func (c *DataNodeContacts) Moved(who Claim, response probe.Response) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	k := &contact{claim: who, counts: true, heard: now, reached: c.running(), tried: now, own: true}
+	k := &contact{claim: who, counts: true, heard: now, reached: c.running(), tried: now, leaderReaches: true}
 	c.record(k, response)
-	c.nodes[who.ID], c.moves[who.ID] = k, who.URL
+	c.nodes[who.ID] = k
+	c.moves[who.ID] = who.URL
 }
 
 // Superseded refuses heartbeats that still carry the old URL after an operator has readdressed the DataNode, unless
@@ -299,8 +312,13 @@ func (c *DataNodeContacts) Moved(who Claim, response probe.Response) {
 func (c *DataNodeContacts) Superseded(request *protocol.HeartbeatRequest) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	k, url := c.nodes[request.ID], c.moves[request.ID]
-	if url == "" || peer.SameAddress(url, request.URL) || k == nil || k.claim.Instance != request.Instance || k.claim.Incarnation != request.Incarnation {
+	url := c.moves[request.ID]
+	if url == "" || peer.SameAddress(url, request.URL) {
+		return nil
+	}
+	k := c.nodes[request.ID]
+	sameProcess := k != nil && k.claim.Instance == request.Instance && k.claim.Incarnation == request.Incarnation
+	if !sameProcess {
 		return nil
 	}
 	return dfs.Errorf(dfs.Conflict, "DataNode %s was readdressed to %s; start it again with -self %s (on a server, --advertise with that host), or readdress it back", request.ID, url, url)
@@ -314,7 +332,7 @@ func (c *DataNodeContacts) Round() {
 	unreached := make(map[*contact]Sightings)
 	for _, k := range due {
 		dialling.Go(func() error {
-			if seen := c.dialOwn(k); seen.own != "" {
+			if seen := c.dialFromLeader(k); seen.own != "" {
 				c.mu.Lock()
 				unreached[k] = seen
 				c.mu.Unlock()
@@ -329,7 +347,8 @@ func (c *DataNodeContacts) Round() {
 	_ = dialling.Wait() // always nil
 }
 
-// due returns the contacts of the DataNodes that count. It also forgets the strangers that have fallen silent.
+// due returns the contacts of the DataNodes that count. It first makes contacts for the DataNodes that an earlier
+// leader has admitted. It also forgets the strangers that have fallen silent.
 func (c *DataNodeContacts) due() (due []*contact) {
 	var known []fsm.Node
 	c.self.Machine.Read(func(s *fsm.State) { known = s.Nodes() })
@@ -358,8 +377,8 @@ func (c *DataNodeContacts) due() (due []*contact) {
 	return due
 }
 
-// dialOwn makes the leader's own attempt at a DataNode that counts.
-func (c *DataNodeContacts) dialOwn(k *contact) Sightings {
+// dialFromLeader dials a DataNode without witnesses, and records the result in its contact.
+func (c *DataNodeContacts) dialFromLeader(k *contact) Sightings {
 	subject := k.claim.Subject(c.self.ClusterID())
 	response, problem := c.Dial(c.ctx, subject)
 	if c.ctx.Err() != nil {
@@ -368,13 +387,15 @@ func (c *DataNodeContacts) dialOwn(k *contact) Sightings {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	if k.own && problem != "" {
+	if k.leaderReaches && problem != "" {
 		k.lost = now
 	}
-	k.own, k.tried = problem == "", now
+	k.leaderReaches = problem == ""
+	k.tried = now
 	c.record(k, response)
 	if problem == "" {
-		k.reached, k.problem = c.running(), ""
+		k.reached = c.running()
+		k.problem = ""
 	}
 	return c.sighting(subject, response, problem)
 }
@@ -383,8 +404,9 @@ func (c *DataNodeContacts) dialOwn(k *contact) Sightings {
 // reached it for unreachableAfter.
 func (c *DataNodeContacts) askAbout(k *contact, seen Sightings) {
 	begun := c.running()
-	// One witness that reaches it is enough.
-	seen.confirm(c.askWitnesses(c.ctx, k.claim.Subject(c.self.ClusterID()), 1))
+	const enough = 1 // witnesses that reach it
+	reachedBy, deniedBy := c.askWitnesses(c.ctx, k.claim.Subject(c.self.ClusterID()), enough)
+	seen.confirm(reachedBy, deniedBy)
 	if c.ctx.Err() != nil {
 		return
 	}
@@ -412,15 +434,15 @@ func (c *DataNodeContacts) cutOff() bool {
 			continue
 		}
 		reporting++
-		if k.own {
+		if k.leaderReaches {
 			reached++
 		}
 	}
 	return cutOff(reached, reporting)
 }
 
-// Complain notes that somebody cannot reach DataNodes. They are dialled soon;
-// nothing else follows from it.
+// Complain notes that a caller, from, cannot reach some DataNodes, and has them probed soon. The complaint is shown
+// to operators, but only the probe can get a DataNode refused.
 func (c *DataNodeContacts) Complain(from string, ids []dfs.NodeID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -431,15 +453,15 @@ func (c *DataNodeContacts) Complain(from string, ids []dfs.NodeID) {
 			continue
 		}
 		k.forgetComplaints(now)
-		if _, again := k.complaints[from]; again || len(k.complaints) < maxComplaints {
+		if _, repeated := k.complaints[from]; repeated || len(k.complaints) < maxComplaints {
 			if k.complaints == nil {
 				k.complaints = make(map[string]time.Time)
 			}
 			k.complaints[from] = now
 		}
 		if k.counts && k.dialing == nil && now.Sub(k.tried) >= complaintPause {
-			c.begin(k, func(k *contact) {
-				if seen := c.dialOwn(k); seen.own != "" {
+			c.startProbe(k, func(k *contact) {
+				if seen := c.dialFromLeader(k); seen.own != "" {
 					c.askAbout(k, seen)
 				}
 			})
@@ -447,6 +469,7 @@ func (c *DataNodeContacts) Complain(from string, ids []dfs.NodeID) {
 	}
 }
 
+// forgetComplaints drops the complaints that are older than complaintAge.
 func (k *contact) forgetComplaints(now time.Time) {
 	for from, at := range k.complaints {
 		if now.Sub(at) > complaintAge {

@@ -13,8 +13,10 @@ import (
 func (p *Prober) farMember(id dfs.NodeID) (far fsm.Member, found bool) {
 	p.self.Machine.Read(func(s *fsm.State) {
 		for _, m := range s.Members() {
-			if !found && !m.Removed && m.ID != id && m.URL != "" && !dfs.IsLoopback(m.URL) {
+			isOtherMember := !m.Removed && m.ID != id
+			if isOtherMember && m.URL != "" && !dfs.IsLoopback(m.URL) {
 				far, found = m, true
+				return
 			}
 		}
 	})

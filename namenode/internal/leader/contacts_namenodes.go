@@ -19,6 +19,9 @@ const handOverPause = 30 * time.Second
 // witnessDelay is how long one witness has to reach the leader before the next is asked as well.
 const witnessDelay = 100 * time.Millisecond
 
+// anyVoter stands for whichever voter can take over the leadership.
+const anyVoter dfs.NodeID = ""
+
 // nameNodeContact is what a leader knows of how another NameNode is reached.
 type nameNodeContact struct {
 	reached     bool
@@ -35,11 +38,11 @@ type Peers interface {
 	URLOf(id dfs.NodeID) string
 	// GuessedURL returns the URL that this NameNode has guessed for itself, or "" if one was configured.
 	GuessedURL() string
-	// RecordURL has the group know where this NameNode is.
+	// RecordURL records this NameNode's URL in the state.
 	RecordURL(ctx context.Context, url string) error
-	// HandOver gives the leadership to a voter that is fit for it. With an empty ID it tries every
-	// voter, also those that are not. HandedOver is when it last tried.
+	// HandOver gives the leadership to a voter that is fit for it. With anyVoter it tries every voter, fit or not.
 	HandOver(ctx context.Context, to dfs.NodeID) error
+	// HandedOver returns when HandOver was last tried.
 	HandedOver() time.Time
 }
 
@@ -49,9 +52,11 @@ type NameNodeContacts struct {
 	ctx   context.Context // ends with the leadership
 	peers Peers
 
-	seated map[dfs.NodeID]uint64 // the nonce of each member's process when the leadership began
+	noncesAtStart map[dfs.NodeID]uint64 // the nonce of each member's process when the leadership began
 
-	wasReached bool // by a witness, in this leadership and since its last attempt to hand over; only LookAround uses it
+	// wasReached says that a witness has reached this leader since it was elected, or last tried to hand over.
+	// Only LookAround uses it.
+	wasReached bool
 
 	mu    sync.Mutex
 	known map[dfs.NodeID]nameNodeContact // guarded by mu
@@ -59,13 +64,14 @@ type NameNodeContacts struct {
 
 // newNameNodeContacts returns the contacts of a term that lasts until ctx ends.
 func newNameNodeContacts(ctx context.Context, p *Prober, peers Peers) *NameNodeContacts {
-	seated := make(map[dfs.NodeID]uint64)
+	noncesAtStart := make(map[dfs.NodeID]uint64)
 	p.self.Machine.Read(func(s *fsm.State) {
 		for _, m := range s.Members() {
-			seated[m.ID] = m.Incarnation.Nonce
+			noncesAtStart[m.ID] = m.Incarnation.Nonce
 		}
 	})
-	return &NameNodeContacts{Prober: p, ctx: ctx, peers: peers, seated: seated, known: make(map[dfs.NodeID]nameNodeContact)}
+	known := make(map[dfs.NodeID]nameNodeContact)
+	return &NameNodeContacts{Prober: p, ctx: ctx, peers: peers, noncesAtStart: noncesAtStart, known: known}
 }
 
 // LookAround dials the other NameNodes, and has them dial this one. It hands the leadership over if this NameNode's
@@ -100,6 +106,7 @@ func (f *NameNodeContacts) LookAround() {
 	f.handOverIfUnreachable(members)
 }
 
+// dial probes another NameNode, and returns what it has found. The caller stores that in f.known.
 func (f *NameNodeContacts) dial(ctx context.Context, id dfs.NodeID) nameNodeContact {
 	url := f.peers.URLOf(id)
 	if url == "" {
@@ -110,14 +117,18 @@ func (f *NameNodeContacts) dial(ctx context.Context, id dfs.NodeID) nameNodeCont
 	want := probe.Want{ID: id, Role: dfs.RoleNameNode, ClusterID: f.self.ClusterID(), Instance: record.Instance}
 	response, problem := f.Dial(ctx, Subject{URL: url, Want: want})
 	if problem != "" {
-		return nameNodeContact{problem: (&Sightings{leader: f.self.ID, own: problem}).Problem(url)}
+		seen := Sightings{leader: f.self.ID, own: problem}
+		return nameNodeContact{problem: seen.Problem(url)}
 	}
-	f.recordClock(id, f.of(id).skew, response.Skew)
-	return nameNodeContact{reached: true, problem: clockProblem(response.Skew, f.self.ID), incarnation: response.Incarnation, nonce: response.Nonce, version: response.Version, skew: response.Skew}
+	f.logClockChange(id, f.lastSeen(id).skew, response.Skew)
+	return nameNodeContact{
+		reached: true, problem: clockProblem(response.Skew, f.self.ID),
+		incarnation: response.Incarnation, nonce: response.Nonce, version: response.Version, skew: response.Skew,
+	}
 }
 
-// of returns what was last seen of a NameNode.
-func (f *NameNodeContacts) of(id dfs.NodeID) nameNodeContact {
+// lastSeen returns what was last seen of a NameNode.
+func (f *NameNodeContacts) lastSeen(id dfs.NodeID) nameNodeContact {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.known[id]
@@ -139,14 +150,14 @@ func (f *NameNodeContacts) Joined(id dfs.NodeID, response probe.Response) {
 	f.known[id] = nameNodeContact{reached: true, incarnation: response.Incarnation, nonce: response.Nonce, version: response.Version, skew: response.Skew}
 }
 
-// handOverIfUnreachable hands the leadership over when all that can be asked say that they do not
-// reach this NameNode. It begins with the voters that it reaches itself.
+// handOverIfUnreachable hands the leadership over if the other NameNodes fail to reach this one twice in a row.
+// As its successor it prefers a voter that it reaches itself.
 func (f *NameNodeContacts) handOverIfUnreachable(members []cluster.Member) {
 	self := f.Itself()
-	witnesses := []probe.Witness(nil)
+	var witnesses []probe.Witness
 	var successors []dfs.NodeID
 	for _, m := range members {
-		if !f.of(m.ID).reached {
+		if !f.lastSeen(m.ID).reached {
 			continue
 		}
 		witnesses = append(witnesses, probe.Witness{Role: dfs.RoleNameNode, ID: m.ID, URL: f.peers.URLOf(m.ID)})
@@ -156,21 +167,24 @@ func (f *NameNodeContacts) handOverIfUnreachable(members []cluster.Member) {
 	}
 	for range 2 { // once may have been a hiccup
 		denied, reached := f.ask(witnesses, self)
-		f.wasReached = f.wasReached || reached
+		if reached {
+			f.wasReached = true
+		}
 		if denied == 0 || reached || f.ctx.Err() != nil {
 			return
 		}
 	}
-	isNewFault := f.wasReached
+	isNewFault := f.wasReached // it was reachable in between, so handOverPause does not apply
 	if !isNewFault && time.Since(f.peers.HandedOver()) < handOverPause {
 		return
 	}
 	f.wasReached = false
-	if f.correctGuess(witnesses, self.URL) || len(successors) == 0 {
+	corrected := f.correctGuess(witnesses, self.URL)
+	if corrected || len(successors) == 0 {
 		return
 	}
 	f.self.Logger.Error("no other NameNode reaches this one, so leadership is being transferred; check this machine's firewall, or set -advertise to a URL that all NameNodes, DataNodes and clients reach (on a server, --advertise to such a host)", "url", self.URL)
-	f.handOverToOneOf(append(successors, "")) // "": at last, any voter
+	f.handOverToOneOf(append(successors, anyVoter))
 }
 
 // handOverToOneOf tries the successors in turn.
@@ -198,7 +212,12 @@ func (f *NameNodeContacts) ask(witnesses []probe.Witness, self Subject) (denied 
 				return
 			}
 			reaches, ok := f.Dialer.Ask(ctx, w, self.request())
-			denies := ok && !reaches && (len(f.controls(w.ID, self.Want.ID)) == 0 || f.credible(ctx, w, self))
+			denies := false
+			if ok && !reaches {
+				// Without another control, credible would use this NameNode, which the witness has just missed.
+				noControl := len(f.controls(w.ID, self.Want.ID)) == 0
+				denies = noControl || f.credible(ctx, w, self)
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			if denies {
@@ -235,6 +254,6 @@ func (f *NameNodeContacts) correctGuess(witnesses []probe.Witness, recorded stri
 
 // Show adds to the description of another NameNode what the last probe has found.
 func (f *NameNodeContacts) Show(m *protocol.Member) {
-	known := f.of(m.ID)
+	known := f.lastSeen(m.ID)
 	m.Incarnation, m.Version, m.Problem = known.incarnation, known.version, known.problem
 }

@@ -16,25 +16,24 @@ import (
 // witnesses that reach nobody at all, since their failure says nothing about the daemon.
 type Sightings struct {
 	leader    dfs.NodeID
-	own       probe.Problem // "" when the leader reached it
-	starved   bool          // it is in the leader's process, and was only slow
-	reachedBy []dfs.NodeID
-	deniedBy  []dfs.NodeID
+	own       probe.Problem // the result of the leader's own attempt; "" when it reached the daemon
+	onlySlow  bool          // the daemon is the DataNode in the leader's process, and was only slow to respond
+	reachedBy []dfs.NodeID  // the witnesses that reached it
+	deniedBy  []dfs.NodeID  // the witnesses that did not
 }
 
-// confirm adds the witnesses' results. When an overloaded (starved) leader probes the DataNode in its own process, a
+// confirm adds the witnesses' results. When an overloaded leader probes the DataNode in its own process, a
 // timeout may be due to the load alone. So it counts only if a witness fails too.
 func (s *Sightings) confirm(reachedBy, deniedBy []dfs.NodeID) {
 	s.reachedBy = reachedBy
 	s.deniedBy = deniedBy
-	if s.starved && len(deniedBy) == 0 {
+	if s.onlySlow && len(deniedBy) == 0 {
 		s.own = ""
 	}
 }
 
-// Admits tells whether a daemon that is new, or was lost, counts from now on.
-// The leader and one more must have reached it, unless there is nobody else to
-// ask; or two others have, when it is only the leader that cannot.
+// Admits tells whether a daemon that is new, or was down, is admitted. If the leader has not reached it, two
+// witnesses must have. If the leader has, one witness must have too, unless no witness has failed.
 func (s *Sightings) Admits() bool {
 	if s.own != "" {
 		return len(s.reachedBy) >= 2
@@ -42,8 +41,7 @@ func (s *Sightings) Admits() bool {
 	return len(s.reachedBy) > 0 || len(s.deniedBy) == 0
 }
 
-// enough is how many witnesses must have reached a daemon that is to be let in
-// before no more need be asked.
+// enough returns how many witnesses must reach a daemon to satisfy Admits.
 func (s *Sightings) enough() int {
 	if s.own != "" {
 		return 2
@@ -51,7 +49,7 @@ func (s *Sightings) enough() int {
 	return 1
 }
 
-// verdict is what an attempt says of a daemon that counted before.
+// verdict is what a probe says of a daemon that was admitted before.
 type verdict int
 
 const (
@@ -72,14 +70,15 @@ func (s *Sightings) evaluate(cutOff bool) verdict {
 	return notReached
 }
 
-// Problem is what an operator should know of it, "" for nothing.
+// Problem tells an operator who cannot reach the daemon at url, and why. It returns "" if nobody has failed.
 func (s *Sightings) Problem(url string) string {
 	switch {
-	case s.own != "" && len(s.reachedBy) > 0:
+	case s.own != "" && len(s.reachedBy) > 0: // a witness reaches it, so only the leader is named
 		return fmt.Sprintf("%s cannot reach it at %s: %s", s.leader, url, DescribeProblem(s.own))
 	case s.own != "" && len(s.deniedBy) > 0:
-		return fmt.Sprintf("%s cannot reach it at %s: %s", listed(append([]dfs.NodeID{s.leader}, s.deniedBy...)), url, DescribeProblem(s.own))
-	case s.own != "":
+		failed := append([]dfs.NodeID{s.leader}, s.deniedBy...)
+		return fmt.Sprintf("%s cannot reach it at %s: %s", listed(failed), url, DescribeProblem(s.own))
+	case s.own != "": // no witness has given a result
 		return fmt.Sprintf("%s cannot reach it at %s: %s", s.leader, url, DescribeProblem(s.own))
 	case len(s.deniedBy) > 0:
 		return fmt.Sprintf("%s cannot reach it at %s", listed(s.deniedBy), url)
@@ -113,7 +112,7 @@ func cutOff(reached, reporting int) bool { return reached == 0 || 2*reached < re
 // maxSkew is how much the clocks of a cluster may differ before that is reported as a problem.
 const maxSkew = time.Second
 
-// clockProblem is a sentence about a clock that is so far ahead of the leader's.
+// clockProblem describes a clock that is ahead of the leader's by skew. It returns "" for a skew within maxSkew.
 func clockProblem(skew time.Duration, leader dfs.NodeID) string {
 	switch {
 	case skew > maxSkew:

@@ -19,7 +19,7 @@ const (
 	maxDir        = 200  // bytes of the name of a data directory that are kept
 	maxSentence   = 300  // bytes of a gateway's URL, or of a problem, that are kept
 
-	maxFingerprint = 16 // digits of that of a master key
+	maxFingerprint = 16 // digits of the fingerprint of a master key
 )
 
 // Heard keeps the parts of a heartbeat that do not go into the state: why the DataNode takes no chunks, and its
@@ -33,15 +33,7 @@ func (c *DataNodeContacts) Heard(request *protocol.HeartbeatRequest) {
 		vitals.Server = cleanServer(vitals.Server)
 	}
 	for i := range vitals.Disks {
-		d := &vitals.Disks[i]
-		d.Dir, d.Reason = printable(d.Dir, maxDir), word(d.Reason)
-		d.Encryption = cleanEncryption(d.Encryption)
-		d.Kind, d.DrainProblem = word(d.Kind), printable(d.DrainProblem, maxSentence)
-		d.LoadedPercent, d.ScrubbedPercent = min(max(d.LoadedPercent, 0), 100), min(max(d.ScrubbedPercent, 0), 100)
-		d.ToBalance = max(0, d.ToBalance)
-		if len(d.FileSystem) > maxFileSystem || strings.Trim(d.FileSystem, "0123456789abcdef") != "" {
-			d.FileSystem = ""
-		}
+		cleanDisk(&vitals.Disks[i])
 	}
 	vitals.Scrub.Started = vitals.Scrub.Started.UTC()
 	if vitals.Scrub.Started.Year() < 1970 || vitals.Scrub.Started.Year() > maxYear {
@@ -54,57 +46,79 @@ func (c *DataNodeContacts) Heard(request *protocol.HeartbeatRequest) {
 		return
 	}
 	k.vitals = vitals
-	// A reason is shown while the state says that the DataNode takes no chunks. The state
-	// learns later than this that it does again, so the last reason stays.
+	// The reason is never cleared. It is shown only while the state says that the DataNode takes no chunks, and the
+	// state may still say so after a heartbeat has said otherwise.
 	if request.Unwritable {
-		k.reason = word(request.Reason)
+		k.reason = wordOrEmpty(request.Reason)
 	}
 }
 
-// cleanServer returns a copy of what a server says of itself, which is fit to be shown.
-// The decoder has bounded its lists.
-func cleanServer(said *health.Server) *health.Server {
-	if said == nil {
+// cleanDisk makes the report of a disk fit to be shown.
+func cleanDisk(d *health.Disk) {
+	d.Dir = printable(d.Dir, maxDir)
+	d.Reason = wordOrEmpty(d.Reason)
+	d.Encryption = cleanEncryption(d.Encryption)
+	d.Kind = wordOrEmpty(d.Kind)
+	d.DrainProblem = printable(d.DrainProblem, maxSentence)
+	d.LoadedPercent = min(max(d.LoadedPercent, 0), 100)
+	d.ScrubbedPercent = min(max(d.ScrubbedPercent, 0), 100)
+	d.ToBalance = max(0, d.ToBalance)
+	if len(d.FileSystem) > maxFileSystem || strings.Trim(d.FileSystem, "0123456789abcdef") != "" {
+		d.FileSystem = ""
+	}
+}
+
+// cleanServer returns a copy of a server's report that is fit to be shown, and shares no memory with the request.
+// The decoder has already bounded the lengths of the lists.
+func cleanServer(report *health.Server) *health.Server {
+	if report == nil {
 		return nil
 	}
-	clean := &health.Server{Dir: printable(said.Dir, maxDir), Encryption: cleanEncryption(said.Encryption)}
-	clean.NameNodeProblem, clean.Voters = printable(said.NameNodeProblem, maxSentence), max(0, said.Voters)
-	clean.Level = said.Level
-	clean.KeptOut = said.KeptOut
-	clean.StateLimit = max(0, said.StateLimit)
-	clean.Free = max(0, said.Free)
-	if _, err := dfs.ParseNodeID(said.NameNode); err == nil {
-		clean.NameNode = strings.Clone(said.NameNode)
+	clean := &health.Server{
+		Dir:             printable(report.Dir, maxDir),
+		Encryption:      cleanEncryption(report.Encryption),
+		NameNodeProblem: printable(report.NameNodeProblem, maxSentence),
+		Voters:          max(0, report.Voters),
+		Level:           report.Level,
+		KeptOut:         report.KeptOut,
+		StateLimit:      max(0, report.StateLimit),
+		Free:            max(0, report.Free),
+		TurnedAway:      max(0, report.TurnedAway),
 	}
-	for _, host := range said.Unresolved {
+	if _, err := dfs.ParseNodeID(report.NameNode); err == nil {
+		clean.NameNode = strings.Clone(report.NameNode)
+	}
+	for _, host := range report.Unresolved {
 		clean.Unresolved = append(clean.Unresolved, printable(host, maxSentence))
 	}
-	clean.TurnedAway = max(0, said.TurnedAway)
-	if s3 := said.S3; s3 != nil {
+	if s3 := report.S3; s3 != nil {
 		clean.S3 = &health.Requests{Latency: slices.Clone(s3.Latency), ClientErrors: s3.ClientErrors, ServerErrors: s3.ServerErrors}
 	}
-	if said.Settings != nil {
+	if report.Settings != nil {
 		clean.Settings = new(health.LocalSettings)
-		for _, v := range said.Settings.Values {
-			if key, err := clusterconfig.Lookup(v.Key); err == nil {
+		for _, v := range report.Settings.Values {
+			if key, err := clusterconfig.Lookup(v.Key); err == nil { // unknown settings are dropped
 				key.Declare(clean.Settings, strings.Clone(v.Value))
 			}
 		}
 	}
-	for _, g := range said.Gateways {
+	for _, g := range report.Gateways {
 		if !slices.Contains([]string{"s3", "webdav", "sftp"}, g.Protocol) {
 			continue
 		}
-		g = health.Gateway{Protocol: strings.Clone(g.Protocol), URL: printable(g.URL, maxSentence), Region: printable(g.Region, maxDir), Problem: printable(g.Problem, maxSentence)}
+		g = health.Gateway{
+			Protocol: strings.Clone(g.Protocol), URL: printable(g.URL, maxSentence),
+			Region: printable(g.Region, maxDir), Problem: printable(g.Problem, maxSentence),
+		}
 		scheme, _, _ := strings.Cut(g.URL, "://")
-		if !slices.Contains([]string{"http", "https", "sftp"}, scheme) { // a page may link to it
+		if !slices.Contains([]string{"http", "https", "sftp"}, scheme) { // a web page may show the URL as a link
 			g.URL = ""
 		}
 		clean.Gateways = append(clean.Gateways, g)
 	}
-	for _, c := range said.Certificates {
+	for _, c := range report.Certificates {
 		c.File, c.NotAfter = printable(c.File, maxDir), c.NotAfter.UTC()
-		if c.NotAfter.Year() > maxYear { // as for one that never expires
+		if c.NotAfter.Year() > maxYear { // a certificate that never expires
 			c.NotAfter = time.Date(maxYear, 1, 1, 0, 0, 0, 0, time.UTC)
 		}
 		if c.NotAfter.Year() >= 1970 {
@@ -114,15 +128,16 @@ func cleanServer(said *health.Server) *health.Server {
 	return clean
 }
 
-// cleanEncryption returns a report that is fit to be shown.
-func cleanEncryption(said health.Encryption) health.Encryption {
-	if !said.Encrypted() && said.Method != health.Plain {
+// cleanEncryption returns a report that is fit to be shown. It returns the zero value for an unknown method.
+func cleanEncryption(report health.Encryption) health.Encryption {
+	if !report.Encrypted() && report.Method != health.Plain {
 		return health.Encryption{}
 	}
-	said.Method, said.Key = strings.Clone(said.Method), printable(said.Key, maxFingerprint)
-	said.KeyFileProblem = printable(said.KeyFileProblem, maxSentence)
-	said.CopyProblem = printable(said.CopyProblem, maxSentence)
-	return said
+	report.Method = strings.Clone(report.Method)
+	report.Key = printable(report.Key, maxFingerprint)
+	report.KeyFileProblem = printable(report.KeyFileProblem, maxSentence)
+	report.CopyProblem = printable(report.CopyProblem, maxSentence)
+	return report
 }
 
 // printable returns the first limit bytes of a text in printable form. It copies them, so that the request's memory
@@ -131,15 +146,15 @@ func printable(text string, limit int) string {
 	return strings.Clone(dfs.Printable(text[:min(len(text), limit)]))
 }
 
-// word returns reason if it is one short lower-case word, and else "".
-func word(reason string) string {
+// wordOrEmpty returns reason if it is one short lower-case word, and else "".
+func wordOrEmpty(reason string) string {
 	if len(reason) > maxReason || strings.Trim(reason, "abcdefghijklmnopqrstuvwxyz_") != "" {
 		return ""
 	}
 	return reason
 }
 
-// Describe adds what is known of a DataNode to its status.
+// Describe adds what probes and heartbeats have shown of a DataNode to its entry in the cluster's status.
 func (c *DataNodeContacts) Describe(node *health.DataNode) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -148,20 +163,22 @@ func (c *DataNodeContacts) Describe(node *health.DataNode) {
 		return
 	}
 	node.Version, node.ClockOffset = k.version, k.skew.Seconds()
-	if k.heard.After(k.lost) { // else it may simply have ended
+	// A DataNode that has sent no heartbeat since the leader lost it has probably stopped, and is not "unreachable".
+	if k.heard.After(k.lost) {
 		node.Unreachable = k.problem
 	}
-	node.Refused = (k.rejection != nil || k.outdated) && time.Since(k.heard) < c.suspectAfter
+	stillSending := time.Since(k.heard) < c.suspectAfter
+	node.Refused = stillSending && (k.rejection != nil || k.outdated)
 	node.Outdated = node.Refused && k.outdated
 	if !node.Writable {
 		node.Reason = k.reason
 	}
 	if len(k.vitals.Disks) > 0 {
-		node.Vitals = k.vitals // whose list is replaced, never changed
+		node.Vitals = k.vitals // safe to share: Heard replaces the list of disks, and never changes it
 	}
 }
 
-// Show adds what is known of a DataNode to what others are told of it.
+// Show adds a DataNode's version and problems to its entry in the list of DataNodes.
 func (c *DataNodeContacts) Show(info *protocol.NodeInfo) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -180,7 +197,8 @@ func (c *DataNodeContacts) Show(info *protocol.NodeInfo) {
 	} else if k.problem != "" {
 		problems = append(problems, k.problem)
 	} else if len(k.complaints) > 0 {
-		problems = append(problems, listed(slices.Sorted(maps.Keys(k.complaints)))+" cannot reach it")
+		complainers := slices.Sorted(maps.Keys(k.complaints))
+		problems = append(problems, listed(complainers)+" cannot reach it")
 	}
 	if problem := clockProblem(k.skew, c.self.ID); problem != "" {
 		problems = append(problems, problem)

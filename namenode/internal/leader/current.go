@@ -10,20 +10,21 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
-// maxStateLag is far more than the time of a follower's state lags while the cluster is idle.
+// maxStateLag is how far a follower's wall clock may be ahead of the time of its state before the wall clock counts
+// as wrong. The state's time lags while the cluster is idle, but by far less than this.
 const maxStateLag = time.Hour
 
 // Current knows whether this NameNode leads, and holds its Leader while it does. It lasts as long as the
 // NameNode, and is safe for concurrent use.
 type Current struct {
-	// Surveys has one slot, for whoever scans all chunks on request.
+	// Surveys is a semaphore with one slot. A request must hold it to scan all chunks.
 	Surveys chan struct{}
 	// DeletedReplicas and CompactedBytes are totals of all terms, for the metrics.
 	DeletedReplicas, CompactedBytes atomic.Int64
 
 	self   *member.Self
 	leader atomic.Pointer[Leader]
-	clock  atomic.Pointer[Clock] // that of leader, and set before it
+	clock  atomic.Pointer[Clock] // the clock of the Leader; BeginTerm sets it before Publish sets leader
 }
 
 // NewCurrent returns the Current of a NameNode that does not lead yet.
@@ -53,13 +54,14 @@ func (c *Current) EndTerm() {
 	c.clock.Store(nil)
 }
 
-// HoldsBack tells whether the NameNode of a server has to wait for its vote.
+// HoldsBack tells whether the NameNode of a server has to wait for its vote; see Votes.HoldsBack. It returns true
+// unless this NameNode leads.
 func (c *Current) HoldsBack(id dfs.NodeID) bool {
 	l := c.Leading()
 	return l == nil || l.Votes.HoldsBack(string(id))
 }
 
-// ClusterTime is what changes are stamped with. Only a leader moves it.
+// ClusterTime returns the time that changes are stamped with. On a follower, that is the time of the state.
 func (c *Current) ClusterTime() time.Time {
 	if clock := c.clock.Load(); clock != nil {
 		return clock.Read().Time
@@ -81,12 +83,13 @@ func (c *Current) TimeOfDay() (now time.Time, leads bool) {
 	}
 	reading := clock.Read()
 	if reading.Uncontested {
-		return reading.Time.Add(-reading.Ahead), true
+		wall := reading.Time.Add(-reading.Ahead)
+		return wall, true
 	}
 	return reading.Time, true
 }
 
-// MakeWay calls Leader.MakeWay if this NameNode leads.
+// MakeWay ends the unresponsive exclusive sessions whose leases would refuse a command, if this NameNode leads.
 func (c *Current) MakeWay(command fsm.Command, request fsm.RequestInfo) {
 	if l := c.Leading(); l != nil {
 		l.MakeWay(command, request)
@@ -97,11 +100,12 @@ func (c *Current) MakeWay(command fsm.Command, request fsm.RequestInfo) {
 // were rolled back, user data cannot be changed: the recovery continues from that member's log, and would lose every
 // change that this leader acknowledges. See also checkTime.
 func (c *Current) CheckCommand(command fsm.Command) error {
-	conflicts, changes := c.self.Conflicts(), false // conflicts are the members whose logs prove a rollback
+	conflicts := c.self.Conflicts() // the members whose logs prove a rollback
+	refused := false
 	if len(conflicts) > 0 {
-		c.self.Machine.Read(func(s *fsm.State) { changes = s.ChangesUserData(command) })
+		c.self.Machine.Read(func(s *fsm.State) { refused = s.ChangesUserData(command) })
 	}
-	if changes {
+	if refused {
 		return member.Final{Err: dfs.Errorf(dfs.Unavailable,
 			"the cluster is read-only: most NameNodes were rolled back, as the log of %s proves, and the recovery would lose this change; follow 'dfs status'", conflicts[0])}
 	}

@@ -9,9 +9,12 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
 )
 
-// goneSeen bounds for how long a leader must have led before it re-encodes stripes without a DataNode
-// that is down: after an outage of the whole cluster, all of them have been unresponsive for long.
-const goneSeen = 10 * time.Minute
+// minLeadToRecode is how long a leader must have led before it re-encodes stripes without a DataNode that is down,
+// unless recode-after is shorter. After an outage of the whole cluster, every DataNode seems long gone.
+const minLeadToRecode = 10 * time.Minute
+
+// These name the values of the parameter withShards.
+const withShardSpace, withoutShardSpace = true, false
 
 // dataNodes returns the DataNodes of a frozen state, with all that the leader knows of them, for the planners of
 // commands. withShards counts the shards that are on their way to a DataNode as taking space.
@@ -20,21 +23,25 @@ func (d *Repair) dataNodes(state *fsm.State, withShards bool) []plan.Node {
 	rows := plan.NodeRows(nodes)
 	d.healed.mark(rows)
 	now, settings, disks := time.Now(), d.settings(), d.flights.disks.reports()
-	clock, ledLong := d.clock(), now.Sub(d.began) >= min(settings.Duration(clusterconfig.RecodeAfter), goneSeen)
+	clusterTime := d.clock()
+	recodeAfter := settings.Duration(clusterconfig.RecodeAfter)
+	ledLongEnough := now.Sub(d.began) >= min(recodeAfter, minLeadToRecode)
 	for i := range nodes {
 		n := &nodes[i]
 		n.Healed = rows[i].Healed
-		n.Writable = n.Writable && n.TakesCommands()
-		n.Expected = !n.ExpectedUntil(d.now()).IsZero() // the state's time stands still while nothing is changed
+		if !n.TakesCommands() {
+			n.Writable = false
+		}
+		n.Expected = !n.ExpectedUntil(d.now()).IsZero() // not by the state's time, which lags in an idle cluster
 		n.Replaced = d.replaced.has(&n.Node)
 		n.Steady = d.watched.steady(&n.Node, now.Add(-settings.Duration(clusterconfig.TrimDelay)))
 		n.Flapping = d.watched.flapping(n.Num, now)
 		switch failingSince := disks[n.Num].failingSince; {
-		case n.State() == plan.Maintenance:
+		case n.State() == plan.Maintenance: // never written off
 		case !failingSince.IsZero():
-			n.WrittenOff = now.Sub(failingSince) >= settings.Duration(clusterconfig.RecodeAfter)
+			n.WrittenOff = now.Sub(failingSince) >= recodeAfter
 		case n.State() == plan.Down:
-			n.WrittenOff = ledLong && clock.Sub(n.LastHeartbeat) >= settings.Duration(clusterconfig.RecodeAfter)
+			n.WrittenOff = ledLongEnough && clusterTime.Sub(n.LastHeartbeat) >= recodeAfter
 		}
 	}
 	return nodes
@@ -47,7 +54,7 @@ func (d *Repair) watch() {
 	}
 }
 
-// viewOf is a frozen state as repair looks at it.
+// viewOf returns the planners' view of a frozen state. withShards is as for dataNodes.
 func (d *Repair) viewOf(state *fsm.State, withShards bool) repair.View {
 	view := repair.ViewOf(state)
 	view.Nodes = d.dataNodes(state, withShards)

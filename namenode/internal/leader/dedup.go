@@ -20,17 +20,16 @@ const (
 	// MaxDedupEntries bounds all scopes together: 5 TiB in chunks of the usual size. An entry takes at most
 	// 64 bytes, and its witness 24.
 	MaxDedupEntries = 1 << 22
-	// worthReturning is how many dropped entries justify a garbage collection.
-	worthReturning = 1 << 18
-	// returnDelay lets the request that has switched dedup off finish: it counts all chunks, which
-	// takes memory too.
-	returnDelay = 10 * time.Second
+	// freeMemoryEntries is how many entries must be dropped at once for their memory to be returned to the system.
+	freeMemoryEntries = 1 << 18
+	// freeMemoryDelay postpones that until the request that has switched dedup off has finished. That request counts
+	// all chunks, which takes memory too.
+	freeMemoryDelay = 10 * time.Second
 
-	buildTimeout = 2 * time.Second // then a lookup uses the incomplete index
-	// rebuildFactor is how many times as long as its last build took a scope waits for the next.
-	rebuildFactor = 20
-	maxDedupAge   = 10 * time.Minute // after which a miss has the scope searched for files that were moved in
-	maxDedupIdle  = time.Hour
+	buildTimeout  = 2 * time.Second  // then a lookup uses the incomplete index
+	rebuildFactor = 20               // a scope is not rebuilt for so many times the duration of its last build
+	maxDedupAge   = 10 * time.Minute // a miss in an older index has it rebuilt, to find files that were moved in
+	maxDedupIdle  = time.Hour        // an index without a lookup for so long is dropped
 )
 
 // dedupReader shows the replicated state.
@@ -56,14 +55,15 @@ type DedupIndex struct {
 	entries int // in all scopes
 }
 
+// dedupScope is the index of one scope.
 type dedupScope struct {
 	id          uint64
 	entries     map[uint64]DedupEntry // by the first bytes of the digest
-	built       chan struct{}         // closed when the walk is over
-	begun       time.Time
-	rested      time.Time // from when it may be built anew; zero during the walk
-	requestedAt time.Time // the last lookup
-	full        bool      // some digest found no room
+	built       chan struct{}         // closed when the build is over
+	begun       time.Time             // when the build was asked for
+	rebuildAt   time.Time             // the earliest time for a rebuild; zero until the build is over
+	requestedAt time.Time             // the last lookup
+	full        bool                  // some digest was left out, because the index was at its limit
 }
 
 // newDedupIndex returns an empty index for at most limit digests.
@@ -73,35 +73,42 @@ func newDedupIndex(state dedupReader, limit int) *DedupIndex {
 
 func keyOf(digest dfs.SHA256) uint64 { return binary.BigEndian.Uint64(digest[:]) }
 
-// Find returns an entry for the digest that check has passed. When check says NotFound the entry
-// is out of date, and the scope is searched again if that is cheap enough.
+// Find returns the entry for a digest in a scope, if there is one and check accepts it. If the scope's index seems
+// stale, Find has it rebuilt where that is cheap enough, and tries once more. It seems stale if check returns
+// dfs.NotFound, or if an old index lacks the digest.
 func (ix *DedupIndex) Find(ctx context.Context, scopeID uint64, digest dfs.SHA256, check func(DedupEntry) error) (DedupEntry, bool) {
-	s := ix.current(scopeID, nil)
-	for try := 0; s != nil; try++ {
+	var stale *dedupScope
+	for range 2 {
+		s := ix.current(scopeID, stale)
+		if s == nil {
+			break
+		}
 		entry, found := ix.lookUp(ctx, s, digest)
-		stale := !found && time.Since(s.begun) > maxDedupAge
+		seemsStale := !found && time.Since(s.begun) > maxDedupAge
 		if found {
 			err := check(entry)
 			if err == nil {
 				return entry, true
 			}
-			stale = dfs.CodeOf(err) == dfs.NotFound
+			seemsStale = dfs.CodeOf(err) == dfs.NotFound
 		}
-		if !stale || try > 0 {
+		if !seemsStale {
 			break
 		}
-		s = ix.current(scopeID, s)
+		stale = s
 	}
 	return DedupEntry{}, false
 }
 
-// current returns the index of a scope. It starts building a new one if there is none, or if the existing one is
-// stale and may be rebuilt by now. It returns nil while too many scopes wait to be built.
+// current returns the index of a scope. It starts building a new one if there is none, or if the existing one is the
+// index that the caller has found stale and may be rebuilt by now. It returns nil while too many builds wait.
 func (ix *DedupIndex) current(id uint64, stale *dedupScope) *dedupScope {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
 	now, s := time.Now(), ix.scopes[id]
-	if s == nil || s == stale && !s.rested.IsZero() && !now.Before(s.rested) {
+	mayRebuild := s != nil && !s.rebuildAt.IsZero() && !now.Before(s.rebuildAt)
+	replace := s == stale && mayRebuild
+	if s == nil || replace {
 		s = &dedupScope{id: id, entries: make(map[uint64]DedupEntry), built: make(chan struct{}), begun: now}
 		select {
 		case ix.builds <- s:
@@ -130,7 +137,7 @@ func (ix *DedupIndex) lookUp(ctx context.Context, s *dedupScope, digest dfs.SHA2
 	return entry, found
 }
 
-// Record takes in a file that has just been written.
+// Record adds the chunks of a file that has just been written to the index of its scope, if there is such an index.
 func (ix *DedupIndex) Record(path dfs.Path) {
 	ix.mu.Lock()
 	idle := len(ix.scopes) == 0
@@ -139,7 +146,7 @@ func (ix *DedupIndex) Record(path dfs.Path) {
 		return
 	}
 	var id uint64
-	var found []keyed
+	var found []keyedEntry
 	ix.state.Read(func(state *fsm.State) {
 		if file, scopeID, ok := state.WitnessAt(path); ok {
 			id, found = scopeID, entriesOf(state, file)
@@ -152,31 +159,36 @@ func (ix *DedupIndex) Record(path dfs.Path) {
 	}
 }
 
-type keyed struct {
+type keyedEntry struct {
 	key uint64
 	DedupEntry
 }
 
-func entriesOf(state *fsm.State, file fsm.Witness) (found []keyed) {
-	state.Digests(file, func(digest dfs.SHA256, at int64) { found = append(found, keyed{keyOf(digest), DedupEntry{at, &file}}) })
+// entriesOf returns an entry for each chunk of a file that has a digest.
+func entriesOf(state *fsm.State, file fsm.Witness) (found []keyedEntry) {
+	state.Digests(file, func(digest dfs.SHA256, position int64) {
+		found = append(found, keyedEntry{keyOf(digest), DedupEntry{position, &file}})
+	})
 	return found
 }
 
-// add is called with mu held. The later witness wins, since old files are deleted first.
-func (ix *DedupIndex) add(s *dedupScope, found []keyed) {
+// add puts entries into a scope, as far as the limit allows. A new entry replaces the old one for its digest, since
+// old files tend to be deleted first. The caller holds mu.
+func (ix *DedupIndex) add(s *dedupScope, found []keyedEntry) {
 	for _, f := range found {
 		_, known := s.entries[f.key]
 		if !known && ix.entries >= ix.limit {
 			s.full = true
 			continue
 		}
-		if s.entries[f.key] = f.DedupEntry; !known {
+		s.entries[f.key] = f.DedupEntry
+		if !known {
 			ix.entries++
 		}
 	}
 }
 
-// drop is called with mu held.
+// drop removes the index of a scope. The caller holds mu.
 func (ix *DedupIndex) drop(id uint64) {
 	if s := ix.scopes[id]; s != nil {
 		ix.entries -= len(s.entries)
@@ -184,7 +196,7 @@ func (ix *DedupIndex) drop(id uint64) {
 	}
 }
 
-// Size returns how many digests are indexed, and whether some found no room.
+// Size returns how many digests are indexed, and whether some were left out because the index was at its limit.
 func (ix *DedupIndex) Size() (entries int, full bool) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
@@ -194,7 +206,7 @@ func (ix *DedupIndex) Size() (entries int, full bool) {
 	return ix.entries, full
 }
 
-func (ix *DedupIndex) inUse() (ids []uint64) {
+func (ix *DedupIndex) scopeIDs() (ids []uint64) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
 	for id := range ix.scopes {
@@ -207,7 +219,7 @@ func (ix *DedupIndex) inUse() (ids []uint64) {
 func (ix *DedupIndex) Run(ctx context.Context) error {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
-	var giveBack <-chan time.Time // fires when freed memory is to return to the system
+	var freeMemory <-chan time.Time // fires when freed memory is to return to the system
 	for {
 		select {
 		case <-ctx.Done():
@@ -215,10 +227,10 @@ func (ix *DedupIndex) Run(ctx context.Context) error {
 		case s := <-ix.builds:
 			ix.build(ctx, s)
 		case <-ticker.C:
-			if ix.dropUnused() >= worthReturning {
-				giveBack = time.After(returnDelay)
+			if ix.dropUnused() >= freeMemoryEntries {
+				freeMemory = time.After(freeMemoryDelay)
 			}
-		case <-giveBack:
+		case <-freeMemory:
 			debug.FreeOSMemory() // an idle process would keep it for minutes
 		}
 	}
@@ -240,17 +252,19 @@ func (ix *DedupIndex) build(ctx context.Context, s *dedupScope) {
 	})
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	s.rested = time.Now().Add(rebuildFactor * time.Since(began))
+	s.rebuildAt = time.Now().Add(rebuildFactor * time.Since(began))
 }
 
 // dropUnused drops the scopes that are idle, or whose directory is no scope any more. It returns how many entries
 // they had.
 func (ix *DedupIndex) dropUnused() (dropped int) {
-	for _, id := range ix.inUse() {
+	for _, id := range ix.scopeIDs() {
 		var scopeID uint64
 		ix.state.Read(func(state *fsm.State) { scopeID, _ = state.ScopeIn(id) })
 		ix.mu.Lock()
-		if s := ix.scopes[id]; s != nil && (scopeID != id || time.Since(s.requestedAt) > maxDedupIdle) {
+		s := ix.scopes[id]
+		stillScope := scopeID == id
+		if s != nil && (!stillScope || time.Since(s.requestedAt) > maxDedupIdle) {
 			dropped += len(s.entries)
 			ix.drop(id)
 		}

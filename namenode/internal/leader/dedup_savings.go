@@ -17,7 +17,7 @@ type DedupTally struct {
 	until time.Time
 }
 
-// Savings counts anew, unless that would take too much of the leader's time.
+// Savings returns what compression and dedup save. It reuses a recent count; see tallyFactor.
 func (t *DedupTally) Savings(state dedupReader) fsm.Savings {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -12,7 +12,7 @@ func TestTheIndexIsBoundedAndGivesItsMemoryBack(t *testing.T) {
 	s := ix.current(1, nil)
 	ix.build(t.Context(), <-ix.builds)
 	for i := range byte(5) {
-		ix.add(s, []keyed{{keyOf(dfs.SHA256{i}), DedupEntry{Position: int64(i)}}})
+		ix.add(s, []keyedEntry{{keyOf(dfs.SHA256{i}), DedupEntry{Position: int64(i)}}})
 	}
 	if entries, full := ix.Size(); entries != 3 || !full {
 		t.Fatalf("%d entries, full: %t", entries, full)

@@ -15,19 +15,24 @@ const (
 	// revokeAfter is how long a recalled holder may go without a renewal. A holder relies on its delegation for two
 	// seconds after sending a renewal; the third second allows for clocks that run at different rates.
 	revokeAfter = 3 * time.Second
-	// returnWithin is how long the holder of a write delegation that still asks may go without storing any of its queue.
+	// returnWithin is how long the recalled holder of a write delegation may go without storing any of its queued
+	// writes, even if it keeps renewing.
 	returnWithin = 10 * time.Second
-	// longestReturn bounds a recall, or a holder could keep others out by storing something now and then.
+	// longestReturn bounds a whole recall. Otherwise a holder could keep others out by storing a write now and then.
 	longestReturn = 5 * time.Minute
-	// abandonedAfter ends the delegation of an unresponsive holder that is in nobody's way.
+	// abandonedAfter is how long a holder may be silent before its delegation is recalled, even if nobody needs it.
 	abandonedAfter = time.Hour
-	// coolDown is how long neither a subtree nor one above it is delegated after the recall of a write delegation.
-	// After the recall of a read delegation, the pause is coolDownFactor times as long as the recall took, from
+
+	// After a recall, neither the subtree nor a directory above it is delegated for a while. For a write delegation
+	// that pause is coolDown. For a read delegation it is coolDownFactor times as long as the recall took, from
 	// shortestCoolDown to coolDown. So a writer spends at most about a fiftieth of its time on recalls.
-	coolDown, shortestCoolDown, coolDownFactor = time.Minute, time.Second, 50
-	// recallLead is the time that a request has for its next try, before new delegations can be in its way.
+	coolDown         = time.Minute
+	shortestCoolDown = time.Second
+	coolDownFactor   = 50
+
+	// recallLead is how long nothing is delegated after a request has waited for a recall, so that its retry is first.
 	recallLead = 250 * time.Millisecond
-	// maxRecalling is how many requests may wait, so that holders find a concurrency slot.
+	// maxRecalling is how many requests may wait for recalls. It leaves concurrency slots for the holders' requests.
 	maxRecalling = 512
 
 	delegationInterval = 100 * time.Millisecond
@@ -47,11 +52,12 @@ type Delegations struct {
 	lastWait time.Time              // when the last of those ended
 }
 
+// holder is what the leader knows of the mount that holds one delegation.
 type holder struct {
 	heard    time.Time     // its last sign of life
-	stored   time.Time     // when it has last stored a part of its queue
-	recalled time.Time     // zero until it is
-	notice   chan struct{} // closed then
+	stored   time.Time     // when it last stored some of its queued writes
+	recalled time.Time     // when the recall began; zero if there is none
+	notice   chan struct{} // closed when the recall begins
 }
 
 func newDelegations(g *group) *Delegations {
@@ -88,8 +94,8 @@ func (d *Delegations) Admit(dir dfs.Path) error {
 	return nil
 }
 
-// Renew records a sign of life, and returns a channel that a recall closes. The caller must check that the channel
-// is open, and after that, that the state still has the delegation. Only then may the holder rely on it.
+// Renew records a sign of life, and returns a channel that a recall closes. The holder may rely on its delegation only
+// if the caller then finds, in this order, that the channel is open and that the state still has the delegation.
 func (d *Delegations) Renew(token uint64) (recalled <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -111,7 +117,12 @@ func (d *Delegations) Progress(token uint64) {
 // Recall asks for delegations back, and waits until they have ended.
 func (d *Delegations) Recall(ctx context.Context, tokens []uint64) error {
 	wanted := func(delegation fsm.Delegation) bool { return slices.Contains(tokens, delegation.Token) }
-	recalled := slices.DeleteFunc(slices.Clone(d.all()), func(delegation fsm.Delegation) bool { return !wanted(delegation) })
+	var recalled []fsm.Delegation
+	for _, delegation := range d.all() {
+		if wanted(delegation) {
+			recalled = append(recalled, delegation)
+		}
+	}
 	began := d.running.Now()
 	if err := d.beginRecall(recalled); err != nil {
 		return err
@@ -130,6 +141,8 @@ func (d *Delegations) Recall(ctx context.Context, tokens []uint64) error {
 	return nil
 }
 
+// beginRecall notifies the holders, and counts the request as waiting. If too many requests wait, it returns
+// dfs.OverLimit, but the holders are still notified.
 func (d *Delegations) beginRecall(recalled []fsm.Delegation) error {
 	now := d.running.Now()
 	d.mu.Lock()
@@ -144,6 +157,7 @@ func (d *Delegations) beginRecall(recalled []fsm.Delegation) error {
 	return nil
 }
 
+// endRecall ends the wait of a request, and starts the cool-down of the recalled subtrees.
 func (d *Delegations) endRecall(recalled []fsm.Delegation, began time.Time) {
 	now := d.running.Now()
 	d.mu.Lock()
@@ -174,7 +188,7 @@ func (h *holder) overdue(now time.Time, write bool) bool {
 		return false
 	}
 	unresponsive := now.Sub(h.heard) > revokeAfter
-	if !write { // it has no queue to store, and nothing was renewed after the recall
+	if !write { // a reader has no writes to store, and its renewals after the recall have not extended the delegation
 		return unresponsive || now.Sub(h.recalled) > revokeAfter
 	}
 	stuck := now.Sub(h.recalled) > returnWithin && now.Sub(h.stored) > returnWithin
@@ -183,7 +197,8 @@ func (h *holder) overdue(now time.Time, write bool) bool {
 
 // round revokes the delegations whose holders have not returned them in time.
 func (d *Delegations) round() {
-	if d.anyRecalled() && d.ReadIndex(d.ctx) != nil { // renewals wait for the same
+	// Without a quorum the holders cannot renew, so they must not be revoked for their silence.
+	if d.anyRecalled() && d.ReadIndex(d.ctx) != nil {
 		return
 	}
 	for _, delegation := range d.overdue(d.running.Now()) {
@@ -211,7 +226,8 @@ func (d *Delegations) overdue(now time.Time) (over []fsm.Delegation) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	kept := make(map[uint64]*holder)
-	for _, delegation := range d.all() { // under mu, or a renewal of one that is newer could be forgotten
+	// Read the state under mu. Otherwise a delegation could be granted and renewed in between, and its holder dropped.
+	for _, delegation := range d.all() {
 		h := d.holderOf(delegation.Token)
 		kept[delegation.Token] = h
 		if now.Sub(h.heard) > abandonedAfter {

@@ -14,6 +14,7 @@ func (c *Current) DescribeNodes() protocol.NodesReply {
 		response.Nodes = append(response.Nodes, NodeInfo(&node))
 	}
 	if l := c.Leading(); l != nil {
+		// DataNodes may share a file system. FreeShares divides its free space among them, by their disks' vitals.
 		described := make([]health.DataNode, len(response.Nodes))
 		for i := range response.Nodes {
 			n := &response.Nodes[i]
@@ -43,7 +44,7 @@ func (c *Current) DescribeMembers() ([]protocol.Member, error) {
 	for i := range members {
 		m := &members[i]
 		switch l := c.Leading(); {
-		case l == nil:
+		case l == nil: // a follower knows no more
 		case m.ID == c.self.ID:
 			m.Incarnation, m.Version = c.self.Incarnation.Count, dfs.Version
 		default:

@@ -18,19 +18,20 @@ type Disks struct {
 	nodes map[fsm.NodeNum]diskReport
 }
 
+// diskReport is what the last heartbeat of one DataNode has said about its disks.
 type diskReport struct {
-	working      int       // disks
+	working      int       // how many disks work
 	reserve      int64     // see protocol.HeartbeatRequest.Reserve
 	emptiest     int64     // see plan.Node.EmptiestDisk
-	failingSince time.Time // zero while a disk works, however full it is
+	failingSince time.Time // since when no disk works; zero while one does, however full it is
 	away         bool      // see IsAway
 	pairs        pairReport
 
-	// These are the bytes on failing disks by this heartbeat, and by the one before.
+	// These are the bytes on failing disks according to this heartbeat, and to the one before.
 	onFailing, onFailingBefore int64
 }
 
-// diskFailures are the reasons for being unwritable that deleting files does not end. A "silent" disk hangs.
+// diskFailures are the reasons for being unwritable that mean a fault, not a lack of space. A "silent" disk hangs.
 var diskFailures = []string{"broken", "silent", "read_only"}
 
 // Record takes in a heartbeat.
@@ -55,7 +56,7 @@ func (d *Disks) Record(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, no
 	d.set(num, report)
 }
 
-// RecordStart takes in the heartbeat of a DataNode that is starting. Its disks are away until it has read them.
+// RecordStart takes in the heartbeat of a DataNode that is starting. Until it has read its disks, IsAway is true.
 func (d *Disks) RecordStart(num fsm.NodeNum) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -132,8 +133,13 @@ func (d *Disks) mark(nodes []plan.Node) {
 	for i := range nodes {
 		n := &nodes[i]
 		report, heard := d.nodes[n.Num]
-		n.Heard, n.Disks, n.EmptiestDisk, n.Reserve = heard, report.working, report.emptiest, report.reserve
-		n.Failing = n.Failing || !report.failingSince.IsZero()
+		n.Heard = heard
+		n.Disks = report.working
+		n.EmptiestDisk = report.emptiest
+		n.Reserve = report.reserve
+		if !report.failingSince.IsZero() {
+			n.Failing = true
+		}
 	}
 }
 

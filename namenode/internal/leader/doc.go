@@ -12,6 +12,8 @@
 // Each task is a type with a file of its own. What it remembers has one owner and one lock. To add a
 // task: a type that embeds *group, a method for one round, and a line each in PrepareTasks and RunTasks.
 // Tasks leave decisions to package plan, and reach Raft and the network only through interfaces.
+// A task that scans the state limits its own cost: with a constant such as surveyShare = 10, it waits for about
+// 10 times as long as a scan took before it scans again.
 //
 // Start with leader.go, current.go and group.go. config.go has the rates and defaults.
 //
@@ -20,6 +22,7 @@
 //   - The state is the replicated state machine. A frozen state is an immutable copy of it.
 //   - The cluster's time dates log entries (clock.go). Running time stands still while the leader is stalled, and
 //     measures the timeouts of other daemons and clients, so that they are not blamed for the leader's pauses.
+//   - A DataNode's row is its entry in the state's node table.
 //   - A survey is a scan of all chunks for missing or surplus replicas. A trim deletes a surplus replica.
 //   - A DataNode is healed if it is down and all its chunks have their replicas elsewhere.
 //   - A pool is a range of chunk IDs that one log entry reserves. The stock is the IDs not yet handed out.

@@ -34,7 +34,7 @@ type Downloader struct {
 type Downloads struct {
 	seed      maphash.Seed
 	created   time.Time
-	inherited dfs.ChunkID // the chunks below this ID are older than this leader
+	inherited dfs.ChunkID // the chunks below this ID are older than this leader; see newDownloads
 
 	mu                sync.Mutex // guards the rest
 	period            int64      // the number of the current one, from 0 on
@@ -44,8 +44,8 @@ type Downloads struct {
 // located is the chunks that were located in one period, as a bitmap for each block of 64 IDs. The
 // IDs of a file mostly follow each other.
 type located struct {
-	chunks  map[dfs.ChunkID]uint64
-	readers map[readerBlock]uint64
+	chunks  map[dfs.ChunkID]uint64 // by block: the chunks that were located for anybody
+	readers map[readerBlock]uint64 // the same for each reader, of large files only
 }
 
 type readerBlock struct {
@@ -75,7 +75,7 @@ func (t *Downloads) advance() {
 	}
 }
 
-// Record takes in that the chunks of a file, or of a part of it, were located for a key.
+// Record notes that the chunks of a file, or of a part of it, were located for the reader with this access key.
 func (t *Downloads) Record(key dfs.KeyID, file *fsm.File) {
 	if file.Size <= readAtOnce { // its download is over at once
 		return

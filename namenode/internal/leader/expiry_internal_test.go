@@ -67,7 +67,7 @@ func TestAShorterExpirySparesAnItemThatIsDatedAhead(t *testing.T) {
 		shortened := clusterconfig.Table(nil).Set(clusterconfig.TrashExpiry, "1s", false)
 		for _, table := range []clusterconfig.Table{shortened.Spare(clusterconfig.TrashExpiry, nil, time.Now()), shortened} {
 			task.self.SetSettings(clusterconfig.ValuesOn("nn1", new(health.LocalSettings), table.ResolveAll()))
-			spared := sparedTrash(task.settings())
+			spared := trashGraceOf(task.settings())
 			time.Sleep(time.Minute)
 			g.apply(&fsm.Purge{}) // brings the time
 			task.round()

@@ -12,7 +12,8 @@ import (
 )
 
 // Fits returns how many bytes of files can still be written under a storage policy, and the
-// redundancy that they get on these DataNodes. Garbage and undo give way to an upload, and count as free.
+// redundancy that they get on these DataNodes. Garbage and undo snapshots count as free space,
+// because they are deleted when an upload needs the space.
 func (d *Leader) Fits(nodes []capacity.Node, policy dfs.StoragePolicy) (int64, dfs.Redundancy) {
 	nodes = slices.Clone(nodes)
 	garbage := d.Undo.freeable()
@@ -28,7 +29,8 @@ func (d *Leader) Fits(nodes []capacity.Node, policy dfs.StoragePolicy) (int64, d
 		}
 	})
 	wanted := policy.Redundancy()
-	if policy.EncodeAfter() > 0 && !policy.EncodesEarly() { // new files stay replicas, however full the disks are
+	// Such a policy leaves new files as replicas, however full the disks are. One data shard stands for replication.
+	if policy.EncodeAfter() > 0 && !policy.EncodesEarly() {
 		wanted.Data = 1
 	}
 	perRack := capacity.NoLimit

@@ -18,8 +18,8 @@ import (
 
 const flightRefresh = time.Second
 
-// codingWait is about how long after the encoding of a stripe its excess replicas are reported gone.
-// It also bounds for how long uploads that find no space are told to wait for that.
+// codingWait is about how long it takes, after a stripe is encoded, until the replicas that it replaces are reported
+// as deleted. It also bounds how long uploads that find no space are told to wait for that space.
 const codingWait = 10 * time.Second
 
 // Flights places new chunks on DataNodes. For that it tracks the writes in flight: chunks that clients have been
@@ -33,18 +33,20 @@ type Flights struct {
 	disks   *Disks
 
 	placedSinceRefresh atomic.Bool
-	afterCoding        atomic.Int64 // bytes that all DataNodes still hold once all is coded, at least; 0 if unknown
+	// afterCoding is the least that all DataNodes together will hold once erasure coding has finished, in bytes.
+	// It is 0 if that is unknown.
+	afterCoding atomic.Int64
 
 	mu       sync.Mutex
 	inFlight map[fsm.NodeNum]flight // guarded by mu, as are all below
 	shards   map[fsm.NodeNum]int64  // bytes that the work on stripes will add
 	codedAt  time.Time              // when a stripe was last being encoded
-	fullAt   time.Time              // of the first rejection for lack of space since a chunk was placed
+	fullAt   time.Time              // when an upload was first told to wait for coding; zero after a placement
 	random   *rand.Rand
 }
 
 func newFlights(g *group, u *uploads, stock *Stock) *Flights {
-	return &Flights{group: g, uploads: u, stock: stock, disks: new(Disks), inFlight: make(map[fsm.NodeNum]flight), random: newDice()}
+	return &Flights{group: g, uploads: u, stock: stock, disks: new(Disks), inFlight: make(map[fsm.NodeNum]flight), random: newRandom()}
 }
 
 func (f *Flights) forget(num fsm.NodeNum) {
@@ -63,7 +65,7 @@ func (f *Flights) forget(num fsm.NodeNum) {
 func (f *Flights) Place(request plan.PlaceRequest, moving bool) ([][]fsm.NodeNum, error) {
 	targets, err := f.place(request, moving)
 	if dfs.CodeOf(err) == dfs.NoSpace && f.placedSinceRefresh.Load() {
-		f.refresh() // what has arrived counts twice until then
+		f.refresh() // until a refresh, a chunk that has arrived counts both as stored and as in flight
 		targets, err = f.place(request, moving)
 	}
 	// Nothing is freed for a request that has excluded some DataNodes.
@@ -74,29 +76,28 @@ func (f *Flights) Place(request plan.PlaceRequest, moving bool) ([][]fsm.NodeNum
 		return nil, f.unlessCoding(err)
 	}
 	garbage := f.held.counted()
-	if !f.fitsWithout(garbage.freeable, nil, request) { // deleting all garbage is not enough: try the undo snapshots
-		if request.FileSize > 0 && f.fitsWithout(f.undo.freeable(), nil, request) { // undo too gives way only when the upload gets that far
-			request.FileSize = 0
-			return f.Place(request, moving)
-		}
-		if f.undo.makeRoom(func(freed map[fsm.NodeNum]int64) bool { return f.fitsWithout(freed, nil, request) }) {
-			return nil, beingFreed()
-		}
-		if bytes := f.undo.sizes.Counted().Total; bytes > 0 {
-			err = dfs.Errorf(dfs.NoSpace, "%w; snapshots hold %s, which 'dfs snapshot ls --all' lists", err, health.Size(bytes))
-		}
-		return nil, f.unlessCoding(err)
-	}
-	if request.FileSize > 0 { // the garbage gives way when the upload gets that far
+	garbageSuffices := f.fitsWithout(garbage.freeable, request)
+	// If freeing would make room for the whole file, that can wait until the upload gets that far. So try again with
+	// these chunks alone.
+	if request.FileSize > 0 && (garbageSuffices || f.fitsWithout(f.undo.freeable(), request)) {
 		request.FileSize = 0
 		return f.Place(request, moving)
 	}
-	// The garbage suffices. Release what is held back only if the rest does not.
-	if total(garbage.held) > 0 && !f.fitsWithout(garbage.freeable, garbage.held, request) {
-		bytes := f.held.Release()
-		f.logger.Warn("garbage that was held back is released, because an upload needs the space", "bytes", bytes)
+	if garbageSuffices {
+		// Release the garbage that is held back only if the other garbage is not enough.
+		if total(garbage.held) > 0 && !f.fitsIfKept(garbage.freeable, garbage.held, request) {
+			bytes := f.held.Release()
+			f.logger.Warn("garbage that was held back is released, because an upload needs the space", "bytes", bytes)
+		}
+		return nil, beingFreed()
 	}
-	return nil, beingFreed()
+	if f.undo.makeRoom(func(freed map[fsm.NodeNum]int64) bool { return f.fitsWithout(freed, request) }) {
+		return nil, beingFreed()
+	}
+	if bytes := f.undo.sizes.Counted().Total; bytes > 0 {
+		err = dfs.Errorf(dfs.NoSpace, "%w; snapshots hold %s, which 'dfs snapshot ls --all' lists", err, health.Size(bytes))
+	}
+	return nil, f.unlessCoding(err)
 }
 
 func beingFreed() error {
@@ -117,14 +118,20 @@ func (f *Flights) Full(replication int) bool {
 	if dfs.CodeOf(err) != dfs.NoSpace || coding {
 		return false
 	}
-	return f.held == nil || !f.undo.mayYield() && !f.fitsWithout(f.held.counted().freeable, nil, request)
+	if f.held == nil { // nothing can be freed
+		return true
+	}
+	mayFreeEnough := f.undo.mayFreeSpace() || f.fitsWithout(f.held.counted().freeable, request)
+	return !mayFreeEnough
 }
 
-// unlessCoding turns a rejection for lack of space into one that clients retry, if coding is about to free some.
+// unlessCoding returns the rejection noSpace, unless erasure coding is about to free space. It then returns
+// dfs.OverLimit, which clients retry, but for no longer than codingWait.
 func (f *Flights) unlessCoding(noSpace error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if time.Since(f.codedAt) >= codingWait || errors.Is(noSpace, plan.ErrFileTooLarge) { // that has counted the coding
+	// ErrFileTooLarge already allows for the space that coding will free.
+	if time.Since(f.codedAt) >= codingWait || errors.Is(noSpace, plan.ErrFileTooLarge) {
 		return noSpace
 	}
 	if f.fullAt.IsZero() {
@@ -136,17 +143,23 @@ func (f *Flights) unlessCoding(noSpace error) error {
 	return dfs.Errorf(dfs.OverLimit, "erasure coding is freeing space for this upload; try again in a moment")
 }
 
-// fitsWithout tells whether a request would fit after deleting garbage, except for the part kept. Both are bytes by
-// DataNode. It returns false if nothing would be freed.
-func (f *Flights) fitsWithout(garbage, kept map[fsm.NodeNum]int64, request plan.PlaceRequest) bool {
+// fitsWithout tells whether a request would fit after deleting garbage, given in bytes by DataNode. It returns false
+// if nothing would be freed.
+func (f *Flights) fitsWithout(garbage map[fsm.NodeNum]int64, request plan.PlaceRequest) bool {
+	return f.fitsIfKept(garbage, nil, request)
+}
+
+// fitsIfKept is like fitsWithout, but assumes that a part of the garbage, kept, is not deleted.
+func (f *Flights) fitsIfKept(garbage, kept map[fsm.NodeNum]int64, request plan.PlaceRequest) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	nodes, gained := f.view(f.shards), int64(0)
+	nodes := f.view(f.shards)
+	var gained int64
 	for i := range nodes {
 		num := nodes[i].Num
 		bytes := garbage[num] - kept[num]
 		nodes[i].Usable += bytes
-		if nodes[i].EmptiestDisk > 0 {
+		if nodes[i].EmptiestDisk > 0 { // 0 means that it has a single disk
 			nodes[i].EmptiestDisk += bytes
 		}
 		gained += bytes
@@ -159,21 +172,21 @@ func (f *Flights) fitsWithout(garbage, kept map[fsm.NodeNum]int64, request plan.
 func (f *Flights) place(request plan.PlaceRequest, moving bool) ([][]fsm.NodeNum, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	plan, err := plan.Place(f.view(f.shards), request, f.random)
+	placed, err := plan.Place(f.view(f.shards), request, f.random)
 	if err != nil {
 		return nil, err
 	}
 	f.fullAt = time.Time{}
 	f.placedSinceRefresh.Store(true)
-	for _, nums := range plan[:min(len(plan), idleWindow)] {
+	for _, nums := range placed[:min(len(placed), idleWindow)] {
 		for _, num := range nums {
 			f.inFlight[num] = f.inFlight[num].with(moving, request.ChunkSize)
 		}
 	}
-	return plan, nil
+	return placed, nil
 }
 
-// placeable is the DataNodes as placement sees them.
+// placeable returns the DataNodes with their usable and reserved space, as placement sees them.
 func (f *Flights) placeable() []plan.Node {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -201,30 +214,35 @@ func (f *Flights) setShards(incoming map[fsm.NodeNum]int64, coding bool) {
 	}
 }
 
-// view is placeable for those who hold mu.
+// view calls measure with the current state. The caller holds mu.
 func (f *Flights) view(shards map[fsm.NodeNum]int64) (nodes []plan.Node) {
 	f.Read(func(s *fsm.State) { nodes = f.measure(s, shards) })
 	return nodes
 }
 
-// measure returns the DataNodes with their disks and their space. The caller holds mu.
+// measure returns the DataNodes with their disks and their space. shards has the bytes of the shards on their way to
+// each DataNode, and is nil to leave those out. The caller holds mu.
 func (f *Flights) measure(s *fsm.State, shards map[fsm.NodeNum]int64) []plan.Node {
 	nodes, pending := plan.NodesOf(s), f.queue.Pending()
 	f.disks.mark(nodes)
 	freed := f.shareFreedByCoding(nodes)
 	for i := range nodes {
 		n := &nodes[i]
-		n.Writable = n.Writable && n.URL != ""
+		if n.URL == "" {
+			n.Writable = false
+		}
 		n.Usable = freeNow(s, &n.Node)
-		n.InFlight = f.inFlight[n.Num].with(true, shards[n.Num]).kept(n.Usable, stillToCopy(pending, &n.Node, s.Chunk))
+		incoming := f.inFlight[n.Num]
+		incoming.moving += shards[n.Num]
+		n.InFlight = incoming.reserved(n.Usable, stillToCopy(pending, &n.Node, s.Chunk))
 		n.FreedByCoding = int64(freed * float64(n.Used))
 	}
 	return nodes
 }
 
-// shareFreedByCoding returns how much of what the DataNodes hold may go when all is coded that is to be.
+// shareFreedByCoding returns the largest fraction of the DataNodes' used space that erasure coding may still free.
 func (f *Flights) shareFreedByCoding(nodes []plan.Node) float64 {
-	used := 1.0 // not 0, which it divides by
+	used := 1.0 // avoids a division by zero
 	for i := range nodes {
 		used += float64(nodes[i].Used)
 	}
@@ -246,10 +264,10 @@ func freeNow(s *fsm.State, node *fsm.Node) int64 {
 // uploads that have stored none yet.
 type flight struct{ moving, idle int64 }
 
-// kept returns how much of a DataNode's free space is reserved. The leader's own copies (copying) are reserved in
+// reserved returns how much of a DataNode's free space is reserved. The leader's own copies (copying) are reserved in
 // full. Of the space that they leave, idle uploads get at most a quarter, and all uploads together at most three
 // quarters, so that merely beginning uploads cannot keep other clients out.
-func (f flight) kept(free, copying int64) int64 {
+func (f flight) reserved(free, copying int64) int64 {
 	free = max(0, free-copying)
 	return copying + min(f.moving+min(f.idle, free/4), free/4*3)
 }
@@ -259,16 +277,18 @@ func (f *Flights) refresh() {
 	f.placedSinceRefresh.Store(false)
 	now, running := time.Now(), f.running.Now()
 	inFlight := make(map[fsm.NodeNum]flight)
-	// Uploads may be many, and Apply must not wait.
-	s := f.Freeze()
-	moving := false
-	s.InFlight(func(u fsm.Open) int {
+	s := f.Freeze() // uploads may be many, and Apply must not wait
+	// For each upload, InFlight calls window first, and then add for each of its replicas in flight.
+	var moving bool // of the current upload
+	window := func(u fsm.Open) int {
 		moving = u.Stored > 0
 		return f.uploads.window(u, running)
-	}, func(target fsm.NodeNum, chunkSize int64) { inFlight[target] = inFlight[target].with(moving, chunkSize) })
-	f.stock.inFlight(s, func(target fsm.NodeNum, size int64, at time.Time) {
-		if now.Sub(at) < movingAge {
-			inFlight[target] = inFlight[target].with(false, size)
+	}
+	add := func(target fsm.NodeNum, chunkSize int64) { inFlight[target] = inFlight[target].with(moving, chunkSize) }
+	s.InFlight(window, add)
+	f.stock.inFlight(s, func(target fsm.NodeNum, size int64, handedOut time.Time) {
+		if now.Sub(handedOut) < movingAge {
+			inFlight[target] = inFlight[target].with(false, size) // a small file counts as an idle upload
 		}
 	})
 	f.mu.Lock()
@@ -276,6 +296,7 @@ func (f *Flights) refresh() {
 	f.inFlight = inFlight
 }
 
+// with returns f with size added to its moving or its idle bytes.
 func (f flight) with(moving bool, size int64) flight {
 	if moving {
 		f.moving += size

@@ -49,8 +49,8 @@ func (v *Services) Forget(ctx context.Context, id dfs.NodeID, lose *int64, reque
 	return nil
 }
 
-// lostWith returns how many chunks have no live replica but on this DataNode, or an error that says why it must not
-// be forgotten.
+// lostWith returns how many chunks would be lost with a DataNode, having no live replica elsewhere. It returns an
+// error if the DataNode is not down, or if lose (see Forget) is not that number.
 func (v *Services) lostWith(ctx context.Context, node *fsm.Node, lose *int64) (int64, error) {
 	if node.Liveness != fsm.Down {
 		// Refuse only after confirming the leadership: this state may be stale.
@@ -82,32 +82,33 @@ func (v *Services) lostWith(ctx context.Context, node *fsm.Node, lose *int64) (i
 // forgetNodes returns the task that forgets DataNodes automatically: those that were drained and switched off, and
 // those that are healed (see doc.go) and have been down for long.
 func (v *Services) forgetNodes() func() {
-	type absence struct {
-		heartbeat time.Time // the last
-		since     time.Time // in this leader's running time
+	type outage struct {
+		heartbeat time.Time // the DataNode's last; a newer one starts a new outage
+		since     time.Time // when this leader first saw it down, in running time
 	}
-	absences := make(map[dfs.NodeID]absence)
+	outages := make(map[dfs.NodeID]outage) // as of the previous round
 	return func() {
-		now, clock := v.running.Now(), v.clock()
-		down := make(map[dfs.NodeID]absence)
+		now, clusterTime := v.running.Now(), v.clock()
+		down := make(map[dfs.NodeID]outage)
 		for _, node := range v.healed.knownNodes() {
 			if node.Liveness != fsm.Down {
 				continue
 			}
-			a := absences[node.ID]
-			if a.since.IsZero() || !a.heartbeat.Equal(node.LastHeartbeat) {
-				a = absence{node.LastHeartbeat, now}
+			o := outages[node.ID]
+			if o.since.IsZero() || !o.heartbeat.Equal(node.LastHeartbeat) {
+				o = outage{heartbeat: node.LastHeartbeat, since: now}
 			}
-			down[node.ID] = a
-			if !v.mayForget(&node, now.Sub(a.since), clock.Sub(node.LastHeartbeat)) {
+			down[node.ID] = o
+			if !v.mayForget(&node, now.Sub(o.since), clusterTime.Sub(node.LastHeartbeat)) {
 				continue
 			}
-			if err := v.Forget(v.ctx, node.ID, nil, fsm.RequestInfo{}); err != nil && v.ctx.Err() == nil {
+			err := v.Forget(v.ctx, node.ID, nil, fsm.RequestInfo{}) // nil: no chunk may be lost
+			if err != nil && v.ctx.Err() == nil {
 				v.logger.Warn("a DataNode cannot be forgotten and will be tried again", "id", node.ID, "error", err)
 				delete(down, node.ID) // its wait begins anew
 			}
 		}
-		absences = down
+		outages = down
 	}
 }
 
@@ -120,7 +121,13 @@ func (v *Services) mayForget(node *fsm.Node, seen, unresponsiveFor time.Duration
 	if node.Service == fsm.Drained {
 		return seen >= v.config.ForgetDrained
 	}
-	after, report := v.settings().Duration(clusterconfig.ForgetAfter), v.repair.Surveyed()
-	_, timely := v.timeOfExpiry()
-	return timely && v.self.SettingsComplete() && after != 0 && node.Healed && unresponsiveFor > after && seen >= min(after, forgetSeen) && report != nil && !report.Needed[node.Num]
+	forgetAfter := v.settings().Duration(clusterconfig.ForgetAfter)
+	report := v.repair.Surveyed()
+	_, timeTrusted := v.timeOfExpiry()
+	if !timeTrusted || !v.self.SettingsComplete() || forgetAfter == 0 {
+		return false
+	}
+	longGone := unresponsiveFor > forgetAfter && seen >= min(forgetAfter, forgetSeen)
+	unneeded := node.Healed && report != nil && !report.Needed[node.Num]
+	return longGone && unneeded
 }

@@ -48,7 +48,7 @@ func TestMayForget(t *testing.T) {
 // A DataNode that came back is not healed any more, whatever the leader remembers.
 func TestHealedUntilItReports(t *testing.T) {
 	last := time.Unix(1000, 0)
-	h := &healed{since: map[fsm.NodeNum]time.Time{1: last, 2: last, 3: last}}
+	h := &healed{heartbeats: map[fsm.NodeNum]time.Time{1: last, 2: last, 3: last}}
 	nodes := []fsm.Node{
 		{Num: 1, Liveness: fsm.Down, LastHeartbeat: last},
 		{Num: 2, Liveness: fsm.Up, LastHeartbeat: last},

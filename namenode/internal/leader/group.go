@@ -35,23 +35,23 @@ type Proposer interface {
 
 // Members are the NameNodes of the Raft group: a *member.Self.
 type Members interface {
-	// AskMembers asks each what it supports.
+	// AskMembers asks each member which feature levels it supports.
 	AskMembers(ctx context.Context) []protocol.UpgradeMember
-	// Steady calls do while nobody can join.
+	// Steady calls do, and lets no NameNode join until do has returned.
 	Steady(ctx context.Context, do func() error) error
-	// Founding tells whether the group is so new that there is no way back from it:
-	// nobody has to wait before it is at the highest level.
+	// Founding tells whether the group has just been founded. There is no earlier version to go back to then, so the
+	// feature level rises without a wait.
 	Founding() bool
-	// Progress is how far each has made the log durable, as far as it is known.
+	// Progress returns how much of the log each member is known to have made durable.
 	Progress() []fsm.MemberProgress
-	// TakeSeat has the state know which process leads, and where it is.
+	// TakeSeat records the leader's own process and address in the state.
 	TakeSeat(ctx context.Context) error
 }
 
 // DataNodeClient sends the leader's own requests to DataNodes. Each method adds the chunk access tokens,
 // and ends by itself in bounded time.
 type DataNodeClient interface {
-	// Stat asks for the sizes and checksums of those of some chunks that the DataNode holds.
+	// Stat returns the sizes and checksums of some chunks. It leaves out the chunks that the DataNode does not hold.
 	Stat(node fsm.Node, ids []dfs.ChunkID) (map[dfs.ChunkID]protocol.ChunkInfo, error)
 	// Examine has the DataNode read chunks.
 	Examine(ctx context.Context, node protocol.Target, request protocol.ContentRequest) (protocol.ContentReply, error)
@@ -71,7 +71,7 @@ type group struct {
 	dataNodes DataNodeClient
 	Clock     *Clock          // the cluster's time
 	running   *runclock.Clock // running time (see doc.go), for the timeouts of others
-	queue     *commands.Queue // it goes by the running time
+	queue     *commands.Queue // commands for DataNodes; their timeouts are in running time
 }
 
 func newGroup(ctx context.Context, current *Current, clock *Clock, o *Options) *group {
@@ -83,7 +83,7 @@ func newGroup(ctx context.Context, current *Current, clock *Clock, o *Options) *
 	return g
 }
 
-// settings returns those of the cluster that are in force now. It takes no lock.
+// settings returns the cluster's current settings. It takes no lock.
 func (g *group) settings() *clusterconfig.Values { return g.self.Settings() }
 
 // now returns the cluster's time.
@@ -92,14 +92,14 @@ func (g *group) now() time.Time { return g.Clock.Read().Time }
 // Timely tells whether the cluster's time is confirmed, so that a retention may end.
 func (g *group) Timely() bool { return g.Clock.Read().Trusted() }
 
-// timeOfExpiry returns the time for what deletes by age, and false while nothing may be deleted so.
-func (g *group) timeOfExpiry() (now time.Time, known bool) {
-	now = g.clock() // first, so that the confirmation covers it
+// timeOfExpiry returns the time by which things expire, and whether it is trusted. If not, nothing may expire.
+func (g *group) timeOfExpiry() (now time.Time, trusted bool) {
+	now = g.clock() // read before Timely, so that a jump of the clock in between cannot go unnoticed
 	return now, g.Timely()
 }
 
-// Try proposes a command of a task. What fails is tried again by the task's next
-// round, or by the next leader.
+// Try proposes a command of a task, and tells whether it succeeded. It logs a failure under the name what, and leaves
+// the retry to the task's next round, or to the next leader.
 func (g *group) Try(what string, command fsm.Command) (fsm.Result, bool) {
 	result, err := g.Propose(g.ctx, command, fsm.RequestInfo{})
 	if err != nil && g.ctx.Err() == nil {
@@ -121,17 +121,16 @@ func (g *group) nodeID(num fsm.NodeNum) (id dfs.NodeID) {
 	return id
 }
 
-// clock returns the time that the state would have after an entry now. The state's own time lags in an idle cluster.
-func (g *group) clock() (clock time.Time) {
+// clock returns the time that the state would have if an entry were applied now: the cluster's time in whole
+// milliseconds, but not less than the state's own time. The state's own time alone would lag in an idle cluster.
+func (g *group) clock() time.Time {
 	now := time.UnixMilli(g.now().UnixMilli())
-	g.Read(func(s *fsm.State) { clock = s.Clock() })
-	if now.After(clock) {
-		return now
-	}
-	return clock
+	var stateTime time.Time
+	g.Read(func(s *fsm.State) { stateTime = s.Clock() })
+	return later(now, stateTime)
 }
 
-// remembered returns the response that a request got before, if any.
+// remembered tells whether a request is a retry that the state has answered before. If so, err is that answer.
 func (g *group) remembered(request fsm.RequestInfo, command fsm.Command) (err error, known bool) {
 	g.Read(func(s *fsm.State) { _, err, known = s.Response(request, command) })
 	return err, known

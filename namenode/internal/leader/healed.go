@@ -13,25 +13,27 @@ import (
 type healed struct {
 	*group
 
-	mu    sync.Mutex
-	since map[fsm.NodeNum]time.Time // last heartbeat, as the state has it, of nodes that are healed since; guarded by mu
+	mu         sync.Mutex
+	heartbeats map[fsm.NodeNum]time.Time // the last heartbeat of each healed DataNode, as in the state; guarded by mu
 }
 
-func newHealed(g *group) *healed { return &healed{group: g, since: make(map[fsm.NodeNum]time.Time)} }
+func newHealed(g *group) *healed {
+	return &healed{group: g, heartbeats: make(map[fsm.NodeNum]time.Time)}
+}
 
-// record takes down that a DataNode is healed, and tells whether that is news.
+// record notes that a DataNode is healed, and returns true unless that was known already.
 func (h *healed) record(num fsm.NodeNum, heartbeat time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	known := h.since[num].Equal(heartbeat)
-	h.since[num] = heartbeat
+	known := h.heartbeats[num].Equal(heartbeat)
+	h.heartbeats[num] = heartbeat
 	return !known
 }
 
 func (h *healed) forget(num fsm.NodeNum) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	delete(h.since, num)
+	delete(h.heartbeats, num)
 }
 
 // mark sets Healed on the nodes that only the leader knows to be healed.
@@ -40,8 +42,10 @@ func (h *healed) mark(nodes []fsm.Node) {
 	defer h.mu.Unlock()
 	for i := range nodes {
 		n := &nodes[i]
-		last, known := h.since[n.Num]
-		n.Healed = n.Healed || known && n.Liveness == fsm.Down && n.LastHeartbeat.Equal(last)
+		last, known := h.heartbeats[n.Num]
+		if known && n.Liveness == fsm.Down && n.LastHeartbeat.Equal(last) {
+			n.Healed = true
+		}
 	}
 }
 
@@ -61,15 +65,17 @@ func MissedByNobody(node *fsm.Node) bool {
 // Until they report again they do not count as down. The leader notes that at once, and then proposes it to the
 // state.
 func (d *Repair) heal(surveyed []fsm.Node, report *repair.Report) {
-	spare := make(map[fsm.NodeNum]time.Time)
+	unneeded := make(map[fsm.NodeNum]time.Time) // with the last heartbeat of each
 	for i := range surveyed {
-		if n := &surveyed[i]; n.Liveness == fsm.Down && n.Service != fsm.Drained && !report.Needed[n.Num] {
-			spare[n.Num] = n.LastHeartbeat
+		n := &surveyed[i]
+		if n.Liveness == fsm.Down && n.Service != fsm.Drained && !report.Needed[n.Num] {
+			unneeded[n.Num] = n.LastHeartbeat
 		}
 	}
 	for _, n := range d.group.nodes() {
-		last, found := spare[n.Num]
-		if !found || n.Healed || n.Liveness != fsm.Down || !n.LastHeartbeat.Equal(last) {
+		last, found := unneeded[n.Num]
+		stillDown := n.Liveness == fsm.Down && n.LastHeartbeat.Equal(last) // it has not reported since the survey
+		if !found || !stillDown || n.Healed {
 			continue
 		}
 		if d.healed.record(n.Num, last) {

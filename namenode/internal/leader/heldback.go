@@ -11,18 +11,18 @@ import (
 )
 
 const (
-	// These are the parts of its memory that the namespace may take while garbage is held back for
-	// older backups and downloads, and for the newest backup. Both are below the share at which the
-	// status gives notice.
+	// Garbage that is held back takes memory in the namespace. Once the namespace uses olderMemoryShare of its memory
+	// limit, garbage is held back only for the newest backup. From newestMemoryShare on, none is. Both are below the
+	// share at which the status warns.
 	olderMemoryShare  = 0.6
 	newestMemoryShare = 0.7
 
-	heldCountShare = 50 // counting takes at most one part in so many of the time
+	heldCountShare = 50 // counting takes at most 1/heldCountShare of the time
 )
 
-// HeldBack decides what garbage is held back from deletion: what the newest namespace backup, or any
-// of the last day, may refer to, and what a download may still need. A release lasts as long as the
-// leadership, which is enough to carry it out.
+// HeldBack decides which garbage is held back from deletion: chunks that the newest namespace backup, or any backup
+// of the last day, may refer to, and chunks that a download may still need. Release gives that garbage up. Only this
+// leader remembers a release, which is long enough to delete the garbage.
 type HeldBack struct {
 	*group
 	disks     *Disks
@@ -35,11 +35,11 @@ type HeldBack struct {
 	count    heldCount // guarded by counting
 }
 
-// heldCount is bytes by DataNode.
+// heldCount is a count of the garbage. Its maps have bytes by DataNode.
 type heldCount struct {
 	census   *gc.Census
 	held     map[fsm.NodeNum]int64 // the garbage that is held back
-	freeable map[fsm.NodeNum]int64 // also the garbage that is about to be deleted anyway
+	freeable map[fsm.NodeNum]int64 // what an upload can have: held, and the garbage that is deleted soon anyway
 	released uint64                // HeldBack.released at the time of the count
 	until    time.Time             // when the count becomes too old
 }
@@ -58,10 +58,11 @@ func (h *HeldBack) hold(s *fsm.State, released uint64) gc.Hold {
 		return gc.Hold{} // nothing is held back
 	}
 	hold := gc.Hold{Since: released + 1, Disks: h.disks}
-	if !h.self.SettingsComplete() { // a NameNode that has not reported may have promised a longer grace period
+	if !h.self.SettingsComplete() {
+		// Hold all garbage back: a NameNode that has not reported may have promised a longer grace period.
 		return hold
 	}
-	hold.ForNewestBackup = true
+	hold.ForNewestBackup = true // narrows the hold to what that backup needs; the fields below widen it again
 	if memoryShare > olderMemoryShare {
 		return hold
 	}
@@ -69,13 +70,14 @@ func (h *HeldBack) hold(s *fsm.State, released uint64) gc.Hold {
 	if now, known := h.timeOfExpiry(); known {
 		hold.ForBackupsAfter = now.Add(-storage.GarbageHold)
 	}
-	if h.settings().Duration(clusterconfig.ReclaimGrace) >= defaultGrace { // whoever shortens it wants no chunks kept for readers
+	// An operator who shortens reclaim-grace wants no chunks kept for readers.
+	if h.settings().Duration(clusterconfig.ReclaimGrace) >= defaultGrace {
 		hold.ForDownloads = h.downloads
 	}
 	return hold
 }
 
-// memoryShare returns the part of its memory that a namespace takes; 0 if there is no limit.
+// memoryShare returns the fraction of the memory limit that a namespace of weight bytes takes; 0 without a limit.
 func (h *HeldBack) memoryShare(weight int64) float64 {
 	if limit := h.self.StateLimit(); limit > 0 {
 		return float64(weight) / float64(limit)
@@ -89,8 +91,8 @@ func (h *HeldBack) lastReleased() uint64 {
 	return h.released
 }
 
-// counted returns a count that is as fresh as heldCountShare allows, because an upload may follow
-// a deletion at once. Its maps must not be changed.
+// counted returns a count of the garbage, whose maps must not be changed. It counts as often as heldCountShare allows,
+// because an upload may need the space of a file that was deleted a moment ago.
 func (h *HeldBack) counted() heldCount {
 	h.counting.Lock()
 	defer h.counting.Unlock()
@@ -101,11 +103,14 @@ func (h *HeldBack) counted() heldCount {
 	state := h.Freeze()
 	census := h.hold(state, released).Count(state)
 	held, freeable := census.Bytes(state)
-	if h.settings().Duration(clusterconfig.ReclaimGrace) > defaultGrace { // no upload waits for that long
-		// Only what the hold keeps counts, released or not.
-		freeable = h.hold(state, 0).Bytes(state)
+	if h.settings().Duration(clusterconfig.ReclaimGrace) > defaultGrace {
+		// No upload waits for so long a grace period. So only the garbage that the hold covers counts as freeable,
+		// whether or not it has been released.
+		const nothingReleased = 0
+		freeable = h.hold(state, nothingReleased).Bytes(state)
 	}
-	h.count = heldCount{census, held, freeable, released, time.Now().Add(heldCountShare * time.Since(began))}
+	until := time.Now().Add(heldCountShare * time.Since(began))
+	h.count = heldCount{census: census, held: held, freeable: freeable, released: released, until: until}
 	return h.count
 }
 
@@ -116,7 +121,8 @@ func (h *HeldBack) Bytes() int64 { return total(h.counted().held) }
 // were held back.
 func (h *HeldBack) Release() int64 {
 	state := h.Freeze()
-	bytes := total(h.hold(state, h.lastReleased()).Bytes(state))
+	hold := h.hold(state, h.lastReleased())
+	bytes := total(hold.Bytes(state))
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.released = max(h.released, state.AppliedIndex())

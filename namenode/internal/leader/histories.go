@@ -17,7 +17,7 @@ type Histories struct {
 	mu          sync.Mutex
 	requestedAt map[fsm.NodeNum]time.Time // when they were last asked; guarded by mu
 	deserted    map[fsm.NodeNum]bool      // they have followed a leader of a later generation; guarded by mu
-	ahead       map[fsm.NodeNum]bool      // they have followed a later term than a quorum knows; guarded by mu
+	ahead       map[fsm.NodeNum]bool      // they know of a term that a quorum has forgotten; guarded by mu
 }
 
 // newHistories returns empty Histories for a new term.
@@ -54,7 +54,7 @@ func (h *Histories) MayAsk(num fsm.NodeNum) bool {
 }
 
 // RecordDeserted records that a DataNode has followed a leader of a later generation, and tells whether a majority
-// of the DataNodes has. Of the others, only those count that are in service and not healed.
+// of the DataNodes has. Any other DataNode counts towards the total only if it is in service and not healed.
 func (h *Histories) RecordDeserted(state Reader, num fsm.NodeNum) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -74,7 +74,7 @@ func (h *Histories) RecordDeserted(state Reader, num fsm.NodeNum) bool {
 	return 2*gone > present
 }
 
-// RecordLaterTerm takes note of a DataNode that has proved a later term than a quorum knows.
+// RecordLaterTerm notes that a DataNode has followed the leader of a later term, which a quorum has forgotten.
 func (h *Histories) RecordLaterTerm(num fsm.NodeNum) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// idleIntervals is for how many heartbeat intervals reports with nothing new stay out of the log.
-// An entry costs each NameNode four fsyncs once it is checkpointed, and another entry notes that it is durable.
+// idleIntervals is the number of heartbeat intervals for which reports with nothing new may stay out of the log.
+// That saves writes: each entry costs every NameNode four fsyncs, and leads to another entry that notes it as durable.
 const idleIntervals = 15
 
 // idleReports keeps the reports that have not been logged because they say nothing new, so that an
@@ -31,7 +31,8 @@ func newIdleReports(interval time.Duration) *idleReports {
 	return &idleReports{interval: interval, latest: make(map[fsm.NodeNum]idleReport), logged: make(map[fsm.NodeNum]dfs.Digest)}
 }
 
-// mayWait tells whether a report can stay out of the log, given the node's row in the state.
+// mayWait tells whether a report can stay out of the log. It can if it says the same as the node's row in the state,
+// and that row's last heartbeat is recent.
 func (r *idleReports) mayWait(report *Report, node *fsm.Node, now time.Time) bool {
 	if report.Page != nil || len(report.Added)+len(report.Removed)+len(report.Corrupt) > 0 {
 		return false
@@ -45,7 +46,7 @@ func (r *idleReports) mayWait(report *Report, node *fsm.Node, now time.Time) boo
 	if node.Chunks != report.Count || !r.loggedDigestIs(report) || node.Used != report.Used {
 		return false
 	}
-	// Other programs on the same file system change these all the time.
+	// Other programs on the same file system change the free space and the capacity all the time.
 	tolerance := min(node.Free, report.Free) / 25 // 4%
 	if distance(node.Free, report.Free) > tolerance || distance(node.Capacity, report.Capacity) > tolerance {
 		return false
@@ -62,8 +63,8 @@ func (r *idleReports) keep(report Report, now time.Time) {
 	r.latest[report.Node] = idleReport{report, now}
 }
 
-// replace is called with a report that goes into the log.
-func (r *idleReports) replace(report *Report) {
+// markLogged notes that a report goes into the log, and drops the node's idle report, which is older.
+func (r *idleReports) markLogged(report *Report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.latest, report.Node)
@@ -77,8 +78,8 @@ func (r *idleReports) loggedDigestIs(report *Report) bool {
 	return ok && digest == report.Digest
 }
 
-// takeCurrent removes and returns the reports of the nodes whose next one is not due yet.
-// An older report must not count as a sign of life.
+// takeCurrent removes and returns the idle reports that are at most one heartbeat interval old. It leaves out older
+// reports, because logging a report counts as a sign of life.
 func (r *idleReports) takeCurrent(now time.Time) (current []Report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -91,7 +92,7 @@ func (r *idleReports) takeCurrent(now time.Time) (current []Report) {
 	return current
 }
 
-// mark gives nodes the time of their last heartbeat, where the state has that of an earlier one.
+// mark sets each node's LastHeartbeat to the time of its idle report, if that is newer than the state's value.
 func (r *idleReports) mark(nodes []fsm.Node, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -101,7 +102,8 @@ func (r *idleReports) mark(nodes []fsm.Node, now time.Time) {
 		if !ok || report.Instance != node.Instance {
 			continue
 		}
-		if report.received.After(node.LastHeartbeat) && !report.received.After(now) {
+		inFuture := report.received.After(now) // the cluster's time was set back
+		if report.received.After(node.LastHeartbeat) && !inFuture {
 			node.LastHeartbeat = time.UnixMilli(report.received.UnixMilli())
 		}
 	}

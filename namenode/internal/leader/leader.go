@@ -82,15 +82,16 @@ func New(ctx context.Context, current *Current, term uint64, o Options) *Leader 
 	}
 	return &Leader{
 		group: g, options: o, config: o.Config, Term: term,
-		Contacts: newDataNodeContacts(ctx, prober), NameNodes: newNameNodeContacts(ctx, prober, self), Histories: newHistories(),
-		Votes: newVotes(self, self.Logger), Upgrade: &Upgrade{group: g, members: self},
+		Contacts: newDataNodeContacts(ctx, prober), NameNodes: newNameNodeContacts(ctx, prober, self),
+		Histories: newHistories(), Votes: newVotes(self, self.Logger), Upgrade: &Upgrade{group: g, members: self},
 	}
 }
 
 // PrepareTasks makes the background tasks from the state as it is now. Their timeouts begin here.
 func (d *Leader) PrepareTasks() {
 	o := &d.options
-	g := newGroup(d.ctx, d.current, d.Clock, o) // with a running time that begins now
+	// Replace the group that New has made, so that the running time begins now.
+	g := newGroup(d.ctx, d.current, d.Clock, o)
 	d.group = g
 	d.Contacts.runningTime = g.running
 	d.Liveness = newLiveness(g, o.Config, d.Contacts)
@@ -119,7 +120,8 @@ func (d *Leader) PrepareTasks() {
 	d.adopter = &adopter{group: g, repair: d.Repair, stripes: d.Stripes}
 	d.reclaim.stock = d.Stock
 	d.Services = &Services{
-		group: g, config: o.Config, lock: make(contextLock, 1), surveys: g.current.Surveys, stock: d.Stock, repair: d.Repair, stripes: d.Stripes, healed: d.healed,
+		group: g, config: o.Config, lock: make(contextLock, 1), surveys: g.current.Surveys,
+		stock: d.Stock, repair: d.Repair, stripes: d.Stripes, healed: d.healed,
 		liveness: d.Liveness, flights: d.Flights, histories: d.Histories,
 	}
 	d.PlainCopies = newPlainCopies(&assembler{g, d.Stock, d.Flights, d.Repair})
@@ -140,7 +142,9 @@ func (d *Leader) RunTasks(tasks *errgroup.Group) {
 	every(d.config.HeartbeatInterval/4, d.Liveness.evaluate)
 	life := uploadLife{current: d.settings().Duration(clusterconfig.UploadExpiry)}
 	every(min(life.current/10, expiryTick), func() {
-		d.uploads.expire(life.follow(d.settings().Duration(clusterconfig.UploadExpiry), d.running.Now()), d.Stock.has)
+		setting := d.settings().Duration(clusterconfig.UploadExpiry)
+		inForce := life.follow(setting, d.running.Now())
+		d.uploads.expire(inForce, d.Stock.has)
 	})
 	every(leaseInterval, d.leases.round)
 	every(delegationInterval, d.Delegations.round)
@@ -178,18 +182,18 @@ func (d *Leader) WatchNodes(tasks *errgroup.Group) {
 	})
 }
 
-// tick advances the running time (see doc.go), but only while the leader can hear others. So it blocks while a long
-// Apply holds the state. During a recall it also needs a quorum, without which no delegation can be renewed.
+// tick advances the running time (see doc.go), but only while the leader is able to serve others. While a delegation
+// is being recalled, that takes a quorum too, because no delegation can be renewed without one.
 func (d *Leader) tick() {
-	d.Read(func(*fsm.State) {})
+	d.Read(func(*fsm.State) {}) // waits while a long Apply holds the state
 	if d.Delegations.anyRecalled() && d.ReadIndex(d.ctx) != nil {
 		return
 	}
 	d.running.Tick()
 }
 
-// KnownNodes is the node table, with what only the leader knows if this NameNode leads;
-// leading is nil while another NameNode leads.
+// KnownNodes returns the node table. On the leader, it adds what is not in the state yet: which DataNodes are healed,
+// and their latest heartbeats. leading is nil while another NameNode leads.
 func KnownNodes(state Reader, leading *Leader) (nodes []fsm.Node) {
 	if leading != nil {
 		nodes = leading.healed.knownNodes()

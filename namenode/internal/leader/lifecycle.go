@@ -11,8 +11,8 @@ import (
 
 const lifecycleBatch = 128 // versions or uploads that are looked at, and perhaps deleted, at once
 
-// lifecycle deletes what the dfs.Lifecycle of a directory lets expire, by ordinary commands that
-// bypass no lock. What is destroyed goes into the trash, so a wrong rule can be undone for a while.
+// lifecycle is the task that applies the S3 lifecycle rules (dfs.Lifecycle) of directories. It uses ordinary commands,
+// which bypass no lock. What it deletes goes into the trash, so a wrong rule can be undone for a while.
 type lifecycle struct {
 	*group
 	day time.Duration // Config.LifecycleDay
@@ -38,8 +38,11 @@ func (d *lifecycle) expire(now time.Time) {
 func (d *lifecycle) inBatches(pass *expiryPass, next func(*fsm.State) (more bool)) {
 	for more := true; more && d.ctx.Err() == nil; {
 		began := time.Now()
-		d.Read(func(s *fsm.State) { more = pass.begin(s) && next(s) })
-		var all sync.WaitGroup // so that they share entries of the log
+		d.Read(func(s *fsm.State) {
+			hasRules := pass.begin(s)
+			more = hasRules && next(s)
+		})
+		var all sync.WaitGroup // concurrent proposals share log entries
 		for _, e := range pass.due {
 			all.Go(func() {
 				if _, done := d.Try("a lifecycle rule", e.command); done {
@@ -52,7 +55,7 @@ func (d *lifecycle) inBatches(pass *expiryPass, next func(*fsm.State) (more bool
 	}
 }
 
-// expiry is one deletion, and what the log says of it.
+// expiry is one deletion. The fields besides command are for the log message.
 type expiry struct {
 	command   fsm.Command
 	what, key string
@@ -60,7 +63,7 @@ type expiry struct {
 	rule      *dfs.LifecycleRule
 }
 
-// expiryPass goes through one directory.
+// expiryPass finds what has expired in one directory, batch by batch.
 type expiryPass struct {
 	dir    dfs.Path
 	now    time.Time
@@ -73,9 +76,11 @@ type expiryPass struct {
 
 	afterUpload string           // where the next batch of uploads begins
 	after       fsm.ObjectCursor // where the next batch of versions begins
-	key         string           // of the last version
-	newer       int              // noncurrent versions of that key that came before
-	marker      *fsm.Object      // the delete marker of that key, while no other version of it has been seen
+
+	// The versions of one key may span batches. These fields describe the key of the last version that was evaluated.
+	key    string
+	newer  int         // its noncurrent versions so far, without delete markers
+	marker *fsm.Object // its current version, if that is a delete marker and no other version has followed
 }
 
 // begin starts a batch: it reads the rules again, and tells whether the directory still has any.
@@ -103,24 +108,30 @@ func (p *expiryPass) uploads(s *fsm.State) bool {
 	for _, e := range uploads {
 		p.afterUpload = e.Name
 		key, isUpload := e.Attributes.Get(dfs.AttrUploadKey)
+		// An upload has no size and no attributes for a rule to match.
 		expired := func(r dfs.LifecycleRule) bool { return r.Covers(key, 0, "") && p.older(e.MTime, r.UploadDays) }
 		rule := slices.IndexFunc(p.rules, expired)
-		if path, err := dfs.ParsePath(e.Path); err == nil && isUpload && rule >= 0 {
-			conditions := &fsm.DeleteConditions{If: dfs.Condition{Version: e.Version}, Prune: true}
-			p.due = append(p.due, expiry{&fsm.Delete{Path: path, Recursive: true, Conditions: conditions}, "a multipart upload", key, 0, &p.rules[rule]})
+		path, err := dfs.ParsePath(e.Path)
+		if err != nil || !isUpload || rule < 0 {
+			continue
 		}
+		conditions := &fsm.DeleteConditions{If: dfs.Condition{Version: e.Version}, Prune: true}
+		command := &fsm.Delete{Path: path, Recursive: true, Conditions: conditions}
+		p.due = append(p.due, expiry{command: command, what: "a multipart upload", key: key, rule: &p.rules[rule]})
 	}
 	return more
 }
 
-// objects does the same for the versions of objects.
+// objects adds the expired object versions of the next batch to p.due, and tells whether there are more.
 func (p *expiryPass) objects(s *fsm.State) bool {
 	seen := 0
 	next, err := s.ListObjects(p.dir, fsm.ObjectQuery{Versions: true, After: p.after}, func(o fsm.Object) bool {
-		if seen++; seen <= lifecycleBatch {
-			p.evaluate(s, &o)
+		if seen == lifecycleBatch {
+			return false // this version begins the next batch
 		}
-		return seen <= lifecycleBatch
+		seen++
+		p.evaluate(s, &o)
+		return true
 	})
 	if err != nil || next == nil {
 		p.endKey()
@@ -142,7 +153,8 @@ func (p *expiryPass) expiring(o *fsm.Object, due func(*dfs.LifecycleRule) bool) 
 
 // aged tells whether a current version has reached the age or the date of a rule.
 func (p *expiryPass) aged(arrival time.Time, r *dfs.LifecycleRule) bool {
-	return p.older(arrival, r.Days) || r.Date > 0 && p.now.Unix() >= r.Date
+	dateReached := r.Date > 0 && p.now.Unix() >= r.Date
+	return dateReached || p.older(arrival, r.Days)
 }
 
 // evaluate applies the rules to one version. Versions arrive by key, the newest first.
@@ -156,15 +168,18 @@ func (p *expiryPass) evaluate(s *fsm.State, o *fsm.Object) {
 		p.marker = o
 	case o.Latest:
 		arrival := s.Arrival(p.inode, o)
-		if rule := p.expiring(o, func(r *dfs.LifecycleRule) bool { return p.aged(arrival, r) }); rule != nil && !o.Directory {
+		due := func(r *dfs.LifecycleRule) bool { return p.aged(arrival, r) }
+		if rule := p.expiring(o, due); rule != nil && !o.Directory {
 			p.deleteCurrent(o, rule)
 		}
 	default:
 		// A noncurrent version. While the time is in doubt, every retention counts as running.
-		locked := o.Lock.Hold || o.Lock.Mode != "" && (!p.timely || o.Lock.Until > p.now.UnixMilli())
+		retained := o.Lock.Mode != "" && (!p.timely || o.Lock.Until > p.now.UnixMilli())
+		locked := o.Lock.Hold || retained
 		due := func(r *dfs.LifecycleRule) bool {
 			byCountAlone := r.NoncurrentDays == 0 && r.NewerNoncurrentVersions > 0
-			return (byCountAlone || p.older(o.Since, r.NoncurrentDays)) && p.newer >= int(r.NewerNoncurrentVersions)
+			oldEnough := byCountAlone || p.older(o.Since, r.NoncurrentDays)
+			return oldEnough && p.newer >= int(r.NewerNoncurrentVersions)
 		}
 		if rule := p.expiring(o, due); rule != nil && !locked {
 			p.deleteVersion(o, rule)
@@ -178,7 +193,8 @@ func (p *expiryPass) evaluate(s *fsm.State, o *fsm.Object) {
 // endKey finishes a key. If its only version is a delete marker, and a rule covers that, it deletes the marker.
 func (p *expiryPass) endKey() {
 	if m := p.marker; m != nil {
-		if rule := p.expiring(m, func(r *dfs.LifecycleRule) bool { return r.ExpiredObjectDeleteMarker || p.aged(m.MTime, r) }); rule != nil {
+		due := func(r *dfs.LifecycleRule) bool { return r.ExpiredObjectDeleteMarker || p.aged(m.MTime, r) }
+		if rule := p.expiring(m, due); rule != nil {
 			p.deleteVersion(m, rule)
 		}
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 )
 
-// Liveness finds the DataNodes that fell unresponsive while this leader was able to hear them.
+// Liveness is the task that marks DataNodes as suspect or down when their heartbeats stop. It measures running time
+// (see doc.go), so only the time counts in which this leader was able to hear them.
 type Liveness struct {
 	*group
 	suspectAfter time.Duration
@@ -33,8 +34,8 @@ func (l *Liveness) Saw(num fsm.NodeNum) {
 	l.seen[num] = l.running.Now()
 }
 
-// excuse keeps a DataNode from counting as unresponsive until end is called. A DataNode sends no further heartbeat
-// while the leader has not responded to the last one.
+// excuse keeps a DataNode from counting as unresponsive until end is called. It covers the time in which a heartbeat
+// waits for the leader's response, because the DataNode sends no other heartbeat meanwhile.
 func (l *Liveness) excuse(num fsm.NodeNum) (end func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -46,7 +47,7 @@ func (l *Liveness) excuse(num fsm.NodeNum) (end func()) {
 		if l.waiting[num] == 0 {
 			delete(l.waiting, num)
 		}
-		if _, known := l.seen[num]; known { // or it was forgotten meanwhile
+		if _, known := l.seen[num]; known { // not if it was forgotten meanwhile
 			l.seen[num] = l.running.Now()
 		}
 	}
@@ -73,10 +74,10 @@ func (l *Liveness) evaluate() {
 	}
 }
 
-// unresponsiveNode is a DataNode that the state takes for more alive than it is.
+// unresponsiveNode is a DataNode whose liveness is worse than the state says.
 type unresponsiveNode struct {
 	fsm.Node
-	evaluated       fsm.Liveness
+	evaluated       fsm.Liveness // what the state should say
 	unresponsiveFor time.Duration
 }
 
@@ -85,14 +86,15 @@ func (l *Liveness) unresponsive() (unresponsive []unresponsiveNode) {
 	now := l.running.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.Read(func(s *fsm.State) { // under mu: what is forgotten must not be noted again
+	// Read the state under mu, so that a DataNode which is forgotten meanwhile is not added to seen again.
+	l.Read(func(s *fsm.State) {
 		for _, node := range s.Nodes() {
 			last, known := l.seen[node.Num]
-			if !known || l.waiting[node.Num] > 0 { // a new leader gives everyone the full time
+			if !known || l.waiting[node.Num] > 0 { // new to this leader, or excused: its timeout starts now
 				l.seen[node.Num] = now
 				continue
 			}
-			if evaluated := l.of(now.Sub(last)); evaluated > node.Liveness {
+			if evaluated := l.livenessAfter(now.Sub(last)); evaluated > node.Liveness { // Up < Suspect < Down
 				unresponsive = append(unresponsive, unresponsiveNode{node, evaluated, now.Sub(last)})
 			}
 		}
@@ -100,8 +102,8 @@ func (l *Liveness) unresponsive() (unresponsive []unresponsiveNode) {
 	return unresponsive
 }
 
-// of returns the liveness of a DataNode that has sent no heartbeat for so long.
-func (l *Liveness) of(unresponsiveFor time.Duration) fsm.Liveness {
+// livenessAfter returns the liveness of a DataNode that has sent no heartbeat for so long.
+func (l *Liveness) livenessAfter(unresponsiveFor time.Duration) fsm.Liveness {
 	switch {
 	case unresponsiveFor > l.settings().Duration(clusterconfig.DownAfter):
 		return fsm.Down

@@ -9,8 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// SetMaintenance has repair wait for a DataNode while that is down, and returns until when.
-func (v *Services) SetMaintenance(ctx context.Context, request *protocol.MaintenanceRequest, req fsm.RequestInfo) (until time.Time, err error) {
+// SetMaintenance announces a planned absence of a DataNode, during which repair does not replace its replicas. It
+// returns when that period ends.
+func (v *Services) SetMaintenance(ctx context.Context, request *protocol.MaintenanceRequest, info fsm.RequestInfo) (until time.Time, err error) {
 	if err := v.lock.take(ctx); err != nil {
 		return until, err
 	}
@@ -23,7 +24,7 @@ func (v *Services) SetMaintenance(ctx context.Context, request *protocol.Mainten
 		return until, dfs.Errorf(dfs.Conflict, "%s is %s, so repair never waits for it; 'dfs admin undrain %s' puts it back into service", node.ID, ServiceOf(node.Service), node.ID)
 	}
 	command := &fsm.SetMaintenance{Node: node.Num, Seconds: request.Seconds, Restart: request.Restart}
-	if _, err := v.Propose(ctx, command, req); err != nil {
+	if _, err := v.Propose(ctx, command, info); err != nil {
 		return until, err
 	}
 	v.repair.Unsettle()

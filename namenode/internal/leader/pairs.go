@@ -18,18 +18,20 @@ type pairReport struct {
 	protocol.PairReport
 	heard      bool
 	hadTwo     bool      // it has had two slots, as far as this leader can tell
-	singleFrom time.Time // zero while it has two
+	singleFrom time.Time // since when it has had a single slot; zero while it has two
 }
 
 // next returns the report after a heartbeat. A disk that is away may be the second one.
-func (r pairReport) next(said protocol.PairReport, diskAway bool, now time.Time) pairReport {
-	r.PairReport = said
-	r.Shared = slices.Sorted(slices.Values(said.Shared))
-	r.SharedPairs = max(said.SharedPairs, int64(len(said.Shared)))
+func (r pairReport) next(reported protocol.PairReport, diskAway bool, now time.Time) pairReport {
+	r.PairReport = reported
+	r.Shared = slices.Sorted(slices.Values(reported.Shared))
+	r.SharedPairs = max(reported.SharedPairs, int64(len(reported.Shared)))
 	r.heard = true
-	r.hadTwo = r.hadTwo || said.Slots > 1 || diskAway
+	if reported.Slots > 1 || diskAway {
+		r.hadTwo = true
+	}
 	switch {
-	case said.Slots > 1:
+	case reported.Slots > 1:
 		r.singleFrom = time.Time{}
 	case r.singleFrom.IsZero():
 		r.singleFrom = now
@@ -42,12 +44,13 @@ func (r pairReport) recovering(now time.Time, recodeAfter time.Duration) bool {
 	return r.hadTwo && r.Slots < 2 && now.Sub(r.singleFrom) < recodeAfter
 }
 
-// pairNodes returns what the DataNodes have reported.
+// pairNodes returns what each DataNode has reported about pairs.
 func (d *Repair) pairNodes() map[fsm.NodeNum]plan.PairNode {
 	nodes := make(map[fsm.NodeNum]plan.PairNode)
 	for num, disk := range d.flights.disks.reports() {
 		if r := disk.pairs; r.heard {
-			nodes[num] = plan.PairNode{PairReport: r.PairReport, Recovering: r.recovering(time.Now(), d.settings().Duration(clusterconfig.RecodeAfter))}
+			recovering := r.recovering(time.Now(), d.settings().Duration(clusterconfig.RecodeAfter))
+			nodes[num] = plan.PairNode{PairReport: r.PairReport, Recovering: recovering}
 		}
 	}
 	return nodes
@@ -60,7 +63,8 @@ func (d *Leader) Pairs(state *fsm.State) plan.PairView {
 	return view
 }
 
-// MaySetPairs refuses shards-per-server 1 unless the result fits.
+// MaySetPairs checks a change of the setting shards-per-server; allowed is true for 2, which allows pairs. It refuses
+// to end pairs if the coded files would not fit without them.
 func (d *Leader) MaySetPairs(allowed bool) error {
 	state := d.Freeze()
 	if allowed || !plan.PairViewOf(state).Allowed {

@@ -19,26 +19,25 @@ import (
 const (
 	plainWorkers = 2
 	plainQueue   = 16
-	plainWait    = time.Second // for a copy, before its caller is told to try again
-	plainNew     = 8           // chunks that are assembled for one command
-	plainParts   = 1024        // chunks of one command
+	plainWait    = time.Second // how long a caller waits for a copy before it is told to try again
+	maxNewParts  = 8           // chunks that are assembled for one fsm.Flatten command
+	maxParts     = 1024        // chunks of one such command, new or existing
 
-	// A copy lasts for plainLife after it was last asked for, and for as long again as it takes to
-	// read it at plainRate bytes a second.
+	// A copy lasts for plainLife after it was last asked for, plus the time to read it at plainRate bytes a second.
 	plainLife = 10 * time.Minute
 	plainRate = 1 << 20
 )
 
 // PlainCopies serves files with extents (byte ranges of chunks) to callers that understand only whole chunks, and so
 // do not send protocol.HeaderExtents. Such a caller gets a plain copy: the same content as whole chunks. A copy is
-// made on demand, is held by a lease, and goes on where an earlier leader has left it. It belongs to one layout of
-// the file; see layoutOf.
+// made on demand and held by a lease, and a new leader continues a copy that is incomplete. A copy belongs to one
+// layout of the file; see layoutOf.
 type PlainCopies struct {
 	*assembler
 	queue chan *plainJob
 
-	// layouts is held shared while a compaction commits, and exclusively from reading a file to
-	// queueing its job. It is taken before mu.
+	// layouts keeps a compaction from changing a file between the moment at which File reads it and the queueing of
+	// its job. File locks it for writing, and compactions for reading while they commit. It is taken before mu.
 	layouts sync.RWMutex
 
 	mu   sync.Mutex
@@ -66,22 +65,26 @@ func (p *PlainCopies) File(ctx context.Context, read func() (fsm.File, error)) (
 		p.layouts.Unlock()
 		return file, err
 	}
-	job := p.enter(&file)
+	job := p.jobFor(&file)
 	p.layouts.Unlock()
 	file.Contents, err = p.await(ctx, job, &file)
 	file.Extents = nil
 	return file, err
 }
 
-// unlessCopied runs commit, which changes the layout of a file, if that layout has no plain copy
-// and is getting none: an edit that is based on the copy would end in a conflict.
+// unlessCopied runs commit, which changes the layout of a file. It returns errCopied instead if the layout has a plain
+// copy or is getting one, because a client's edit that is based on that copy would then end in a conflict.
 func (p *PlainCopies) unlessCopied(inode uint64, commit func() error) error {
 	p.layouts.RLock()
 	defer p.layouts.RUnlock()
 	var layout uint64
 	p.Read(func(s *fsm.State) { layout = s.FragmentedLayout(inode) })
-	copied := p.underWay(layout) // first, since a job ends after its copy is in the state
-	if p.Read(func(s *fsm.State) { copied = copied || s.HasPlainCopy(layout) }); copied {
+	// Check the jobs before the state: a job ends only after its copy is in the state, so no copy is missed.
+	copied := p.underWay(layout)
+	if !copied {
+		p.Read(func(s *fsm.State) { copied = s.HasPlainCopy(layout) })
+	}
+	if copied {
 		return errCopied
 	}
 	return commit()
@@ -89,7 +92,8 @@ func (p *PlainCopies) unlessCopied(inode uint64, commit func() error) error {
 
 var errCopied = errors.New("the file has a plain copy")
 
-// await returns the chunks of the copy of a file. The job may be nil.
+// await waits up to plainWait for a job, and returns the chunks of the file's copy if that is complete. job is nil if
+// the queue was full.
 func (p *PlainCopies) await(ctx context.Context, job *plainJob, file *fsm.File) (chunks []fsm.Chunk, err error) {
 	if job != nil {
 		select {
@@ -100,7 +104,8 @@ func (p *PlainCopies) await(ctx context.Context, job *plainJob, file *fsm.File) 
 		}
 	}
 	var complete bool
-	if p.Read(func(s *fsm.State) { chunks, complete = s.PlainChunks(layoutOf(&file.Entry), file.Size) }); complete {
+	p.Read(func(s *fsm.State) { chunks, complete = s.PlainChunks(layoutOf(&file.Entry), file.Size) })
+	if complete {
 		return chunks, nil
 	}
 	switch dfs.CodeOf(err) {
@@ -112,8 +117,8 @@ func (p *PlainCopies) await(ctx context.Context, job *plainJob, file *fsm.File) 
 	return nil, dfs.Errorf(dfs.Unavailable, "this file has extents, and the plain copy that callers without the header %s need could not be made; try again%w", protocol.HeaderExtents, dfs.Private(err, ""))
 }
 
-// enter returns the job for a file, and queues one if there is none. It returns nil when too many wait.
-func (p *PlainCopies) enter(file *fsm.File) *plainJob {
+// jobFor returns the job for a file, and queues one if there is none. It returns nil when too many wait.
+func (p *PlainCopies) jobFor(file *fsm.File) *plainJob {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	layout := layoutOf(&file.Entry)
@@ -136,14 +141,15 @@ func (p *PlainCopies) underWay(layout uint64) bool {
 	return p.jobs[layout] != nil
 }
 
-// work sees to jobs until the leadership ends.
+// work carries out jobs until the leadership ends.
 func (p *PlainCopies) work() error {
 	for {
 		select {
 		case <-p.ctx.Done():
 			return p.ctx.Err()
 		case job := <-p.queue:
-			if job.err = p.complete(&job.file); job.err != nil && p.ctx.Err() == nil {
+			job.err = p.complete(&job.file)
+			if job.err != nil && p.ctx.Err() == nil {
 				p.logger.Warn("a plain copy of a file with extents could not be made", "inode", job.file.Inode, "error", job.err)
 			}
 			p.mu.Lock()
@@ -161,15 +167,17 @@ func (p *PlainCopies) complete(file *fsm.File) error {
 	for _, c := range file.Contents {
 		sizes[c.ID] = c.Length()
 	}
-	parts := plan.PlainChunks(plan.FragmentedFile{Size: file.Size, ChunkSize: file.ChunkSize, Extents: file.Extents}, func(id dfs.ChunkID) int64 { return sizes[id] })
+	fragmented := plan.FragmentedFile{Size: file.Size, ChunkSize: file.ChunkSize, Extents: file.Extents}
+	parts := plan.PlainChunks(fragmented, func(id dfs.ChunkID) int64 { return sizes[id] })
+	leaseSeconds := int64(plainLife.Seconds()) + file.Size/plainRate
 	step := fsm.Flatten{
 		Layout: layoutOf(&file.Entry), Replication: file.Replication, ChunkSize: file.ChunkSize,
-		Seconds: int(min(int64(plainLife.Seconds())+file.Size/plainRate, lease.MaxSeconds)),
+		Seconds: int(min(leaseSeconds, lease.MaxSeconds)),
 	}
 	var copies []fsm.PlainCopy
 	p.Read(func(s *fsm.State) { copies = s.PlainCopies() })
 	if i := slices.IndexFunc(copies, func(c fsm.PlainCopy) bool { return c.Layout == step.Layout }); i >= 0 {
-		step.Position = min(copies[i].Chunks, len(parts))
+		step.Position = min(copies[i].Chunks, len(parts)) // continue the existing copy
 	} else if len(copies) >= fsm.MaxPlainCopies {
 		oldest := slices.MinFunc(copies, func(a, b fsm.PlainCopy) int { return int(int64(a.Token - b.Token)) })
 		p.Try("the end of a plain copy", &fsm.EndLease{Token: oldest.Token})
@@ -177,21 +185,24 @@ func (p *PlainCopies) complete(file *fsm.File) error {
 	if err := p.checkSpace(parts, step.Position, file.Replication); err != nil {
 		return err
 	}
-	for more := true; more; more = step.Position < len(parts) {
+	for {
 		command := step
 		var err error
-		if command.Parts, err = p.nextParts(parts[step.Position:], file.Replication); err == nil {
-			_, err = p.Propose(p.ctx, &command, fsm.RequestInfo{})
+		if command.Parts, err = p.nextParts(parts[step.Position:], file.Replication); err != nil {
+			return err
 		}
-		if err != nil {
+		if _, err := p.Propose(p.ctx, &command, fsm.RequestInfo{}); err != nil {
 			return err
 		}
 		step.Position += len(command.Parts)
+		if step.Position >= len(parts) {
+			return nil
+		}
 	}
-	return nil
 }
 
-// checkSpace lets the parts from a position on take half of the free space at most.
+// checkSpace refuses a copy that has too many chunks, or whose parts from position on would take more than half of
+// the free space.
 func (p *PlainCopies) checkSpace(parts []plan.FilePart, position, replication int) error {
 	if len(parts) > dfs.MaxChunksPerFile {
 		return dfs.Errorf(dfs.TooLarge, "it would have more than %d chunks", dfs.MaxChunksPerFile)
@@ -205,7 +216,8 @@ func (p *PlainCopies) checkSpace(parts []plan.FilePart, position, replication in
 	serving := 0
 	for _, node := range p.flights.placeable() {
 		if node.Eligible() {
-			serving, free = serving+1, free+node.Usable
+			serving++
+			free += node.Usable
 		}
 	}
 	if needed := bytes * int64(min(replication, serving)); needed > free/2 {
@@ -214,18 +226,21 @@ func (p *PlainCopies) checkSpace(parts []plan.FilePart, position, replication in
 	return nil
 }
 
-// nextParts makes those of the parts that one command takes.
+// nextParts returns as many of the first parts as fit into one command. It assembles a new chunk for each part that
+// is not an existing chunk.
 func (p *PlainCopies) nextParts(parts []plan.FilePart, replication int) ([]fsm.PlainPart, error) {
-	made := make([]fsm.PlainPart, min(len(parts), plainParts))
+	made := make([]fsm.PlainPart, min(len(parts), maxParts))
 	var work errgroup.Group
 	work.SetLimit(compactAtOnce)
 	n := 0
-	for fresh := 0; n < len(made) && fresh < plainNew; n++ {
+	for assembled := 0; n < len(made) && assembled < maxNewParts; n++ {
 		part, into := parts[n], &made[n]
-		if into.Chunk.ID = part.Keep; part.Keep == 0 { // no existing chunk can serve
-			fresh++
+		into.Chunk.ID = part.Keep
+		if part.Keep == 0 { // no existing chunk can serve
+			assembled++
 			work.Go(func() (err error) {
-				into.Pool, into.Chunk, err = p.assemble(part.Ranges, replication, false)
+				const compress = false
+				into.Pool, into.Chunk, err = p.assemble(part.Ranges, replication, compress)
 				return err
 			})
 		}

@@ -13,7 +13,7 @@ import (
 const (
 	policyInterval = time.Second
 	policyRetry    = 15 * time.Second
-	policyShare    = 50              // looking for files to raise takes at most one part in so many of the time
+	policyShare    = 50              // looking for files to raise takes at most 1/policyShare of the time
 	policyBudget   = 3 * time.Second // for the commands of one plan
 )
 
@@ -44,20 +44,21 @@ func (d *Policies) round() {
 	}
 }
 
-// Apply changes the files of a directory whose redundancy a user has just set, as that user. It works
-// for a bounded time; more says that it is to be called again. A file that cannot be changed stops no
-// other, and is the error in the end.
+// Apply brings the files of a directory to the redundancy that a user has just set, with that user's rights. It works
+// for a bounded time, and more says that it must be called again. A file that cannot be changed does not stop the
+// others; the last call returns its rejection.
 func (d *Policies) Apply(ctx context.Context, by fsm.RequestInfo, dir dfs.Path, mode fsm.PolicyMode) (more bool, err error) {
 	plan := repair.ReconcileFor(d.Freeze(), by, dir, mode)
 	if more, err = d.propose(ctx, plan, by); more || err != nil {
 		return more, err
 	}
-	if len(plan.Commands) > 0 { // they may have used up a quota
+	if len(plan.Commands) > 0 { // plan again for the rejection: the commands may have used up a quota
 		plan = repair.ReconcileFor(d.Freeze(), by, dir, mode)
 	}
 	return false, plan.Rejection
 }
 
+// propose proposes the commands of a plan for at most policyBudget, and tells whether work remains.
 func (d *Policies) propose(ctx context.Context, plan *repair.Reconciliation, by fsm.RequestInfo) (more bool, _ error) {
 	began := time.Now()
 	for _, command := range plan.Commands {

@@ -6,16 +6,15 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 )
 
-// progressInterval is how often the leader looks whether members have made more
-// durable than the state knows.
+// progressInterval is how often the leader checks whether members have made more of the log durable than is recorded.
 const progressInterval = 2 * time.Second
 
 // progress is the task that records in the state how much of the log each member has made durable. Any later leader
 // can then refuse a member that comes back with less.
 type progress struct {
 	*group
-	members Members
-	told    uint64 // index of the last entry that said so
+	members   Members
+	lastEntry uint64 // the log index of the last entry that this task has proposed
 }
 
 // record is one round of the task. The entry that records progress is itself progress, so it does not cause another
@@ -30,9 +29,10 @@ func (p *progress) record() {
 		for _, m := range members {
 			known, _ := s.Member(m.ID)
 			if known.Incarnation.Nonce != m.Nonce || m.Nonce == 0 {
-				continue // it will announce itself
+				continue // the state does not know this process yet; it will announce itself
 			}
-			if m.Term > known.Term || m.Index > known.Durable && m.Index > p.told {
+			advanced := m.Index > known.Durable && m.Index > p.lastEntry
+			if advanced || m.Term > known.Term {
 				command.Members = append(command.Members, m)
 			}
 		}
@@ -44,6 +44,6 @@ func (p *progress) record() {
 		return
 	}
 	if result, ok := p.Try("progress of members", &command); ok {
-		p.told = result.Index
+		p.lastEntry = result.Index
 	}
 }

@@ -12,9 +12,11 @@ import (
 
 const (
 	reclaimInterval = time.Second
-	reclaimShare    = 10                                                 // a round takes at most one part in so many of the time
-	reclaimLook     = 50_000                                             // pieces of garbage, and orphans, looked at in a round
-	reclaimCommands = dfs.MaxChunksPerReport / protocol.MaxCommandChunks // for small chunks, under way on a node: one heartbeat reports them
+	reclaimShare    = 10     // a round takes at most 1/reclaimShare of the time
+	reclaimLook     = 50_000 // pieces of garbage, and orphans, that a round examines
+	// reclaimCommands is how many commands to delete small chunks may be under way on a DataNode: as many as one
+	// heartbeat can report.
+	reclaimCommands = dfs.MaxChunksPerReport / protocol.MaxCommandChunks
 )
 
 // reclaimer is the task that finds chunks which no file and no upload uses, and queues commands to delete them.
@@ -54,18 +56,22 @@ func (d *reclaimer) round() {
 		garbage, orphans = s.Reclaimable()
 	})
 	now := time.Now()
-	if period := d.settings().Duration(clusterconfig.ReclaimGrace); period != d.period { // all garbage gets the new period in full
+	period := d.settings().Duration(clusterconfig.ReclaimGrace)
+	if period != d.period { // all garbage gets the new period in full
 		d.period, d.grace = period, gc.NewGrace(period)
 	}
 	d.grace.Record(now, applied)
-	if d.paused() || !d.recordBackups() {
+	if d.paused() {
+		return
+	}
+	if !d.recordBackups() { // the chunks of an unrecorded backup would not be held back
 		return
 	}
 	if now.Before(d.next) || garbage+orphans == 0 {
 		return
 	}
-	cutoff := d.grace.Cutoff(now)
-	if cutoff == 0 { // nothing is old enough yet
+	cutoff := d.grace.Cutoff(now) // the log index up to which garbage is past its grace period; 0 for none
+	if cutoff == 0 {
 		return
 	}
 	// What is issued must follow from a state that is not stale.
@@ -83,18 +89,19 @@ func (d *reclaimer) paused() bool { return d.self.RolledBack() }
 // back. It returns false if that fails. It is safe for concurrent use.
 func (d *reclaimer) recordBackups() bool {
 	for _, note := range d.self.MemberBackups() {
-		known := false
+		skip := false
 		d.Read(func(s *fsm.State) {
-			impossible := max(note.Begun, note.Complete) > s.AppliedIndex() // which must not stop deletion for ever
-			known = impossible || s.KnowsBackups(note.Begun, note.Complete)
+			// A note with log indexes beyond the state cannot be recorded, and must not stop deletion for ever.
+			impossible := max(note.Begun, note.Complete) > s.AppliedIndex()
+			skip = impossible || s.KnowsBackups(note.Begun, note.Complete)
 		})
-		if known {
+		if skip {
 			continue
 		}
 		if _, ok := d.Try("noting a backup", &note); !ok {
 			return false
 		}
-		d.stock.drop() // files that got its IDs would seem older than the backup
+		d.stock.drop() // new files with IDs from the old stock would seem older than the backup
 	}
 	return true
 }
@@ -107,7 +114,7 @@ func (d *Leader) RecordBackups() {
 	}
 }
 
-// issue plans more deletions.
+// issue plans deletions of the garbage up to the log index cutoff, and queues them.
 func (d *reclaimer) issue(cutoff uint64, state *fsm.State) {
 	d.limits.Census = d.held.counted().census
 	d.limits.Hold = d.held.hold(state, d.held.lastReleased())

@@ -7,11 +7,11 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 )
 
-// replaced is the unresponsive DataNodes for each of which a new one has registered since. Only this
-// leader knows it. It ends for a node when that reports again.
+// replaced remembers the unresponsive DataNodes for which a new DataNode has registered since. Only this leader
+// knows them. An entry is tied to the DataNode's last heartbeat, so a new heartbeat voids it.
 type replaced struct {
-	mu    sync.Mutex
-	since map[fsm.NodeNum]time.Time // last heartbeat, as the state has it
+	mu         sync.Mutex
+	heartbeats map[fsm.NodeNum]time.Time // the last heartbeat of each, as in the state
 }
 
 // add counts a newly registered DataNode as the replacement of one unresponsive DataNode that has none yet. It
@@ -23,10 +23,11 @@ func (r *replaced) add(nodes []fsm.Node) {
 	var chosen *fsm.Node
 	for i := range nodes {
 		n := &nodes[i]
-		unresponsive := n.Liveness == fsm.Down || n.Liveness == fsm.Suspect && n.Inventoried // a new one is suspect until it reports
+		fellSilent := n.Liveness == fsm.Suspect && n.Inventoried // a new DataNode is suspect too, until it reports
+		unresponsive := fellSilent || n.Liveness == fsm.Down
 		switch {
-		case !unresponsive || n.Service != fsm.InService || n.Healed:
-		case r.since[n.Num].Equal(n.LastHeartbeat):
+		case !unresponsive || n.Service != fsm.InService || n.Healed: // needs no replacement
+		case r.heartbeats[n.Num].Equal(n.LastHeartbeat): // has one already
 			still[n.Num] = n.LastHeartbeat
 		case chosen == nil || n.Liveness == fsm.Down:
 			chosen = n
@@ -35,13 +36,13 @@ func (r *replaced) add(nodes []fsm.Node) {
 	if chosen != nil {
 		still[chosen.Num] = chosen.LastHeartbeat
 	}
-	r.since = still
+	r.heartbeats = still
 }
 
 func (r *replaced) has(n *fsm.Node) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	last, known := r.since[n.Num]
+	last, known := r.heartbeats[n.Num]
 	return known && last.Equal(n.LastHeartbeat)
 }
 

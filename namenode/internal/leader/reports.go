@@ -46,11 +46,11 @@ type reportOutcome struct {
 	err           error
 }
 
-// Take waits until the report is in the log of a majority, and tells whether
-// an inventory of the node is needed. For a report with nothing new, it usually
-// only confirms the leadership.
+// Take puts a report into the log, waits until it is committed, and tells whether the DataNode must send its
+// inventory. A report with nothing new usually stays out of the log, and Take then only confirms the leadership.
 func (r *Reports) Take(ctx context.Context, report Report) (needInventory bool, err error) {
-	defer r.liveness.excuse(report.Node)()
+	endExcuse := r.liveness.excuse(report.Node)
+	defer endExcuse()
 	now := r.now()
 	var node fsm.Node
 	r.Read(func(s *fsm.State) { node, _ = s.NodeByNum(report.Node) })
@@ -58,7 +58,7 @@ func (r *Reports) Take(ctx context.Context, report Report) (needInventory bool, 
 		r.idle.keep(report, now)
 		return false, r.ReadIndex(ctx) // a deposed leader must give no commands
 	}
-	r.idle.replace(&report)
+	r.idle.markLogged(&report)
 	done := make(chan reportOutcome, 1)
 	select {
 	case r.incoming <- pendingReport{report, done}:
@@ -85,7 +85,8 @@ func (r *Reports) collect() error {
 		case <-r.ctx.Done():
 			return r.ctx.Err()
 		case first := <-r.incoming:
-			r.record(r.withIdle(r.gather(first)))
+			batch := r.gather(first)
+			r.record(r.withIdle(batch))
 		}
 	}
 }
@@ -134,21 +135,21 @@ func (r *Reports) record(batch []pendingReport) {
 			continue
 		}
 		if batch[i].Page != nil {
-			compare(s, &report, batch[i].Page)
+			addDifferences(s, &report, batch[i].Page)
 		}
 		parts = append(parts, split(report)...)
 	}
-	need := make(map[fsm.NodeNum]bool)
+	needInventory := make(map[fsm.NodeNum]bool)
 	var failed error
 	for len(parts) > 0 && failed == nil {
 		fit := fittingReports(parts)
 		var result fsm.Result
 		result, failed = r.Propose(r.ctx, &fsm.Heartbeats{Reports: parts[:fit]}, fsm.RequestInfo{})
 		for i := range parts[:fit] {
-			need[parts[i].Node] = false // the last part of a node's report decides
+			needInventory[parts[i].Node] = false // the last part of a node's report decides
 		}
 		for _, num := range result.NeedInventory {
-			need[num] = true
+			needInventory[num] = true
 		}
 		parts = parts[fit:]
 	}
@@ -157,7 +158,7 @@ func (r *Reports) record(batch []pendingReport) {
 			batch[i].done <- reportOutcome{err: refused[i]}
 			continue
 		}
-		batch[i].done <- reportOutcome{need[batch[i].Node], failed}
+		batch[i].done <- reportOutcome{needInventory[batch[i].Node], failed}
 	}
 }
 
@@ -173,32 +174,30 @@ func fittingReports(parts []fsm.NodeReport) int {
 	return len(parts)
 }
 
-// compare adds to a report what a page of the node's inventory shows to be
-// different from the state. The page was taken together with the report's
-// changes, so within its range it is the truth.
-func compare(s *fsm.State, report *fsm.NodeReport, page *protocol.InventoryPage) {
-	onNode := make(map[dfs.ChunkID]bool, len(page.Chunks)) // true until the state is seen to know it
+// addDifferences compares a page of a DataNode's inventory with the state, and adds the differences to the report.
+// The page was taken together with the report's changes, so within its range of IDs it is the truth.
+func addDifferences(s *fsm.State, report *fsm.NodeReport, page *protocol.InventoryPage) {
+	isNew := make(map[dfs.ChunkID]bool, len(page.Chunks)) // for each chunk of the page: the state does not list it
 	for _, id := range page.Chunks {
-		onNode[id] = true
+		isNew[id] = true
 	}
 	s.ReportedBetween(report.Node, dfs.ChunkID(page.After), dfs.ChunkID(page.Through), func(id dfs.ChunkID) {
-		if _, held := onNode[id]; !held {
+		if _, inPage := isNew[id]; inPage {
+			isNew[id] = false
+		} else {
 			report.Removed = append(report.Removed, id)
-			return
 		}
-		onNode[id] = false
 	})
 	for _, id := range page.Chunks {
-		if onNode[id] {
+		if isNew[id] {
 			report.Added = append(report.Added, id)
 		}
 	}
 	report.InventoryDone = page.Last
 }
 
-// split cuts a report into parts that fit into a log entry. What takes the
-// chunks away comes first, so that a chunk that was removed and added again
-// ends as added.
+// split cuts a report into parts that fit into a log entry. Removed and corrupt chunks come before added ones, so
+// that a chunk which was removed and added again ends as added. Only the last part can have InventoryDone.
 func split(report fsm.NodeReport) []fsm.NodeReport {
 	var parts []fsm.NodeReport
 	part := report
@@ -215,6 +214,7 @@ func split(report fsm.NodeReport) []fsm.NodeReport {
 	return append(parts, part)
 }
 
+// take splits off at most *remaining IDs, and subtracts their number from *remaining.
 func take(ids []dfs.ChunkID, remaining *int) (taken, rest []dfs.ChunkID) {
 	count := min(len(ids), *remaining)
 	*remaining -= count

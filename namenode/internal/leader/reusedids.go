@@ -19,9 +19,9 @@ const (
 	compareCommands = 256  // for one DataNode in a round
 )
 
-// comparer finds replicas that hold another chunk than the namespace knows under their ID.
+// comparer finds replicas whose content is not that of the chunk which the namespace knows under their ID.
 // NameNodes that were rolled back give out IDs a second time, and reports name only IDs. So after
-// the recovery such replicas would count as good. Their DataNodes are told to quarantine them.
+// the recovery such replicas would count as good. A verify command has their DataNodes quarantine them.
 type comparer struct {
 	*group
 	clean map[fsm.NodeNum]bool // the DataNodes that had no such replica
@@ -37,32 +37,34 @@ func (d *comparer) round() {
 	waiting := make(map[fsm.NodeNum]bool) // the DataNodes with commands under way
 	if d.queue.Pending().Count(protocol.CommandVerify) > 0 {
 		state := d.Freeze()
-		settle(d.group, state.Nodes(), func(v *verification, result *protocol.CommandResult) (bool, string) {
+		check := func(v *verification, result *protocol.CommandResult) (needed bool, obstacle string) {
 			waiting[v.node] = true
-			return result == nil && state.Reported(v.node, v.chunk.ID), ""
-		})
+			return result == nil && state.Reported(v.node, v.chunk.ID), "" // until it is done, or the replica is gone
+		}
+		settle(d.group, state.Nodes(), check)
 	}
-	var generation uint64 // a time in Unix milliseconds
+	var generation uint64 // the time of the last restore or recovery, in Unix milliseconds
 	d.Read(func(s *fsm.State) { generation = s.Generation() })
 	// Generation 0 is a cluster that was never restored or recovered.
 	if generation == 0 || d.clock().Sub(time.UnixMilli(int64(generation))) > comparePeriod {
 		return
 	}
 	for _, node := range d.nodes() {
-		if d.clean[node.Num] || waiting[node.Num] || node.Liveness != fsm.Up || !node.Inventoried {
+		ready := node.Liveness == fsm.Up && node.Inventoried
+		if !ready || d.clean[node.Num] || waiting[node.Num] {
 			continue
 		}
-		commands, err := d.compare(node)
+		cmds, err := d.compare(node)
 		if err != nil {
 			d.logger.Debug("the replicas of a DataNode are compared later", "datanode", node.ID, "error", err)
 			continue
 		}
-		if len(commands) == 0 {
+		if len(cmds) == 0 {
 			d.clean[node.Num] = true
 			continue
 		}
-		d.logger.Warn("a DataNode has other content under some chunk IDs, as after a rollback; those replicas are quarantined", "datanode", node.ID, "count", len(commands))
-		d.queue.Add(d.running.Now(), commands...)
+		d.logger.Warn("a DataNode has other content under some chunk IDs, as after a rollback; those replicas are quarantined", "datanode", node.ID, "count", len(cmds))
+		d.queue.Add(d.running.Now(), cmds...)
 	}
 }
 
@@ -79,8 +81,10 @@ func (d *comparer) compare(node fsm.Node) (cmds []commands.Command, _ error) {
 		for id, info := range held {
 			chunk, known := state.Chunk(id)
 			stripe := state.StripeOf(id)
-			inUse := chunk.Refs > 0 || stripe != nil && stripe.Phase == fsm.Sealed
-			if !known || !inUse || info.Size == chunk.Size && info.CRC32C == chunk.Checksum {
+			inSealedStripe := stripe != nil && stripe.Phase == fsm.Sealed
+			inUse := chunk.Refs > 0 || inSealedStripe
+			matches := info.Size == chunk.Size && info.CRC32C == chunk.Checksum
+			if !known || !inUse || matches {
 				continue
 			}
 			cmds = append(cmds, commands.Command{Node: node.Num, Kind: protocol.CommandVerify, Work: &verification{node.Num, chunk}})

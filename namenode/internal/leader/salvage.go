@@ -20,14 +20,15 @@ const (
 	maxSalvageRetry = time.Hour
 )
 
-// salvager has DataNodes rebuild the chunks that neither a copy nor plain decoding brings back. It
-// does nothing while no chunk is missing. A success shows as a replica, and repair goes on from there.
+// salvager has DataNodes rebuild chunks that can be neither copied nor decoded, from damaged replicas or shards, or
+// from another chunk with the same digest. It does nothing while no chunk is missing. A success shows as a new
+// replica, which Repair then copies.
 type salvager struct {
 	*group
 	repair *Repair
 	disks  *Disks
 
-	next     time.Time
+	next     time.Time // no scan before then
 	attempts map[dfs.ChunkID]salvageAttempt
 }
 
@@ -37,7 +38,7 @@ type salvage struct {
 	command protocol.Command
 }
 
-// build returns a command whose chunk access tokens can be filled in.
+// build returns a copy of the command, so that filling in its access tokens does not change the queued shards.
 func (s *salvage) build() protocol.Command {
 	command := s.command
 	if command.Stripe != nil {
@@ -52,13 +53,15 @@ type salvageAttempt struct {
 	again   time.Time // the earliest time for the next
 }
 
+// round ends the commands that are done, scans for chunks that can be salvaged, and queues the attempts that are due.
 func (d *salvager) round() {
 	now := time.Now()
 	if d.queue.Pending().Count(protocol.CommandSalvage) > 0 {
 		state := d.Freeze()
-		settle(d.group, state.Nodes(), func(s *salvage, result *protocol.CommandResult) (bool, string) {
-			return result == nil && !state.Reported(s.node, s.command.Chunk), ""
-		})
+		check := func(s *salvage, result *protocol.CommandResult) (needed bool, obstacle string) {
+			return result == nil && !state.Reported(s.node, s.command.Chunk), "" // until it is done, or has succeeded
+		}
+		settle(d.group, state.Nodes(), check)
 	}
 	if report := d.repair.Surveyed(); report == nil || report.Missing == 0 {
 		d.attempts = nil
@@ -68,15 +71,16 @@ func (d *salvager) round() {
 		return
 	}
 	state, disks := d.Freeze(), d.disks.reports()
-	all := striping.Salvages(state, func(n *fsm.Node, size int64) bool {
+	canStore := func(n *fsm.Node, size int64) bool {
 		disk, heard := disks[n.Num]
 		return heard && disk.failingSince.IsZero() && n.Free+disk.reserve > size
-	})
+	}
+	all := striping.Salvages(state, canStore)
 	d.next = now.Add(surveyShare * time.Since(now))
 
-	open := make(map[dfs.ChunkID]bool)
+	underWay := make(map[dfs.ChunkID]bool)
 	for s := range commands.WorkOf[*salvage](d.queue.Pending().Open) {
-		open[s.command.Chunk] = true
+		underWay[s.command.Chunk] = true
 	}
 	attempts := make(map[dfs.ChunkID]salvageAttempt, len(all))
 	for _, s := range all {
@@ -85,15 +89,17 @@ func (d *salvager) round() {
 		if sources := sourcesOf(s.Commands); sources != attempt.sources {
 			attempt = salvageAttempt{sources: sources}
 		}
-		// Successive tries go through all commands on one target, and then on the next.
-		target := s.Targets[attempt.count/len(s.Commands)%len(s.Targets)]
-		if !now.Before(attempt.again) && !open[id] && len(open) < salvageBatch {
-			work := &salvage{target, s.Commands[attempt.count%len(s.Commands)]}
+		if !now.Before(attempt.again) && !underWay[id] && len(underWay) < salvageBatch {
+			// Successive tries go through all commands on one target, and then on the next target.
+			command := s.Commands[attempt.count%len(s.Commands)]
+			pass := attempt.count / len(s.Commands)
+			target := s.Targets[pass%len(s.Targets)]
+			work := &salvage{target, command}
 			d.queue.Add(d.running.Now(), commands.Command{Node: target, Kind: protocol.CommandSalvage, Work: work})
 			// The bound of 16 keeps the shift from overflowing.
 			attempt.again = now.Add(min(salvageRetry<<min(attempt.count, 16), maxSalvageRetry))
 			attempt.count++
-			open[id] = true
+			underWay[id] = true
 		}
 		attempts[id] = attempt
 	}
@@ -102,9 +108,9 @@ func (d *salvager) round() {
 
 // sourcesOf returns a string that changes when the DataNodes that the commands read from change, so that a new
 // source is tried at once.
-func sourcesOf(commands []protocol.Command) string {
+func sourcesOf(cmds []protocol.Command) string {
 	var holders []dfs.NodeID
-	for _, command := range commands {
+	for _, command := range cmds {
 		targets := slices.Clone(command.Sources)
 		if command.Stripe != nil {
 			for _, shard := range command.Stripe.Shards {
@@ -116,5 +122,5 @@ func sourcesOf(commands []protocol.Command) string {
 		}
 	}
 	slices.Sort(holders)
-	return fmt.Sprint(commands[0].Twin, holders)
+	return fmt.Sprint(cmds[0].Twin, holders)
 }

@@ -207,7 +207,7 @@ func measureState(b *testing.B, state *fsm.State) {
 		return err
 	})
 	timed("replication-scan", func() error {
-		if report := repair.Survey(repair.ViewOf(state), 1000, newDice()); report.Under > 0 {
+		if report := repair.Survey(repair.ViewOf(state), 1000, newRandom()); report.Under > 0 {
 			return fmt.Errorf("%d chunks lack replicas", report.Under)
 		}
 		return nil

@@ -11,14 +11,14 @@ import (
 
 const (
 	scheduleInterval = 250 * time.Millisecond
-	scheduleRetry    = time.Minute // at the latest, after a failure
+	scheduleRetry    = time.Minute // between visits to a directory within a slot, to retry failures
 	scheduleBatch    = 64          // directories whose commands share log entries
 	autoName         = dfs.ScheduledSnapshotLayout
 )
 
-// schedules takes and deletes the snapshots of dfs.Schedule. Time is cut into slots of the
-// schedule's interval, and each slot gets one snapshot. Missed slots are not made up, and snapshots
-// go by count, so a wrong clock deletes none early.
+// schedules takes and deletes the snapshots of dfs.Schedule. Time is cut into slots of the schedule's interval, and
+// each slot gets one snapshot. Missed slots are not made up. Snapshots are deleted by count, not by age, so a wrong
+// clock deletes none early.
 type schedules struct {
 	*group
 	visited map[fsm.ScheduledDirectory]time.Time // when each was last looked at
@@ -34,7 +34,8 @@ func (d *schedules) follow(now time.Time) {
 	for _, dir := range all {
 		last, known := d.visited[dir]
 		if !known || !sameSlot(last, now, dir.Schedule) || now.Sub(last) > scheduleRetry {
-			due, last = append(due, dir), now
+			due = append(due, dir)
+			last = now
 		}
 		visited[dir] = last
 	}
@@ -52,9 +53,11 @@ func (d *schedules) follow(now time.Time) {
 func (d *schedules) visit(dir fsm.ScheduledDirectory, now time.Time) {
 	var taken []time.Time
 	d.Read(func(s *fsm.State) { taken = autoSnapshots(s.SnapshotNames(dir.Inode)) })
-	// Those from before the cluster's time was set back would count as the newest, and crowd out all others.
-	taken = slices.DeleteFunc(taken, func(t time.Time) bool { return t.After(now) && !sameSlot(t, now, dir.Schedule) })
-	if !slices.ContainsFunc(taken, func(t time.Time) bool { return sameSlot(t, now, dir.Schedule) }) {
+	inThisSlot := func(t time.Time) bool { return sameSlot(t, now, dir.Schedule) }
+	// Ignore snapshots of future slots, which were taken before the cluster's time was set back. They would count as
+	// the newest, and crowd out all others.
+	taken = slices.DeleteFunc(taken, func(t time.Time) bool { return t.After(now) && !inThisSlot(t) })
+	if !slices.ContainsFunc(taken, inThisSlot) {
 		if _, ok := d.Try("a snapshot schedule", &fsm.TakeSnapshot{Path: dir.Path, Name: now.Format(autoName)}); ok {
 			taken = append(taken, now)
 		}

@@ -21,7 +21,7 @@ const (
 type Services struct {
 	*group
 	config    Config
-	lock      contextLock   // for whoever changes something
+	lock      contextLock   // held while a DataNode's service is changed, or the DataNode is forgotten
 	surveys   chan struct{} // Current.Surveys: allows one requested scan of all chunks at a time
 	stock     *Stock
 	repair    *Repair
@@ -48,7 +48,7 @@ func (v *Services) Change(ctx context.Context, id dfs.NodeID, change func(fsm.Se
 	}
 	to := change(node.Service)
 	if node.Service == fsm.InService && to == fsm.Draining {
-		if err := v.stripes.mayDrain(&node, false); err != nil { // lenient; it may delete the undo snapshots to make space
+		if err := v.stripes.prepareDrain(&node); err != nil {
 			return node, err
 		}
 	}
@@ -60,17 +60,20 @@ func (v *Services) Change(ctx context.Context, id dfs.NodeID, change func(fsm.Se
 	return v.dataNode(ctx, id)
 }
 
-// CheckDrain tells why the drain of a DataNode would not end in the cluster as it is; nil if it would.
+// CheckDrain returns an error if a drain of the DataNode could not finish in the cluster as it is. It changes nothing.
 func (v *Services) CheckDrain(ctx context.Context, id dfs.NodeID) error {
 	if err := v.lock.take(ctx); err != nil {
 		return err
 	}
 	defer v.lock.release()
 	node, err := v.dataNode(ctx, id)
-	if err != nil || node.Service != fsm.InService {
+	if err != nil {
 		return err
 	}
-	return v.stripes.mayDrain(&node, true) // strict, and changes nothing
+	if node.Service != fsm.InService { // its drain has begun already
+		return nil
+	}
+	return v.stripes.checkDrain(&node)
 }
 
 // dataNode returns a row of the node table by ID. It returns dfs.NotFound only after confirming that the state is
@@ -78,13 +81,15 @@ func (v *Services) CheckDrain(ctx context.Context, id dfs.NodeID) error {
 func (v *Services) dataNode(ctx context.Context, id dfs.NodeID) (node fsm.Node, err error) {
 	known := false
 	look := func(s *fsm.State) { node, known = s.Node(id) }
-	if v.Read(look); known {
+	v.Read(look)
+	if known {
 		return node, nil
 	}
 	if err := v.ReadIndex(ctx); err != nil {
 		return node, err
 	}
-	if v.Read(look); !known {
+	v.Read(look)
+	if !known {
 		return node, dfs.Errorf(dfs.NotFound, "there is no DataNode %s; dfs nodes lists them", id)
 	}
 	return node, nil
@@ -93,24 +98,24 @@ func (v *Services) dataNode(ctx context.Context, id dfs.NodeID) (node fsm.Node, 
 // evaluateDrains returns the task that marks draining DataNodes as drained once they are empty, and drained ones as
 // draining again if they hold chunks.
 func (v *Services) evaluateDrains() func() {
-	empty := make(map[fsm.NodeNum]time.Time) // since when
+	emptySince := make(map[fsm.NodeNum]time.Time) // of the draining DataNodes that were empty in the previous round
 	return func() {
 		if v.lock.take(v.ctx) != nil {
 			return // nobody leads any more
 		}
 		defer v.lock.release()
 		now := time.Now()
-		since := make(map[fsm.NodeNum]time.Time)
+		stillEmpty := make(map[fsm.NodeNum]time.Time)
 		var changes []fsm.SetService
 		v.Read(func(s *fsm.State) {
 			for _, node := range s.Nodes() {
 				switch {
 				case node.Service == fsm.Draining && v.emptied(s, &node):
-					first, known := empty[node.Num]
+					first, known := emptySince[node.Num]
 					if !known {
 						first = now
 					}
-					since[node.Num] = first
+					stillEmpty[node.Num] = first
 					if now.Sub(first) >= drainedAfter {
 						changes = append(changes, fsm.SetService{Node: node.Num, Service: fsm.Drained})
 					}
@@ -119,7 +124,7 @@ func (v *Services) evaluateDrains() func() {
 				}
 			}
 		})
-		empty = since
+		emptySince = stillEmpty
 		for i := range changes {
 			if _, ok := v.Try("draining", &changes[i]); ok {
 				v.repair.Unsettle()
@@ -134,15 +139,19 @@ func (v *Services) emptied(s *fsm.State, node *fsm.Node) bool {
 	if !node.Inventoried || !s.Empty(node.Num) {
 		return false
 	}
-	expected := false
-	note := func(target fsm.NodeNum) { expected = expected || target == node.Num }
-	s.InFlight(func(u fsm.Open) int { return u.Chunks }, func(target fsm.NodeNum, _ int64) { note(target) })
+	incoming := false
+	note := func(target fsm.NodeNum) {
+		if target == node.Num {
+			incoming = true
+		}
+	}
+	allChunks := func(u fsm.Open) int { return u.Chunks } // of each upload
+	s.InFlight(allChunks, func(target fsm.NodeNum, _ int64) { note(target) })
 	v.stock.inFlight(s, func(target fsm.NodeNum, _ int64, _ time.Time) { note(target) })
-	return !expected
+	return !incoming
 }
 
-// contextLock lets one at a time do something. Unlike a mutex it can be waited for
-// until a context ends.
+// contextLock is a mutex whose wait ends with a context. Its capacity must be 1.
 type contextLock chan struct{}
 
 func (t contextLock) take(ctx context.Context) error {

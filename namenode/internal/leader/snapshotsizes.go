@@ -10,7 +10,7 @@ import (
 
 const (
 	sizesInterval = 5 * time.Second
-	quickCount    = 20_000 // files and chunks: a few milliseconds
+	quickCount    = 20_000 // files and chunks that can be counted in a few milliseconds
 )
 
 // SnapshotSizes counts what only snapshots hold, on a frozen state, so that no write waits for it.
@@ -31,11 +31,13 @@ func (d *SnapshotSizes) Counted() *fsm.SnapshotSizes {
 	return d.count()
 }
 
+// hasPast tells whether the snapshots hold anything that the live namespace does not.
 func (d *SnapshotSizes) hasPast() (has bool) {
 	d.Read(func(s *fsm.State) { has = s.HasPast() })
 	return has
 }
 
+// count returns the present sizes. It reuses the last count only if the state has not changed since.
 func (d *SnapshotSizes) count() *fsm.SnapshotSizes {
 	if !d.hasPast() {
 		d.last.Store(nil)
@@ -43,7 +45,8 @@ func (d *SnapshotSizes) count() *fsm.SnapshotSizes {
 	}
 	d.counting.Lock()
 	defer d.counting.Unlock()
-	sizes, current := d.last.Load(), false
+	sizes := d.last.Load()
+	var current bool
 	d.Read(func(s *fsm.State) { current = s.AppliedIndex() == d.applied })
 	if sizes == nil || !current {
 		state := d.Freeze()

@@ -23,7 +23,7 @@ const (
 // Its mutex may be taken while the state is read, and never the other way round.
 type Stock struct {
 	*group
-	life   time.Duration // for which chunks are handed out after they were reserved, at least poolAge less than their pool lives
+	life   time.Duration // how long the IDs of a pool are handed out, at most
 	wanted chan struct{} // holds a token when the stock may be low
 
 	mu    sync.Mutex
@@ -35,15 +35,15 @@ type Stock struct {
 type span struct {
 	pool        dfs.UploadID
 	first, last dfs.ChunkID
-	until       time.Time // after that its clients would have too little time
+	until       time.Time // no ID is handed out later, because the pool could expire under its client
 }
 
-// destination is where a chunk is to be stored.
+// destination is where a chunk that was handed out is to be stored.
 type destination struct {
 	targets []fsm.NodeNum
-	size    int64     // bytes it may have
-	since   uint64    // log index of the state in which the chunk was handed out
-	at      time.Time // when
+	size    int64     // bytes that are reserved for it
+	index   uint64    // the applied index of the state when the chunk was handed out
+	at      time.Time // when it was handed out
 	ahead   bool      // handed out by TakeAhead, for a file that may never come
 }
 
@@ -56,19 +56,20 @@ func (k *Stock) Life() time.Duration { return min(k.life, poolAge) }
 
 // Take hands out a chunk ID whose pool is open in s, and that no DataNode holds. ok is false if the stock is empty.
 func (k *Stock) Take(s *fsm.State, targets []fsm.NodeNum, chunkSize int64) (pool dfs.UploadID, id dfs.ChunkID, ok bool) {
-	return k.take(s, targets, chunkSize, false)
+	return k.take(s, destination{targets: targets, size: min(chunkSize, smallChunk)})
 }
 
-// aheadAge is how long a chunk of TakeAhead is expected. Clients use it within a second or
-// never, and one that is never used must not keep a DataNode from being drained.
+// aheadAge is how long a chunk from TakeAhead counts as in flight. Clients use it within a second or never, and an
+// unused chunk must not keep a DataNode from being drained.
 const aheadAge = 3 * time.Second
 
-// TakeAhead is Take for a client that keeps a stock of its own.
+// TakeAhead is like Take, for a client that asks for IDs in advance, before it has files for them.
 func (k *Stock) TakeAhead(s *fsm.State, targets []fsm.NodeNum) (pool dfs.UploadID, id dfs.ChunkID, ok bool) {
-	return k.take(s, targets, smallChunk, true)
+	return k.take(s, destination{targets: targets, size: smallChunk, ahead: true})
 }
 
-func (k *Stock) take(s *fsm.State, targets []fsm.NodeNum, chunkSize int64, ahead bool) (pool dfs.UploadID, id dfs.ChunkID, ok bool) {
+// take hands out the next usable ID, and records its destination. It wakes keep if the stock is low.
+func (k *Stock) take(s *fsm.State, to destination) (pool dfs.UploadID, id dfs.ChunkID, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now := time.Now()
@@ -76,17 +77,20 @@ func (k *Stock) take(s *fsm.State, targets []fsm.NodeNum, chunkSize int64, ahead
 	if k.low() {
 		select {
 		case k.wanted <- struct{}{}:
-		default: // somebody has said so already
+		default: // a token is there already
 		}
 	}
 	for len(k.spans) > 0 {
 		sp := &k.spans[0]
 		pool, id = sp.pool, sp.first
-		if sp.first++; sp.first > sp.last {
+		sp.first++
+		if sp.first > sp.last {
 			k.spans = k.spans[1:]
 		}
-		if s.Untouched(id) { // otherwise the ID is skipped
-			k.out[id] = destination{targets, min(chunkSize, smallChunk), s.AppliedIndex(), now, ahead}
+		if s.Untouched(id) { // otherwise a DataNode already holds a chunk with this ID, so it is skipped
+			to.index = s.AppliedIndex()
+			to.at = now
+			k.out[id] = to
 			return pool, id, true
 		}
 	}
@@ -106,7 +110,9 @@ func (k *Stock) low() bool {
 func (k *Stock) add(pool dfs.UploadID, first dfs.ChunkID, count int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.spans = append(k.spans, span{pool, first, first + dfs.ChunkID(count) - 1, time.Now().Add(min(k.life, k.settings().Duration(clusterconfig.UploadExpiry)/2))})
+	life := min(k.life, k.settings().Duration(clusterconfig.UploadExpiry)/2)
+	last := first + dfs.ChunkID(count) - 1
+	k.spans = append(k.spans, span{pool: pool, first: first, last: last, until: time.Now().Add(life)})
 }
 
 // drop gives up the chunks that were not handed out. Their pools then expire.
@@ -116,7 +122,7 @@ func (k *Stock) drop() {
 	k.spans = nil
 }
 
-// needed is low for callers without the mutex.
+// needed tells whether more should be reserved. Unlike low, it takes mu itself.
 func (k *Stock) needed() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -131,20 +137,23 @@ func (k *Stock) has(pool dfs.UploadID) bool {
 	return slices.ContainsFunc(k.spans, func(sp span) bool { return sp.pool == pool && !now.After(sp.until) })
 }
 
-// inFlight calls fn for each target that does not yet hold a chunk which was handed out and is in no file. It
-// forgets the chunks that can no longer become part of a file.
+// inFlight goes through the chunks that were handed out and are in no file yet, and calls fn for each of their
+// targets that does not hold the chunk. It forgets the chunks that are no longer expected.
 func (k *Stock) inFlight(s *fsm.State, fn func(target fsm.NodeNum, size int64, at time.Time)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for id, to := range k.out {
-		held, open := s.InPool(id)
-		// An older state may not know the chunk yet.
-		if !open && s.AppliedIndex() >= to.since || to.ahead && time.Since(to.at) > aheadAge {
+		held, inPool := s.InPool(id)
+		// The chunk has left its pool if it is in a file or has expired. A state from before the chunk was handed out
+		// may just not know it yet.
+		leftPool := !inPool && s.AppliedIndex() >= to.index
+		abandoned := to.ahead && time.Since(to.at) > aheadAge
+		if leftPool || abandoned {
 			delete(k.out, id)
 			continue
 		}
 		for _, num := range to.targets {
-			if !open || !held(num) {
+			if !inPool || !held(num) {
 				fn(num, to.size, to.at)
 			}
 		}
@@ -162,15 +171,15 @@ func (k *Stock) keep() error {
 		if !k.needed() {
 			continue
 		}
-		var may bool
-		k.Read(func(s *fsm.State) { may = s.MayReserve(stockBatch) })
-		if may {
+		var mayReserve bool
+		k.Read(func(s *fsm.State) { mayReserve = s.MayReserve(stockBatch) })
+		if mayReserve {
 			if result, ok := k.Try("reserving chunks", &fsm.ReserveChunks{Count: stockBatch}); ok {
 				k.add(result.Upload, result.First, result.Count)
 				continue
 			}
 		}
-		// Small files are uploaded like others meanwhile.
+		// No pool could be reserved. Until the next try, small files are uploaded like large ones.
 		select {
 		case <-k.ctx.Done():
 		case <-time.After(stockPause):

@@ -13,39 +13,40 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/striping"
 )
 
-// Stripes codes chunks as their storage policies say, and keeps the stripes whole. What is decided
-// is in package striping. In a cluster without codes it only looks at the directories now and then.
+// Stripes is the task that erasure-codes chunks as their storage policies say, and repairs the stripes. Package
+// striping makes the decisions. A scan of all files gives its planner the work, and each round then takes one step of
+// the plan. In a cluster without erasure coding, the task only checks now and then whether that has changed.
 type Stripes struct {
 	*group
 	config Config
 	repair *Repair
 	began  time.Time
 
-	woken        atomic.Bool // the next round scans, if the last scan's pause is over
-	outdated     atomic.Bool // a replication or a policy has changed since the last scan began
-	busy         atomic.Bool // the planner has work
-	missingSpace atomic.Int64
-	toSplit      atomic.Int64
+	scanWanted   atomic.Bool  // the next round after earliestScan scans
+	outdated     atomic.Bool  // a replication or a policy has changed since the last scan began
+	busy         atomic.Bool  // the planner has work
+	missingSpace atomic.Int64 // see MissingSpace
+	toSplit      atomic.Int64 // see ToSplit
 	scanTime     atomic.Int64 // nanoseconds
 
 	// Only the task's goroutine uses these.
-	inUse       bool           // the last scan met codes or stripes
-	surveyed    *repair.Report // the last survey of Repair when the last scan began
-	pause, rest time.Time      // the earliest and the latest time for the next scan
+	inUse                    bool           // the state had stripes or erasure-coding policies at the last check
+	surveyed                 *repair.Report // the last survey of Repair when the last scan began
+	earliestScan, latestScan time.Time      // the bounds for the time of the next scan
 
 	mu      sync.Mutex // guards all that follows
 	planner *striping.Planner
 }
 
 func newStripes(g *group, config Config, r *Repair) *Stripes {
-	return &Stripes{group: g, config: config, repair: r, began: time.Now(), planner: striping.NewPlanner(g.queue, config.BalanceSlack, newDice())}
+	return &Stripes{group: g, config: config, repair: r, began: time.Now(), planner: striping.NewPlanner(g.queue, config.BalanceSlack, newRandom())}
 }
 
-// Changed suspends trimming until all files have been looked at again.
+// Changed reports a change of a replication or a policy. It asks for a scan, and suspends trimming until then.
 func (d *Stripes) Changed() {
 	d.outdated.Store(true)
 	d.repair.flights.afterCoding.Store(0) // unknown until the next scan
-	d.woken.Store(true)
+	d.scanWanted.Store(true)
 }
 
 // MissingSpace returns about how many bytes of free space are lacking to re-encode what must be.
@@ -57,16 +58,21 @@ func (d *Stripes) ToSplit() int64 { return d.toSplit.Load() }
 // ScanTime returns how long the last scan of all files took; 0 before the first.
 func (d *Stripes) ScanTime() time.Duration { return time.Duration(d.scanTime.Load()) }
 
+// round scans if that is due, and takes the next step of the plan.
 func (d *Stripes) round() {
 	now, surveyed := time.Now(), d.repair.Surveyed()
-	d.repair.watch() // its own round may be in a long survey
-	// After the pause, a scan is due when the rest is over, when it was asked for, or when Repair has surveyed again.
-	due := !now.Before(d.pause) && (!now.Before(d.rest) || d.woken.Load() || d.inUse && surveyed != d.surveyed)
+	d.repair.watch() // keeps its record of the DataNodes fresh, even while Repair's own round is in a long survey
+	newSurvey := d.inUse && surveyed != d.surveyed
+	hasReason := newSurvey || d.scanWanted.Load() || !now.Before(d.latestScan)
+	due := hasReason && !now.Before(d.earliestScan)
 	if !due && !d.busy.Load() {
 		return
 	}
-	if due && !d.inUse && !d.needed(now) {
-		return
+	if due && !d.inUse {
+		d.updateInUse(now)
+		if !d.inUse {
+			return
+		}
 	}
 	// What is issued must follow from a state that is not stale.
 	if d.ReadIndex(d.ctx) != nil {
@@ -79,32 +85,31 @@ func (d *Stripes) round() {
 	d.step()
 }
 
-// needed sets inUse to whether a cluster that had no codes and no stripes has some now, and returns it. If not, it
-// schedules the next look.
-func (d *Stripes) needed(now time.Time) bool {
-	d.woken.Store(false)
+// updateInUse checks whether a cluster without erasure coding has begun to use it. If not, it schedules the next check.
+func (d *Stripes) updateInUse(now time.Time) {
+	d.scanWanted.Store(false)
 	state := d.Freeze()
 	d.inUse = state.StripeCount() > 0 || state.HasCodes()
 	if !d.inUse {
 		d.repair.flights.afterCoding.Store(math.MaxInt64) // coding will free nothing
-		d.pause, d.rest = now.Add(d.config.surveyRest(time.Since(now))), now.Add(d.config.SurveyAnyway)
+		d.earliestScan = now.Add(d.config.surveyRest(time.Since(now)))
+		d.latestScan = now.Add(d.config.SurveyAnyway)
 	}
-	return d.inUse
 }
 
 // scan scans all files, and gives the findings to the planner. It holds no lock while it scans.
 func (d *Stripes) scan() {
-	d.woken.Store(false)
-	changed := d.outdated.Swap(false) // before the view is taken
+	d.scanWanted.Store(false)
+	changed := d.outdated.Swap(false) // before the view is taken, so that a change after that sets it again
 	began := time.Now()
 	view := d.view(d.Freeze(), began)
 	findings := striping.Scan(view)
 	took := time.Since(began)
 	d.scanTime.Store(int64(took))
 	d.inUse = view.State.StripeCount() > 0 || view.State.HasCodes()
-	d.pause = began.Add(max(d.config.SurveyPause, surveyShare*took))
-	// Unasked scans take at most a hundredth of the time, and others a tenth.
-	d.rest = began.Add(max(d.config.SurveyCalm, surveyShare*surveyShare*took))
+	// Scans take at most a tenth of the time, and at most a hundredth if nothing asks for them.
+	d.earliestScan = began.Add(max(d.config.SurveyPause, surveyShare*took))
+	d.latestScan = began.Add(max(d.config.SurveyCalm, surveyShare*surveyShare*took))
 	d.missingSpace.Store(findings.MissingSpace)
 	d.repair.flights.afterCoding.Store(findings.AfterCoding)
 	d.mu.Lock()
@@ -121,7 +126,7 @@ func (d *Stripes) step() {
 	incoming, coding := d.planner.Incoming(), d.planner.Coding()
 	d.mu.Unlock()
 	d.repair.flights.setShards(incoming, coding)
-	var all sync.WaitGroup // so that they share entries of the log
+	var all sync.WaitGroup // concurrent proposals share log entries
 	for _, proposal := range proposals {
 		all.Go(func() {
 			result, err := d.Propose(d.ctx, proposal.Command, fsm.RequestInfo{})
@@ -141,25 +146,26 @@ func (d *Stripes) step() {
 	d.busy.Store(d.planner.Busy())
 	d.toSplit.Store(d.planner.ToSplit())
 	if d.planner.OutOfMoves() {
-		d.woken.Store(true)
+		d.scanWanted.Store(true)
 	}
 	if len(proposals) > 0 {
-		d.woken.Store(true) // what was dissolved or dropped is to be coded again
+		d.scanWanted.Store(true) // what was dissolved or dropped is to be coded again
 		d.repair.Unsettle()
 	}
 }
 
+// view returns the input of package striping for a frozen state.
 func (d *Stripes) view(state *fsm.State, now time.Time) *striping.View {
-	plain := d.repair.viewOf(state, false)
+	base := d.repair.viewOf(state, withoutShardSpace) // the planner counts its own shards
 	copies, _ := d.repair.UnderWay()
 	report := d.repair.Surveyed()
 	view := &striping.View{
-		State: state, Time: d.clock(), Nodes: plain.Nodes, Pairs: plain.Pairs,
-		NoBalance: !d.settings().Bool(clusterconfig.Balance), Partition: repair.MassLossIn(plain), Outdated: d.outdated.Load(),
+		State: state, Time: d.clock(), Nodes: base.Nodes, Pairs: base.Pairs,
+		NoBalance: !d.settings().Bool(clusterconfig.Balance), Partition: repair.MassLossIn(base), Outdated: d.outdated.Load(),
 		NewLeader: now.Sub(d.began) < d.settings().Duration(clusterconfig.DownAfter) && countDown(state.Nodes()) > 0,
 		Repairing: copies > 0 && report != nil && report.Under > report.Missing,
 	}
-	view.Pairs.Nodes = d.repair.pairNodes()
+	view.Pairs.Nodes = d.repair.pairNodes() // viewOf sets them only if pairs are in use already
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	view.Trouble = d.planner.Trouble(d.running.Now())
@@ -171,7 +177,8 @@ func (d *Stripes) Account(state *fsm.State, path dfs.Path, redundancy dfs.Redund
 	return striping.AccountFor(d.viewWithGarbage(state), path, redundancy)
 }
 
-// viewWithGarbage is the view by which a request is refused for lack of space.
+// viewWithGarbage returns a view in which the space that can be freed counts as free. It is for deciding whether a
+// request must be refused for lack of space.
 func (d *Stripes) viewWithGarbage(state *fsm.State) *striping.View {
 	view := d.view(state, time.Now())
 	if undo := d.repair.flights.undo; undo != nil {
@@ -180,27 +187,48 @@ func (d *Stripes) viewWithGarbage(state *fsm.State) *striping.View {
 	return view
 }
 
-// mayDrain returns an error if the drain of a DataNode could never finish. With strict, it refuses for too few
-// DataNodes and for lack of space. Without, it refuses only for lack of space in a cluster with stripes, and it
-// deletes the undo snapshots if that lets the drain finish.
-func (d *Stripes) mayDrain(node *fsm.Node, strict bool) error {
+// checkDrain returns an error if the drain of a DataNode could never finish, for too few DataNodes or for lack of
+// space. It changes nothing.
+func (d *Stripes) checkDrain(node *fsm.Node) error {
+	outlook, _ := d.drainOutlook(d.Freeze(), node)
+	if outlook.Replicas > 0 {
+		return dfs.Errorf(dfs.Conflict, "%s cannot be emptied: some files need %d DataNodes, and %d would be left working: add a DataNode or lower their replication, then drain it", node.ID, outlook.Replicas, outlook.Nodes)
+	}
+	return checkDrainSpace(node, outlook)
+}
+
+// prepareDrain is called when the drain of a DataNode begins. It deletes the undo snapshots if that lets the drain
+// finish. Unlike checkDrain it refuses only for lack of space, and only in a cluster with stripes.
+func (d *Stripes) prepareDrain(node *fsm.Node) error {
 	state := d.Freeze()
-	lenient := !strict && state.StripeCount() == 0
-	if lenient && !state.UndoHoldsAny() {
+	hasStripes := state.StripeCount() > 0
+	if !hasStripes && !state.UndoHoldsAny() {
 		return nil
 	}
-	outlook := striping.CheckDrain(d.viewWithGarbage(state), node.Num)
-	if outlook != (striping.DrainOutlook{}) && state.UndoHoldsAny() {
-		outlook = striping.CheckDrain(d.viewWithGarbage(state.WithoutUndo()), node.Num)
-		if outlook == (striping.DrainOutlook{}) && !strict {
-			return d.repair.flights.undo.giveWayAll("a DataNode is to be drained")
-		}
+	outlook, undoInTheWay := d.drainOutlook(state, node)
+	if undoInTheWay {
+		return d.repair.flights.undo.evictAll("a DataNode is to be drained")
 	}
-	switch {
-	case lenient: // nothing is refused
-	case strict && outlook.Replicas > 0:
-		return dfs.Errorf(dfs.Conflict, "%s cannot be emptied: some files need %d DataNodes, and %d would be left working: add a DataNode or lower their replication, then drain it", node.ID, outlook.Replicas, outlook.Nodes)
-	case outlook.MissingSpace > 0:
+	if !hasStripes {
+		return nil
+	}
+	return checkDrainSpace(node, outlook)
+}
+
+// drainOutlook returns what would stop the drain of a DataNode even without the undo snapshots. undoInTheWay says
+// that those snapshots are the only obstacle.
+func (d *Stripes) drainOutlook(state *fsm.State, node *fsm.Node) (outlook striping.DrainOutlook, undoInTheWay bool) {
+	var noObstacle striping.DrainOutlook
+	outlook = striping.CheckDrain(d.viewWithGarbage(state), node.Num)
+	if outlook == noObstacle || !state.UndoHoldsAny() {
+		return outlook, false
+	}
+	outlook = striping.CheckDrain(d.viewWithGarbage(state.WithoutUndo()), node.Num)
+	return outlook, outlook == noObstacle
+}
+
+func checkDrainSpace(node *fsm.Node, outlook striping.DrainOutlook) error {
+	if outlook.MissingSpace > 0 {
 		return dfs.Errorf(dfs.NoSpace, "%s cannot be emptied: the DataNodes that could take its chunks lack %d MiB of free space: add a DataNode or a disk, or delete files, then drain it", node.ID, outlook.MissingSpace>>20+1)
 	}
 	return nil

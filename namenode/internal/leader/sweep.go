@@ -10,22 +10,28 @@ const (
 	purgeInterval = 200 * time.Millisecond
 	purgeLimit    = 500 // names and chunks in one entry
 	sweepInterval = 200 * time.Millisecond
-	sweepLimit    = 2000 // chunks looked at by one entry: a millisecond of everybody's time
+	sweepLimit    = 2000 // chunks that one entry examines, which takes each NameNode about a millisecond
 )
 
 // purge removes deleted names and chunks from the state, in batches. No client waits for that, so it pauses between
 // batches, and takes about a third of the log's time at most.
 func (g *group) purge() {
-	for more := true; more && g.ctx.Err() == nil; {
-		g.Read(func(s *fsm.State) { more = s.Purgeable() })
-		if more {
-			began := time.Now()
-			_, more = g.Try("purge", &fsm.Purge{Limit: purgeLimit})
-			g.rest(min(2*time.Since(began), purgeInterval))
+	for g.ctx.Err() == nil {
+		var purgeable bool
+		g.Read(func(s *fsm.State) { purgeable = s.Purgeable() })
+		if !purgeable {
+			return
+		}
+		began := time.Now()
+		_, ok := g.Try("purge", &fsm.Purge{Limit: purgeLimit})
+		g.rest(min(2*time.Since(began), purgeInterval))
+		if !ok {
+			return
 		}
 	}
 }
 
+// rest sleeps for d, or until the term ends.
 func (g *group) rest(d time.Duration) {
 	select {
 	case <-time.After(d):

@@ -14,70 +14,82 @@ import (
 const (
 	undoTick        = time.Second
 	undoMemoryShare = 0.5 // of the namespace's memory limit; above it, memory counts as short
-	// undoTimeout is how long a shortage lasts before a snapshot goes. Heartbeats and the count of garbage
-	// take that long to show what the last one has freed.
+	// undoTimeout is how long a shortage must last before a snapshot is evicted. Heartbeats and the count of garbage
+	// take that long to show what the previous eviction has freed.
 	undoTimeout = 5 * time.Second
 )
 
 // undoFreeing is how long after the sweep the space of a snapshot may take to come back.
 var undoFreeing = defaultGrace + 30*time.Second
 
-// Undo takes periodic snapshots of the root directory, so that users can undo mistakes. They "give way", that is,
-// are deleted early, whenever their disk space or memory is needed. Each is taken an interval after the last, and a
-// fixed number is kept, so a wrong clock deletes none early.
+// Undo takes periodic snapshots of the root directory, so that users can undo mistakes. A fixed number of them is
+// kept, whatever their age, so a wrong clock deletes none early. They are evicted, that is, deleted early, whenever
+// their disk space or memory is needed.
+//
+// The space of an evicted snapshot comes back in steps. First the state sweeps it: it turns what only the snapshot
+// held into garbage. That garbage is held back for the newest namespace backup (see HeldBack), so finishEviction then
+// asks for a new backup.
 type Undo struct {
 	*group
 	held  *HeldBack
 	sizes *SnapshotSizes
 
 	// Only the task's goroutine uses these.
-	last, retry, shortSince time.Time // the newest snapshot; the next try after a failure; the start of a shortage
+	last       time.Time // when the newest snapshot was taken
+	retry      time.Time // after a failure, no snapshot is tried before then
+	shortSince time.Time // since when a shortage has lasted without an eviction or a sweep
 
-	mu         sync.Mutex // guards what follows
-	shortage   string     // see health.Status.NoUndo
-	freeingAt  time.Time  // when snapshots that have given way were last being deleted or swept
-	owesBackup bool       // the newest namespace backup needs their chunks
-	releases   bool       // nothing is to be held back of them
+	mu            sync.Mutex // guards what follows
+	shortage      string     // see health.Status.NoUndo
+	freeingAt     time.Time  // when evicted snapshots were last being deleted or swept
+	needsBackup   bool       // set by an eviction, and cleared when finishEviction asks for the backup
+	releaseWanted bool       // set by Release, and cleared when finishEviction releases the garbage
 }
 
-// round takes a snapshot when one is due, and deletes those that are too many or must give way. A sweep is the
-// state's removal of what deleted snapshots have held.
+// round takes a snapshot when one is due, deletes those that are too many, and evicts some in a shortage.
 func (u *Undo) round() {
-	var names []string
+	var names []string // oldest first
 	var newest time.Time
 	var sweeping, supported bool
 	var weight int64
 	began := time.Now()
 	u.Read(func(s *fsm.State) {
 		names, newest = s.UndoSnapshots()
-		sweeping, supported, weight = s.SweepDue(), s.Level() >= dfs.Level012, s.Weight()
+		sweeping = s.SweepDue()
+		supported = s.Level() >= dfs.Level012
+		weight = s.Weight()
 	})
-	settings, keep, shortage := u.settings(), 0, ""
+	settings := u.settings()
 	interval := settings.Duration(clusterconfig.UndoInterval)
+	keep, shortage := 0, "" // while undo is off
 	if supported && interval > 0 {
-		keep, shortage = int(settings.Number(clusterconfig.UndoKeep)), u.shortageAt(weight)
+		keep = int(settings.Number(clusterconfig.UndoKeep))
+		shortage = u.shortageAt(weight)
 	}
 	if shortage == "" || sweeping {
 		u.shortSince = began
 	}
-	u.settle(began, shortage, sweeping, shortage == "" || len(names) == 0)
+	evictionsOver := shortage == "" || len(names) == 0
+	u.finishEviction(began, shortage, sweeping, evictionsOver)
 	if !newest.IsZero() {
 		u.last = newest
 	}
-	switch age := u.clock().Sub(u.last); { // it is negative after the time was set back
-	case len(names) > keep: // too many
-		_ = u.delete(names[:len(names)-keep]) // the next round tries again, as for all that follows
-	// Memory is very short: all go at once.
-	case shortage == health.LacksMemory && u.held.memoryShare(weight) > newestMemoryShare:
-		_ = u.giveWay(names, shortage)
-	case shortage != "" && began.Sub(u.shortSince) >= undoTimeout: // a lasting shortage: the oldest goes
+	age := u.clock().Sub(u.last) // negative after the time was set back
+	due := age < 0 || age >= interval
+	mayTake := shortage == "" && keep > 0 && !began.Before(u.retry)
+	// Failures to delete are ignored, because the next round tries again.
+	switch {
+	case len(names) > keep:
+		_ = u.delete(names[:len(names)-keep])
+	case shortage == health.LacksMemory && u.held.memoryShare(weight) > newestMemoryShare: // very short: evict all
+		_ = u.evict(names, shortage)
+	case shortage != "" && began.Sub(u.shortSince) >= undoTimeout: // a lasting shortage: evict the oldest
 		u.shortSince = began
-		_ = u.giveWay(names[:min(1, len(names))], shortage)
-	// A snapshot is due. It replaces the oldest.
-	case shortage == "" && keep > 0 && (age < 0 || age >= interval) && !began.Before(u.retry):
+		_ = u.evict(names[:min(1, len(names))], shortage)
+	case due && mayTake:
 		if !u.takeUndoSnapshot() {
 			u.retry = began.Add(min(interval, scheduleRetry))
-		} else if len(names) == keep {
+		} else if len(names) == keep { // the new snapshot replaces the oldest
 			_ = u.delete(names[:1])
 		}
 	}
@@ -98,99 +110,117 @@ func (u *Undo) delete(names []string) error {
 	return nil
 }
 
-// shortageAt says what is short, if the namespace takes so much memory; "" for nothing.
+// shortageAt returns what is short, given the namespace's use of memory in bytes. It returns "" for nothing.
 func (u *Undo) shortageAt(weight int64) string {
-	switch {
-	case u.held.memoryShare(weight) > undoMemoryShare:
+	if u.held.memoryShare(weight) > undoMemoryShare {
 		return health.LacksMemory
-	case u.lacksSpace(func(fsm.NodeNum) int64 { return 0 }) && u.lacksSpace(u.held.counted().census.Garbage): // it is counted only if need be
+	}
+	// Garbage counts as free. Counting it is costly, so first check whether there is enough space without it.
+	noGarbage := func(fsm.NodeNum) int64 { return 0 }
+	if u.lacksSpace(noGarbage) && u.lacksSpace(u.held.counted().census.Garbage) {
 		return health.LacksSpace
 	}
 	return ""
 }
 
-// lacksSpace tells whether less than a quarter is free, or less than a tenth of a DataNode on which undo holds
-// anything: new files would lack their replica there. Disks that do not work report no free space, but are not full.
+// lacksSpace tells whether less than a quarter of the cluster's space is free. It is also true if less than a tenth is
+// free on a DataNode where undo snapshots hold anything, because new files would lack their replica there.
+// garbageOn returns the bytes on a DataNode that count as free although they are used.
 func (u *Undo) lacksSpace(garbageOn func(fsm.NodeNum) int64) bool {
 	var allFree, allUsed int64
 	for _, n := range u.nodes() {
-		if n.Liveness != fsm.Up || n.Service != fsm.InService || !n.Inventoried || u.held.disks.IsAway(n.Num) {
+		serving := n.Liveness == fsm.Up && n.Service == fsm.InService && n.Inventoried
+		if !serving || u.held.disks.IsAway(n.Num) {
 			continue
 		}
 		garbage := garbageOn(n.Num)
-		free, used := n.Free+garbage, n.Used-garbage-u.held.disks.BytesOnFailing(n.Num)
-		// used/9 is a tenth of free and used together. Yielding is the bytes that only undo snapshots hold.
-		if free < used/9 && u.sizes.Counted().Yielding[n.Num] > 0 {
+		free := n.Free + garbage
+		// Failing disks report no free space, but are not full, so they are left out.
+		used := n.Used - garbage - u.held.disks.BytesOnFailing(n.Num)
+		nearlyFull := free < used/9 // less than a tenth of free+used
+		if nearlyFull && u.undoBytes()[n.Num] > 0 {
 			return true
 		}
-		allFree, allUsed = allFree+free, allUsed+used
+		allFree += free
+		allUsed += used
 	}
-	return allFree < allUsed/3 // a quarter of both together
+	return allFree < allUsed/3 // less than a quarter of allFree+allUsed
 }
 
-// giveWay deletes snapshots before their time.
-func (u *Undo) giveWay(names []string, why string) error {
+// undoBytes returns the bytes on each DataNode that only undo snapshots hold.
+func (u *Undo) undoBytes() map[fsm.NodeNum]int64 { return u.sizes.Counted().Yielding }
+
+// evict deletes snapshots before their time. If undo snapshots hold any space, it leaves work for finishEviction.
+func (u *Undo) evict(names []string, why string) error {
 	if len(names) == 0 {
 		return nil
 	}
 	u.logger.Warn("undo snapshots give way", "count", len(names), "cause", why)
-	frees := total(u.sizes.Counted().Yielding) > 0
-	note := func() {
+	frees := total(u.undoBytes()) > 0
+	markFreeing := func() {
 		u.mu.Lock()
 		defer u.mu.Unlock()
 		if frees {
-			u.freeingAt, u.owesBackup = time.Now(), true
+			u.freeingAt = time.Now()
+			u.needsBackup = true
 		}
 	}
-	note()
-	defer note() // a round may have settled meanwhile
+	markFreeing()
+	defer markFreeing() // again, because finishEviction may have cleared needsBackup during the deletions
 	return u.delete(names)
 }
 
-// settle finishes what giveWay has begun, once the deleted snapshots are swept from the state. It then releases
-// their garbage if Release has asked for that, and requests a new namespace backup, because the newest one still
-// needs their chunks. Each backup displaces an older one, so it waits until done says that no more snapshots will
-// give way. looked is when the state was read, and sweeping whether a sweep was due then.
-func (u *Undo) settle(looked time.Time, shortage string, sweeping, done bool) {
+// finishEviction records the shortage, and acts once evicted snapshots have been swept from the state. It then
+// releases their garbage if Release has asked for that, and requests a new namespace backup. Each backup displaces an
+// older one, so that request waits until evictionsOver says that no more snapshots will be evicted.
+// readAt is when the state was read, and sweeping tells whether a sweep was still due then.
+func (u *Undo) finishEviction(readAt time.Time, shortage string, sweeping, evictionsOver bool) {
 	u.mu.Lock()
 	u.shortage = shortage
-	if u.owesBackup && sweeping {
-		u.freeingAt = looked
+	if u.needsBackup && sweeping {
+		u.freeingAt = readAt
 	}
-	swept := u.owesBackup && looked.After(u.freeingAt)
-	release := swept && u.releases
+	swept := u.needsBackup && readAt.After(u.freeingAt) // the state was read after the eviction, and had no sweep due
+	release := swept && u.releaseWanted
 	if swept {
-		u.owesBackup, u.releases = !done, false
+		u.needsBackup = !evictionsOver
+		u.releaseWanted = false
 	}
 	u.mu.Unlock()
 	if release {
 		u.held.Release()
 	}
-	if swept && done {
+	if swept && evictionsOver {
 		u.self.Backups.WriteSoon()
 	}
 }
 
-func (u *Undo) giveWayAll(why string) error {
+func (u *Undo) evictAll(why string) error {
 	var names []string
 	u.Read(func(s *fsm.State) { names, _ = s.UndoSnapshots() })
-	return u.giveWay(names, why)
+	return u.evict(names, why)
 }
 
-// Release deletes all undo snapshots, and holds nothing of them back. It returns their bytes on all DataNodes.
+// Release deletes all undo snapshots, and has their garbage released (see HeldBack) once it is swept. It returns
+// their bytes on all DataNodes.
 func (u *Undo) Release() (int64, error) {
-	bytes := total(u.sizes.count().Yielding)
-	if err := u.giveWayAll("the garbage is released"); err != nil || bytes == 0 {
+	bytes := total(u.sizes.count().Yielding) // like undoBytes, but never from an old count
+	if err := u.evictAll("the garbage is released"); err != nil {
 		return 0, err
+	}
+	if bytes == 0 {
+		return 0, nil
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.freeingAt, u.owesBackup, u.releases = time.Now(), true, true
+	u.freeingAt = time.Now()
+	u.needsBackup = true
+	u.releaseWanted = true
 	return bytes, nil
 }
 
 // Bytes returns what only undo snapshots hold on all DataNodes together.
-func (u *Undo) Bytes() int64 { return total(u.sizes.Counted().Yielding) }
+func (u *Undo) Bytes() int64 { return total(u.undoBytes()) }
 
 // Shortage says why no snapshot is taken; see health.Status.NoUndo.
 func (u *Undo) Shortage() string {
@@ -199,29 +229,30 @@ func (u *Undo) Shortage() string {
 	return u.shortage
 }
 
-// freeing tells whether the space of snapshots that have given way may be yet to come back.
+// freeing tells whether the space of evicted snapshots may be yet to come back.
 func (u *Undo) freeing() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return !u.freeingAt.IsZero() && time.Since(u.freeingAt) < undoFreeing
 }
 
-// mayYield tells whether undo may have space to give.
-func (u *Undo) mayYield() (holds bool) {
+// mayFreeSpace tells whether undo snapshots may hold space, or evicted ones may be about to return some.
+func (u *Undo) mayFreeSpace() (holds bool) {
 	u.Read(func(s *fsm.State) { holds = s.UndoHoldsAny() })
 	return holds || u.freeing()
 }
 
-// freeable returns the bytes on each DataNode that an upload can have besides the free ones.
+// freeable returns the bytes on each DataNode that can be freed for an upload: garbage and undo snapshots.
 func (u *Undo) freeable() map[fsm.NodeNum]int64 {
 	all, garbage := make(map[fsm.NodeNum]int64), u.held.counted()
 	maps.Copy(all, garbage.freeable)
-	if u.freeing() { // freeable leaves out DataNodes that are too full to hold anything back
+	if u.freeing() {
+		// Count all garbage: garbage.freeable leaves out DataNodes that are too full to hold anything back.
 		for _, n := range u.nodes() {
 			all[n.Num] = garbage.census.Garbage(n.Num)
 		}
 	}
-	for num, bytes := range u.sizes.Counted().Yielding {
+	for num, bytes := range u.undoBytes() {
 		all[num] += bytes
 	}
 	return all
@@ -230,11 +261,12 @@ func (u *Undo) freeable() map[fsm.NodeNum]int64 {
 // makeRoom is for a request that does not fit even without the garbage. It deletes all undo snapshots if the request
 // fits without them, and tells whether the client should try again.
 func (u *Undo) makeRoom(fitsWithout func(map[fsm.NodeNum]int64) bool) bool {
-	if !u.mayYield() {
+	if !u.mayFreeSpace() {
 		return false
 	}
-	if u.sizes.count(); fitsWithout(u.freeable()) { // no upload is refused by an old count
-		_ = u.giveWayAll("an upload needs the space") // its next try comes here again
+	u.sizes.count() // refreshes the sizes, so that no upload is refused by an old count
+	if fitsWithout(u.freeable()) {
+		_ = u.evictAll("an upload needs the space") // after a failure, the upload's retry comes here again
 		return true
 	}
 	return u.freeing()

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	upgradeTick     = 500 * time.Millisecond // between looks at whether members are to be asked
+	upgradeTick     = 500 * time.Millisecond // between two rounds
 	upgradeInterval = 10 * time.Second       // between two questions to all members
-	foundingTimeout = 2 * time.Second        // for a new group to agree on the highest level
+	foundingTimeout = 2 * time.Second        // for one attempt of RaiseFounded
 )
 
 // Upgrade raises the cluster's feature level once all members have supported a higher one for the setting
@@ -40,13 +40,13 @@ func (u *Upgrade) round() {
 	if u.level() >= fsm.MaxLevel {
 		return
 	}
-	after := u.settings().Duration(clusterconfig.FinalizeAfter) // 0 for by hand only
+	finalizeAfter := u.settings().Duration(clusterconfig.FinalizeAfter) // 0: only an operator raises the level
 	founding, interval := u.members.Founding(), upgradeInterval
 	switch {
 	case founding:
 		interval = upgradeTick
-	case after != 0:
-		interval = min(interval, after/10) // at least ten looks within finalize-after
+	case finalizeAfter != 0:
+		interval = min(interval, finalizeAfter/10) // at least ten looks within finalize-after
 	}
 	if now.Sub(u.requestedAt) < interval {
 		return
@@ -57,8 +57,9 @@ func (u *Upgrade) round() {
 		return
 	}
 	next, obstacle := Supported(u.level(), u.members.AskMembers(u.ctx))
-	waited := u.record(next > u.level() && obstacle == "")
-	if after == 0 || !u.self.SettingsComplete() || waited < after {
+	allReady := next > u.level() && obstacle == ""
+	waited := u.record(allReady)
+	if finalizeAfter == 0 || !u.self.SettingsComplete() || waited < finalizeAfter {
 		return
 	}
 	if err := u.Raise(u.ctx); err != nil && u.ctx.Err() == nil {
@@ -66,7 +67,7 @@ func (u *Upgrade) round() {
 	}
 }
 
-// record takes down whether all members support a higher level, and returns for
+// record notes whether all members support a higher level, and returns for
 // how long they have.
 func (u *Upgrade) record(all bool) time.Duration {
 	u.mu.Lock()
@@ -81,20 +82,23 @@ func (u *Upgrade) record(all bool) time.Duration {
 	return time.Since(u.since)
 }
 
-// Remaining returns how long it takes until the leader raises the level by
-// itself, when nothing comes between; false if it never does.
-func (u *Upgrade) Remaining() (time.Duration, bool) {
+// Remaining returns the time until the leader raises the level by itself, if all members keep supporting that.
+// automatic is false if the leader never does so.
+func (u *Upgrade) Remaining() (left time.Duration, automatic bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	after := u.settings().Duration(clusterconfig.FinalizeAfter)
-	if u.since.IsZero() || after == 0 {
-		return after, after != 0
+	finalizeAfter := u.settings().Duration(clusterconfig.FinalizeAfter)
+	switch {
+	case finalizeAfter == 0:
+		return 0, false
+	case u.since.IsZero(): // the wait has not begun
+		return finalizeAfter, true
 	}
-	return max(0, after-time.Since(u.since)), true
+	return max(0, finalizeAfter-time.Since(u.since)), true
 }
 
-// RaiseFounded raises the level of a new group if its members are all up and
-// support it. Otherwise it is tried again.
+// RaiseFounded raises the level of a newly founded group at once, if all members are up and support it. A failure
+// is only logged, and the next round tries again. It also takes the group's first undo snapshot.
 func (u *Upgrade) RaiseFounded() {
 	ctx, cancel := context.WithTimeout(u.ctx, foundingTimeout)
 	defer cancel()
@@ -102,8 +106,8 @@ func (u *Upgrade) RaiseFounded() {
 	if err := u.Raise(ctx); err != nil && ctx.Err() == nil {
 		u.logger.Debug("the new group is not at the highest level yet", "error", err)
 	}
-	// Undo snapshots need Level012.
-	if before < dfs.Level012 && u.level() >= dfs.Level012 && u.settings().Duration(clusterconfig.UndoInterval) > 0 {
+	undoNowPossible := before < dfs.Level012 && u.level() >= dfs.Level012
+	if undoNowPossible && u.settings().Duration(clusterconfig.UndoInterval) > 0 {
 		u.takeUndoSnapshot() // now, so that the task's first round does not race with the first files
 	}
 }
@@ -128,9 +132,8 @@ func (u *Upgrade) Raise(ctx context.Context) error {
 	})
 }
 
-// Supported returns the highest level that all members can work at, and what
-// keeps that from being the highest of this version. A member that was not heard
-// supports none but the present one.
+// Supported returns the highest level that all members can work at, but not less than the current level. obstacle
+// tells why that is not fsm.MaxLevel. A member that did not answer counts as supporting only the current level.
 func Supported(level uint64, members []protocol.UpgradeMember) (next uint64, obstacle string) {
 	next = fsm.MaxLevel
 	var obstacles []string
@@ -144,7 +147,7 @@ func Supported(level uint64, members []protocol.UpgradeMember) (next uint64, obs
 			obstacles = append(obstacles, fmt.Sprintf("%s runs version %s: upgrade it", m.ID, m.Version))
 		}
 	}
-	for _, m := range members {
+	for _, m := range members { // a second pass, because it needs the result of the first
 		if m.Problem == "" && m.MinLevel > next {
 			next = level
 			obstacles = append(obstacles, fmt.Sprintf("%s runs version %s, which requires feature level %d or higher", m.ID, m.Version, m.MinLevel))

@@ -22,14 +22,14 @@ const (
 
 	expiryTick   = 5 * time.Second
 	expiryBatch  = 1024     // uploads in one entry
-	expiryChunks = 16 << 10 // chunks of theirs in one entry, if it is for more than one upload
+	expiryChunks = 16 << 10 // chunks of those uploads; a single upload may exceed it
 
 	// movingAge is how long an upload counts as active after it began or last stored a chunk. Space is reserved for
 	// at least idleWindow chunks of an active upload; see window.
 	movingAge  = 10 * time.Second
 	idleWindow = 4
 	maxWindow  = 16       // chunks of one upload for which space is reserved
-	smallChunk = 64 << 10 // bytes kept for a chunk that was handed out for a small file
+	smallChunk = 64 << 10 // bytes reserved for a chunk that was handed out for a small file
 )
 
 // UploadLife is how long an upload lives without a sign of life, which depends on
@@ -42,33 +42,34 @@ func UploadLife(settings *clusterconfig.Values, stored bool) time.Duration {
 	return min(expiry, firstByte)
 }
 
-// uploads is what a leader knows of the open uploads and pools beyond the state: for how long they
-// have been as they are, on its own clock. So a new leader gives all of them their
-// full time.
+// uploads is the task that ends abandoned uploads and old pools. It measures running time (see doc.go) from when this
+// leader first saw their last change, so a new leader gives all of them their full time.
 type uploads struct {
 	*group
 
 	mu   sync.Mutex
-	seen map[dfs.UploadID]*sighting // guarded by mu
+	seen map[dfs.UploadID]*uploadActivity // guarded by mu
 }
 
-func newUploads(g *group) *uploads { return &uploads{group: g, seen: make(map[dfs.UploadID]*sighting)} }
+func newUploads(g *group) *uploads {
+	return &uploads{group: g, seen: make(map[dfs.UploadID]*uploadActivity)}
+}
 
-// sighting is what was seen of an upload.
-type sighting struct {
-	first   time.Time
-	touched int64     // last sign of life, by the state's clock
-	alive   time.Time // when that was seen first
-	stored  int       // chunks
+// uploadActivity is what this leader has seen of an upload or a pool.
+type uploadActivity struct {
+	first   time.Time // when it was first seen; for a pool, when the stock last had IDs of it
+	touched int64     // its last sign of life, by the state's clock
+	alive   time.Time // when this leader first saw that sign of life
+	stored  int       // chunks that it has stored
 	moved   time.Time // when stored last changed, or else when the upload was first seen
-	recent  int       // chunks that were stored when it moved last
+	recent  int       // by how many chunks stored grew then
 }
 
 // record takes note of an upload as it is now. The caller holds mu.
-func (o *uploads) record(u fsm.Open, now time.Time) *sighting {
+func (o *uploads) record(u fsm.Open, now time.Time) *uploadActivity {
 	known := o.seen[u.ID]
 	if known == nil {
-		known = &sighting{first: now, touched: u.Touched, alive: now, stored: u.Stored, moved: now}
+		known = &uploadActivity{first: now, touched: u.Touched, alive: now, stored: u.Stored, moved: now}
 		o.seen[u.ID] = known
 	}
 	if u.Touched != known.touched {
@@ -99,13 +100,13 @@ func (o *uploads) window(u fsm.Open, now time.Time) int {
 	return 1
 }
 
-// expired returns the uploads and pools whose time is over, and how many of them are
-// uploads. Those that are not open any more are forgotten.
+// expired returns the uploads and pools whose time is over, and how many of them are uploads. It also forgets those
+// that are no longer open. inStock tells whether IDs of a pool may still be handed out.
 func (o *uploads) expired(s *fsm.State, now time.Time, life time.Duration, inStock func(dfs.UploadID) bool) (over []fsm.Open, abandoned int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	crowded := s.UploadsCrowded()
-	open := make(map[dfs.UploadID]*sighting)
+	open := make(map[dfs.UploadID]*uploadActivity)
 	s.OpenUploads(func(u fsm.Open) {
 		known := o.record(u, now)
 		open[u.ID] = known
@@ -124,7 +125,7 @@ func (o *uploads) expired(s *fsm.State, now time.Time, life time.Duration, inSto
 }
 
 // isOver tells whether an upload or a pool has expired; see the constants above. life is the setting upload-expiry.
-func (k *sighting) isOver(u fsm.Open, now time.Time, life time.Duration, crowded bool) bool {
+func (k *uploadActivity) isOver(u fsm.Open, now time.Time, life time.Duration, crowded bool) bool {
 	unresponsiveFor := now.Sub(k.alive)
 	switch {
 	case unresponsiveFor > life:
@@ -159,9 +160,7 @@ func (l *uploadLife) follow(setting time.Duration, now time.Time) time.Duration 
 	return l.current
 }
 
-// expire gives up uploads without a sign of life, and old pools. Age is
-// measured in this leader's running time, from when it first saw the last sign
-// of life.
+// expire is one round of the task. It ends the expired uploads and pools, in batches.
 func (o *uploads) expire(life time.Duration, inStock func(dfs.UploadID) bool) {
 	over, abandoned := o.expired(o.Freeze(), o.running.Now(), life, inStock)
 	if abandoned > 0 { // pools end as a matter of course
@@ -169,11 +168,15 @@ func (o *uploads) expire(life time.Duration, inStock func(dfs.UploadID) bool) {
 	}
 	for len(over) > 0 {
 		var command fsm.ExpireUploads
-		for chunks := 0; len(over) > 0 && len(command.Uploads) < expiryBatch; over = over[1:] {
-			if chunks += over[0].Chunks + over[0].Sealed; chunks > expiryChunks && len(command.Uploads) > 0 {
-				break
+		chunks := 0
+		for len(over) > 0 && len(command.Uploads) < expiryBatch {
+			next := over[0]
+			chunks += next.Chunks + next.Sealed
+			if chunks > expiryChunks && len(command.Uploads) > 0 {
+				break // next begins another command
 			}
-			command.Uploads = append(command.Uploads, fsm.ExpiredUpload{Upload: over[0].ID, Touched: over[0].Touched})
+			command.Uploads = append(command.Uploads, fsm.ExpiredUpload{Upload: next.ID, Touched: next.Touched})
+			over = over[1:]
 		}
 		if _, ok := o.Try("expiry of uploads", &command); !ok {
 			return

@@ -45,7 +45,7 @@ func TestWhenUploadsEnd(t *testing.T) {
 		{"a pool", false, []step{{0, fsm.Open{Touched: 1, Pool: true}}}, poolAge},
 	} {
 		o := newUploads(nil)
-		var known *sighting
+		var known *uploadActivity
 		var last step
 		for _, last = range test.steps {
 			known = o.record(last.open, begun.Add(last.at))
@@ -98,10 +98,10 @@ func TestKeptRoom(t *testing.T) {
 		{1 << 40, 1 << 40, 1000, 750},
 		{10, 10, 0, 0},
 	} {
-		if got := (flight{test.moving, test.idle}).kept(test.free, 0); got != test.want {
+		if got := (flight{test.moving, test.idle}).reserved(test.free, 0); got != test.want {
 			t.Errorf("%+v: %d", test, got)
 		}
-		if got := (flight{test.moving, test.idle}).kept(test.free+5000, 5000); got != test.want+5000 {
+		if got := (flight{test.moving, test.idle}).reserved(test.free+5000, 5000); got != test.want+5000 {
 			t.Errorf("%+v beside copies: %d", test, got)
 		}
 	}

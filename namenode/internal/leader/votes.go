@@ -31,7 +31,7 @@ import (
 // The states of a server's vote are listed in server/rejoin.go.
 
 const (
-	// maxStatusGap is the longest time between two statuses over which a silence counts as unbroken.
+	// maxStatusGap is the longest time between two statuses. After a longer gap, the members' timers start anew.
 	maxStatusGap = time.Minute
 	// A spare that could not join is invited again after a pause, which doubles with each failure.
 	firstRetry   = 30 * time.Second
@@ -45,9 +45,9 @@ type VotingGroup interface {
 	RolledBack() bool
 	// WasRemoved tells whether the state knows a NameNode as a former member.
 	WasRemoved(id string) bool
-	// Replace removes a member, unless the group is no longer that of the status.
+	// Replace removes a member, unless the Raft group has changed from group, on which the decision was based.
 	Replace(ctx context.Context, id string, group []health.NameNode) error
-	// FinishRemovals finishes the removal of those of these NameNodes that the state lists and Raft does not.
+	// FinishRemovals completes the removal of each given NameNode that has left Raft but is still listed in the state.
 	FinishRemovals(ctx context.Context, ids []string) error
 }
 
@@ -55,10 +55,10 @@ type VotingGroup interface {
 type Votes struct {
 	group    VotingGroup
 	logger   hclog.Logger
-	removals chan voterRemoval // has the newest one that is due
+	removals chan voterRemoval // from Observe to Run; holds only the newest removal
 
-	mu                sync.Mutex // guards what follows
-	observed          time.Time
+	mu                sync.Mutex           // guards what follows
+	observed          time.Time            // when the last status came
 	unresponsiveSince map[string]time.Time // by the ID of a member
 	unwellSince       map[string]time.Time // likewise
 	absences          map[string]absence   // likewise; finds members in a crash loop
@@ -66,9 +66,9 @@ type Votes struct {
 	wanted            int                  // voters
 	invitation        invitation
 	failures          map[string]joinFailure // by the name of a server
-	spares            []string               // the NameNode IDs of all servers that are no members
-	heldBack          []string               // those of the servers that get no vote now
-	keptOut           map[string]bool        // by the name of such a server: whether an operator has readmitted it
+	spares            []string               // the NameNode IDs of all servers that are not members
+	heldBack          []string               // the NameNode IDs for which HoldsBack is true
+	keptOut           map[string]bool        // the servers that are kept out, by name; true once readmitted
 }
 
 type voterRemoval struct {
@@ -79,10 +79,10 @@ type voterRemoval struct {
 // invitation is the zero value while no spare is invited.
 type invitation struct {
 	server    string
-	nameNode  string // its ID, once the server reports it; after a conversion of daemons it is not the name
-	size      int    // of the group that needs it
+	nameNode  string // its NameNode's ID, once reported; not its name if it was converted from separate daemons
+	size      int    // the number of members at the last status
 	at        time.Time
-	rejection string // why the leader has not let it in
+	rejection string // why the leader has refused its request to join
 }
 
 // joinFailure is why a spare could not join. It is forgotten when the server restarts.
@@ -99,9 +99,11 @@ func newVotes(group VotingGroup, logger hclog.Logger) *Votes {
 	return &Votes{group: group, logger: logger, removals: make(chan voterRemoval, 1), failures: make(map[string]joinFailure)}
 }
 
-// Observe decides on the next step from a status of the leader and the setting voters, and adds Votes to that status.
+// Observe decides on the next step from the cluster's status and the setting voters: it records an invitation, or
+// hands a removal to Run. It also sets status.Votes. It does nothing in a cluster without servers.
 func (k *Votes) Observe(status *health.Status, setting *health.Setting) {
-	if !status.Servers && !slices.ContainsFunc(status.DataNodes, func(n health.DataNode) bool { return n.Server != nil }) {
+	inServer := func(n health.DataNode) bool { return n.Server != nil }
+	if !status.Servers && !slices.ContainsFunc(status.DataNodes, inServer) {
 		return
 	}
 	k.mu.Lock()
@@ -119,7 +121,7 @@ func (k *Votes) Observe(status *health.Status, setting *health.Setting) {
 		k.invitation.nameNode = servers[i].Report.NameNode
 	}
 	select {
-	case <-k.removals: // it is outdated
+	case <-k.removals: // Run has not taken the previous removal yet, and this status supersedes it
 	default:
 	}
 	if next.remove.id != "" {
@@ -127,9 +129,11 @@ func (k *Votes) Observe(status *health.Status, setting *health.Setting) {
 	}
 	k.wanted = g.wanted
 	k.heldBack = nil
-	for _, s := range servers {
-		if g.missesOneThatStays() && s.DataNode != nil && s.DataNode.Server != nil {
-			k.heldBack = append(k.heldBack, cmp.Or(s.Report.NameNode, s.Name))
+	if g.awaitsVoter() {
+		for _, s := range servers {
+			if s.DataNode != nil && s.DataNode.Server != nil {
+				k.heldBack = append(k.heldBack, cmp.Or(s.Report.NameNode, s.Name))
+			}
 		}
 	}
 	status.Votes = &health.Votes{Wanted: g.wanted, Invited: next.invite, Replaceable: g.mayReplace && len(g.spares) > 0}
@@ -141,7 +145,8 @@ func (k *Votes) Observe(status *health.Status, setting *health.Setting) {
 	}
 }
 
-// recordFailures finds out that the invited spare cannot join, and forgets the failures that are over.
+// recordFailures notes when a server on its way to a vote has failed, and when it may be invited again. It forgets
+// the failures of servers that have got a vote, or have restarted.
 func (k *Votes) recordFailures(status *health.Status, servers []health.ServerStatus, now time.Time) {
 	before := k.failures
 	k.failures = make(map[string]joinFailure)
@@ -149,17 +154,19 @@ func (k *Votes) recordFailures(status *health.Status, servers []health.ServerSta
 		if s.DataNode == nil || s.Votes() {
 			continue
 		}
-		f, failed := before[s.Name]
-		if failed && f.incarnation == s.DataNode.Incarnation {
+		if f, failed := before[s.Name]; failed && f.incarnation == s.DataNode.Incarnation {
 			k.failures[s.Name] = f
 		}
-		if problem := k.joinProblem(status, &s, now); problem != "" && !now.Before(k.failures[s.Name].retryAt) {
-			f = joinFailure{problem: problem, count: k.failures[s.Name].count + 1, incarnation: s.DataNode.Incarnation}
-			// The bound of 10 keeps the shift from overflowing.
-			f.retryAt = now.Add(min(firstRetry<<min(f.count-1, 10), longestRetry))
-			k.failures[s.Name] = f
-			k.logger.Warn("a spare server cannot take a vote", "server", s.Name, "problem", problem)
+		last := k.failures[s.Name] // zero if there is none
+		problem := k.joinProblem(status, &s, now)
+		if problem == "" || now.Before(last.retryAt) { // during its pause, the same failure does not count again
+			continue
 		}
+		pause := min(firstRetry<<min(last.count, 10), longestRetry) // the bound of 10 keeps the shift from overflowing
+		k.failures[s.Name] = joinFailure{
+			problem: problem, count: last.count + 1, retryAt: now.Add(pause), incarnation: s.DataNode.Incarnation,
+		}
+		k.logger.Warn("a spare server cannot take a vote", "server", s.Name, "problem", problem)
 	}
 }
 
@@ -203,22 +210,15 @@ func (k *Votes) describe(status *health.Status, setting *health.Setting, servers
 	for _, s := range servers {
 		n := s.NameNode
 		if n == nil {
-			k.spares = append(k.spares, cmp.Or(s.Report.NameNode, s.Name))
-			switch lack := status.Lacks(&s); {
-			case !k.mayInvite(&s, setting, len(status.NameNodes), now): // neither a spare nor worth a mention
-			case lack != "":
-				delete(k.failures, s.Name) // this says it better
-				g.ineligibleSpares = append(g.ineligibleSpares, health.JoinFailure{Server: s.Name, Problem: lack})
-			default:
-				g.spares = append(g.spares, spare{name: s.Name, rack: s.DataNode.Rack, failures: k.failures[s.Name].count})
-			}
+			k.addSpare(g, &s, status, setting, now)
 			continue
 		}
 		m := raftMember{id: n.ID, server: s.Name, votes: s.Votes(), leads: n.ID == status.Leader, leaves: s.GivesUpVote()}
 		m.follows = n.Reachable && n.Follows == status.Leader
 		m.well = status.Lacks(&s) == "" && !n.Conflict
 		k.steps[m.id] = n.Steps
-		if !m.well && (m.votes || !catchesUp(status, n, stepsBefore[m.id])) {
+		stillLoading := !m.votes && catchesUp(status, n, stepsBefore[m.id]) // a new member, whose timer does not run
+		if !m.well && !stillLoading {
 			k.unwellSince[m.id] = cmp.Or(unwellBefore[m.id], now)
 			m.unwell = now.Sub(k.unwellSince[m.id])
 		}
@@ -233,10 +233,12 @@ func (k *Votes) describe(status *health.Status, setting *health.Setting, servers
 			m.unresponsiveFor = now.Sub(absent.since)
 		}
 		if m.votes && slices.Contains(status.Unheard, n.ID) {
-			g.mayReplace = false // its removal would let expire what it may have promised to keep
+			// Its settings are unknown. They may promise to keep data that would expire after its removal.
+			g.mayReplace = false
 		}
-		if s.DataNode == nil || n.Reachable && s.DataNode.Server == nil {
-			g.mayReplace = false // it may be a separate daemon, which only an operator adds and removes
+		maybeSeparate := s.DataNode == nil || (n.Reachable && s.DataNode.Server == nil)
+		if maybeSeparate {
+			g.mayReplace = false // only an operator adds and removes a NameNode that is a separate daemon
 		} else {
 			m.rack = s.DataNode.Rack
 			m.expected = !s.DataNode.MaintenanceUntil.IsZero()
@@ -246,10 +248,27 @@ func (k *Votes) describe(status *health.Status, setting *health.Setting, servers
 	return g
 }
 
-// catchesUp tells whether a member is behind the leader, and has made progress since it had so many
-// steps. A large snapshot takes minutes.
+// addSpare notes a server that is not a member. If it may be invited, it is added to g as eligible or ineligible.
+func (k *Votes) addSpare(g *raftGroup, s *health.ServerStatus, status *health.Status, setting *health.Setting, now time.Time) {
+	k.spares = append(k.spares, cmp.Or(s.Report.NameNode, s.Name))
+	lack := status.Lacks(s)
+	if !k.mayInvite(s, setting, len(status.NameNodes), now) {
+		return
+	}
+	if lack != "" {
+		delete(k.failures, s.Name) // the status shows the lack instead, which explains more
+		g.ineligibleSpares = append(g.ineligibleSpares, health.JoinFailure{Server: s.Name, Problem: lack})
+		return
+	}
+	g.spares = append(g.spares, spare{name: s.Name, rack: s.DataNode.Rack, failures: k.failures[s.Name].count})
+}
+
+// catchesUp tells whether a member is behind the leader, but has made progress since the last status, at which its
+// count of steps was stepsBefore. Loading a large snapshot takes minutes.
 func catchesUp(status *health.Status, n *health.NameNode, stepsBefore uint64) bool {
-	if !n.Reachable || n.Follows != status.Leader || n.MetaFull || n.Conflict || n.Fitness == nil {
+	follows := n.Reachable && n.Follows == status.Leader
+	blocked := n.MetaFull || n.Conflict
+	if !follows || blocked || n.Fitness == nil {
 		return false
 	}
 	return isBehind(status, n) && n.Steps > stepsBefore
@@ -268,22 +287,28 @@ func wantedVoters(setting *health.Setting, status *health.Status) int {
 	if setting.Cluster != "" || voters <= value+1 {
 		return value
 	}
-	return voters - (voters+1)%2 // an even number less one
+	if voters%2 == 0 {
+		return voters - 1
+	}
+	return voters
 }
 
 // mayInvite tells whether a server without a vote can be asked to join a group of that size now.
 func (k *Votes) mayInvite(s *health.ServerStatus, setting *health.Setting, size int, now time.Time) bool {
 	node, report := s.DataNode, &s.Report
-	if node.State != "up" || !node.MaintenanceUntil.IsZero() || report.NameNodeProblem != "" || now.Before(k.failures[s.Name].retryAt) {
+	available := node.State == "up" && node.MaintenanceUntil.IsZero() && report.NameNodeProblem == ""
+	if !available || now.Before(k.failures[s.Name].retryAt) {
 		return false
 	}
 	stillLeaving := report.NameNode != "" && s.Name != k.invitation.server && k.group.WasRemoved(report.NameNode)
 	if stillLeaving || report.Voters == 0 { // --voters 0 declines any vote
 		return false
 	}
-	// A flag below the default keeps a small machine out of a larger group, until the cluster has a value.
+	// A server's --voters below the default keeps that small machine out of a group that has so many members already.
+	// A cluster-wide value of the setting overrides that.
 	usual := int(clusterconfig.Voters.Number(clusterconfig.Voters.Default))
-	return report.Voters >= usual || report.Voters > size || setting.Cluster != ""
+	declines := report.Voters < usual && report.Voters <= size
+	return !declines || setting.Cluster != ""
 }
 
 // Plan returns how many voters the group should have, and the server that is invited; "" for none.
@@ -297,7 +322,7 @@ func (i *invitation) isFor(nameNode string) bool {
 	return nameNode == i.server || nameNode == i.nameNode
 }
 
-// Invites tells whether a NameNode may join a group of that size.
+// Invites tells whether a NameNode is invited, and the group, now of that size, has not grown since the last status.
 func (k *Votes) Invites(nameNode string, size int) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -321,7 +346,7 @@ func (k *Votes) Refused(nameNode string, rejection error) {
 	}
 }
 
-// Run removes members until ctx ends. It has note record each removal as an event.
+// Run carries out the removals that Observe decides on, until ctx ends. It calls note to record each as an event.
 func (k *Votes) Run(ctx context.Context, note func(subject, sentence string)) error {
 	tidy := time.NewTicker(tidyInterval)
 	defer tidy.Stop()

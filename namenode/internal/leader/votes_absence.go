@@ -6,15 +6,15 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 )
 
-// failedStarts is how many processes of a member must have ended, before they had caught up with the
-// log, for a crash loop. One may be an operator's restart during a long load.
+// failedStarts is how many processes of a member must have died before catching up with the log to make a crash
+// loop. A single one may be an operator's restart during a long load of the state.
 const failedStarts = 2
 
-// absence is the time since a member last followed the log. The zero value is none.
+// absence tracks a member that is not up to date with the log, to detect a crash loop. The zero value is no absence.
 //
-// A member that responds is not unresponsive, however long its load takes. But one that dies in every load
-// responds most of the time, and never votes. So a new process is no sign of life: when one more has
-// died after goneAfter, the whole absence counts as silence, until the member follows the log again.
+// A member that responds does not count as unresponsive, however long it takes to load the state. But a member that
+// dies in every load responds most of the time, and never votes. So once failedStarts processes have died, the last
+// at least goneAfter into the absence, the whole absence counts as silence, until the member is up to date again.
 type absence struct {
 	since       time.Time
 	incarnation uint64 // of the process that responded last

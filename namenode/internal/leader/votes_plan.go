@@ -49,9 +49,9 @@ type raftGroup struct {
 	spares  []spare
 	wanted  int // voters
 
-	ineligibleSpares []health.JoinFailure // that could be invited otherwise
+	ineligibleSpares []health.JoinFailure // servers that could be invited but for a lack of memory or space
 
-	mayReplace bool // members may be removed
+	mayReplace bool // members may be removed; see Votes.describe for what forbids it
 }
 
 // voteStep is a change of the Raft group. The zero value is none.
@@ -79,9 +79,7 @@ func (g *raftGroup) next() voteStep {
 		return voteStep{}
 	case size > g.wanted:
 		return g.shrink()
-	case slices.ContainsFunc(g.members, raftMember.isGone):
-		return g.grow()
-	case g.leaver() != nil:
+	case slices.ContainsFunc(g.members, raftMember.isGone), g.leaver() != nil:
 		return g.grow()
 	}
 	return g.spread()
@@ -89,16 +87,19 @@ func (g *raftGroup) next() voteStep {
 
 // grow invites the best spare, unless a voter that stays is unreachable.
 func (g *raftGroup) grow() voteStep {
-	if g.missesOneThatStays() {
+	if g.awaitsVoter() {
 		return voteStep{}
 	}
 	return voteStep{invite: g.bestSpare().name}
 }
 
-// missesOneThatStays tells whether a voter is unreachable that is not about to be replaced. One more
-// voter could raise the quorum while that one is away.
-func (g *raftGroup) missesOneThatStays() bool {
-	return slices.ContainsFunc(g.members, func(m raftMember) bool { return m.votes && !m.follows && !(g.mayReplace && m.isGone()) })
+// awaitsVoter tells whether some voter is unreachable and is not about to be replaced. Adding a voter while it is
+// away could raise the quorum.
+func (g *raftGroup) awaitsVoter() bool {
+	return slices.ContainsFunc(g.members, func(m raftMember) bool {
+		toBeReplaced := g.mayReplace && m.isGone()
+		return m.votes && !m.follows && !toBeReplaced
+	})
 }
 
 func (m raftMember) isGone() bool { return m.unresponsiveFor >= goneAfter && !m.expected }
@@ -108,8 +109,8 @@ func (g *raftGroup) settled() bool {
 	return !slices.ContainsFunc(g.members, func(m raftMember) bool { return !m.well })
 }
 
-// leaver returns a member that gives up its vote, or nil. It waits while one that stays is not well. If
-// it leads, its removal makes it hand over, and the next leader removes it.
+// leaver returns a member that gives up its vote. It returns nil if there is none, or while a member that stays is
+// not well. If the leaver is the leader, the attempt to remove it makes it hand over, and the next leader removes it.
 func (g *raftGroup) leaver() *raftMember {
 	at := slices.IndexFunc(g.members, func(m raftMember) bool { return m.leaves })
 	if at < 0 || slices.ContainsFunc(g.members, func(m raftMember) bool { return !m.well && !m.leaves }) {
@@ -137,8 +138,8 @@ func (g *raftGroup) inRack(rack string) (count int) {
 	return count
 }
 
-// bestSpare prefers one that is likely to join, and then the rack with the fewest votes. It
-// returns the zero spare if there is none.
+// bestSpare returns the spare with the fewest failed invitations, and among those one from the rack with the fewest
+// votes. It returns the zero spare if there is none.
 func (g *raftGroup) bestSpare() spare {
 	if len(g.spares) == 0 {
 		return spare{}
@@ -148,8 +149,8 @@ func (g *raftGroup) bestSpare() spare {
 	})
 }
 
-// spread invites a spare whose rack has at least two votes fewer than another. A group of two
-// stays together, since it would then stop with either rack.
+// spread invites a spare whose rack has at least two votes fewer than another; shrink later removes a member of the
+// fullest rack. A group of two is not spread, since the failure of either rack would then stop it.
 func (g *raftGroup) spread() voteStep {
 	if !g.settled() || g.wanted < 3 {
 		return voteStep{}
@@ -158,9 +159,9 @@ func (g *raftGroup) spread() voteStep {
 	for _, m := range g.members {
 		fullest = max(fullest, g.inRack(m.rack))
 	}
-	gaining := *g
-	gaining.spares = slices.DeleteFunc(slices.Clone(g.spares), func(s spare) bool { return g.inRack(s.rack)+2 > fullest })
-	return voteStep{invite: gaining.bestSpare().name}
+	better := *g // with only the spares whose racks would gain
+	better.spares = slices.DeleteFunc(slices.Clone(g.spares), func(s spare) bool { return g.inRack(s.rack)+2 > fullest })
+	return voteStep{invite: better.bestSpare().name}
 }
 
 // shrink chooses the member to remove from a group that is too large. It prefers the one that has been unresponsive
@@ -183,7 +184,8 @@ func (g *raftGroup) shrink() voteStep {
 	case !g.settled(): // somebody has only just become unwell: wait
 		return voteStep{}
 	}
-	slices.Reverse(followers) // the first servers are those that clients were told of
+	// In a tie, remove the last server: the first servers are those that clients were told of.
+	slices.Reverse(followers) // MaxFunc returns the first maximum
 	crowded := slices.MaxFunc(followers, func(a, b raftMember) int { return cmp.Compare(g.inRack(a.rack), g.inRack(b.rack)) })
 	why := "the Raft group has a voter too many"
 	if votes := g.inRack(crowded.rack); crowded.rack != "" && votes > 1 {

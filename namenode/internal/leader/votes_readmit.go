@@ -31,7 +31,7 @@ func (k *Votes) Readmit(server string) bool {
 	return isKeptOut
 }
 
-// Readmitted returns the servers that are to set their old meta-dirs aside.
+// Readmitted returns the servers that an operator has readmitted. They are to set their old meta-dirs aside.
 func (k *Votes) Readmitted() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -9,8 +9,9 @@ import (
 )
 
 const (
+	// A DataNode is flapping if it has come back from being down flapReturns times within flapWindow.
 	flapWindow  = time.Hour
-	flapReturns = 2 // from being down, within the window
+	flapReturns = 2
 )
 
 // watchedNodes is what a leader remembers of the coming and going of DataNodes.
@@ -24,12 +25,12 @@ type watchedNode struct {
 	changed     time.Time // when it was last seen to come, go or start anew
 	liveness    fsm.Liveness
 	incarnation uint64
-	down        bool        // and not up again since
-	returns     []time.Time // the last few
+	down        bool        // it was seen down, and has not been up since
+	returns     []time.Time // when it came back from being down; the last flapReturns times
 }
 
-// look compares the nodes with what was seen before, and tells whether one has
-// come, gone or started anew.
+// look records the current state of the DataNodes, and tells whether any has come, gone or restarted since the last
+// call.
 func (w *watchedNodes) look(nodes []fsm.Node, now time.Time) (changed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -40,18 +41,20 @@ func (w *watchedNodes) look(nodes []fsm.Node, now time.Time) (changed bool) {
 	for i := range nodes {
 		present[nodes[i].Num] = true
 	}
-	maps.DeleteFunc(w.known, func(num fsm.NodeNum, _ *watchedNode) bool { return !present[num] }) // its number may be used again
+	// Drop the DataNodes that were forgotten, because their numbers may be reused.
+	maps.DeleteFunc(w.known, func(num fsm.NodeNum, _ *watchedNode) bool { return !present[num] })
 	for i := range nodes {
 		n := &nodes[i]
 		seen := w.known[n.Num]
-		if seen == nil {
+		isNew := seen == nil
+		if isNew {
 			seen = new(watchedNode)
 			w.known[n.Num] = seen
-			seen.changed, changed = now, true
 		}
-		if seen.liveness != n.Liveness || seen.incarnation != n.Incarnation {
+		if isNew || !seen.matches(n) {
 			seen.liveness, seen.incarnation = n.Liveness, n.Incarnation
-			seen.changed, changed = now, true
+			seen.changed = now
+			changed = true
 		}
 		switch {
 		case n.Liveness == fsm.Down:
@@ -65,12 +68,17 @@ func (w *watchedNodes) look(nodes []fsm.Node, now time.Time) (changed bool) {
 	return changed
 }
 
-// steady tells whether a node has been seen as it is now since some time.
+// matches tells whether a DataNode still has the recorded liveness and process.
+func (seen *watchedNode) matches(n *fsm.Node) bool {
+	return seen.liveness == n.Liveness && seen.incarnation == n.Incarnation
+}
+
+// steady tells whether a DataNode has not come, gone or restarted after the given time.
 func (w *watchedNodes) steady(n *fsm.Node, since time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	seen := w.known[n.Num]
-	return seen != nil && seen.liveness == n.Liveness && seen.incarnation == n.Incarnation && !seen.changed.After(since)
+	return seen != nil && seen.matches(n) && !seen.changed.After(since)
 }
 
 // flapping tells whether a node has come back more than once lately.
