@@ -3,6 +3,7 @@
 package protocols
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -274,6 +275,8 @@ func TestAFileThatIsRewrittenOnFullDataNodesKeepsItsNewContent(t *testing.T) {
 	site, rejections := newRefusingSite(t)
 	m := site.mount()
 	check(t, os.WriteFile(m.dir+"/f", []byte("b\nc\na\n"), 0o644))
+	large, source := noise(9*mib), filepath.Join(t.TempDir(), "source")
+	check(t, errors.Join(os.WriteFile(m.dir+"/large", bytes.Repeat([]byte("x"), len(large)), 0o644), os.WriteFile(source, large, 0o644)))
 	full := rejections[slices.IndexFunc(rejections, func(r rejection) bool { return r.name == "full DataNodes" })]
 	end := full.begin()
 	site.WaitUntil("a new file takes no write", func() bool {
@@ -284,6 +287,13 @@ func TestAFileThatIsRewrittenOnFullDataNodesKeepsItsNewContent(t *testing.T) {
 		return errors.Is(err, syscall.ENOSPC)
 	})
 	_, _ = bash(t, m.dir, "sort -o f f") // its close may report the full DataNodes
+	// The sync fails, so the file is held before the second part comes.
+	_, _ = bash(t, m.dir, "set +e; { head -c 1M; sync large; cat; } >large <"+source)
 	end()
-	site.mount().eventuallyShows("/f", "a\nb\nc\n")
+	other := site.mount()
+	other.eventuallyShows("/f", "a\nb\nc\n")
+	site.WaitUntil("the held writes are stored", func() bool { return exec.Command("sync", m.dir).Run() == nil })
+	if stored, err := os.ReadFile(other.dir + "/large"); !bytes.Equal(stored, large) {
+		t.Errorf("%d of %d bytes are stored: %v", len(stored), len(large), err)
+	}
 }

@@ -1,11 +1,11 @@
 // Package openfile owns the writes that a mount has accepted and the cluster has not stored yet. A File has the write buffer,
 // the locks and the state of one open file. The package knows nothing of FUSE.
 //
-//	state  a write                              fsync and close  ends as
-//	Clean  is admitted, or fails                succeed
-//	Dirty  likewise                             commit           Clean, Held or Lost
-//	Held   fails, unless it is to a mapped page commit, or fail  Clean or Lost; a timer retries
-//	Lost   fails                                fail             with the last handle
+//	state  a write                fsync and close  ends as
+//	Clean  is admitted, or fails  succeed
+//	Dirty  likewise               commit           Clean, Held or Lost
+//	Held   fails; see rule 2      commit, or fail  Clean or Lost; a timer retries
+//	Lost   fails                  fail             with the last handle
 //
 // A file is Held when the cluster has refused its commit for a reason that can end: a full quota, full DataNodes or
 // NameNodes, a login that has ended, a grant that was revoked. An outage is no rejection: the commit waits, and keeps
@@ -14,7 +14,8 @@
 //  1. Closing drops nothing, because shells, Python and Rust ignore the error of close. A held file stays without
 //     handles, and a new open finds its bytes. Only a truncation gives them up, or the last close of a file that this
 //     mount has deleted. (handles.go)
-//  2. What is known to be refused is not accepted. (freespace.go)
+//  2. What is known to be refused is not accepted. The exceptions are a mapped page, whose failure no program sees,
+//     and on full DataNodes as many bytes as the handle has truncated. (freespace.go)
 //  3. A call that fails leaves nothing behind. A synchronous write or a hole follows the commit of all earlier
 //     changes, is sent by itself, and is discarded if it fails. (write.go)
 //  4. A late commit overwrites nobody. After a rejection, a sleep, the end of the session or a stall of 30 seconds, the

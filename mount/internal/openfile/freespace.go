@@ -113,9 +113,6 @@ type refusedGrowth struct{ bytes, size int64 }
 // checkSpaceOf is checkSpace, but after a write of the handle was rejected, a smaller write at the same file size is
 // checked as if it were as large. A local disk would be full after the first failure, so programs such as zip check
 // only their last write, and would take a file with a gap for whole.
-//
-// On full DataNodes, a handle may write as much as it has truncated, and the file is then held. A local disk would
-// reuse the freed blocks, so "sort -o f f" counts on that: the old content is gone already.
 func (f *File[F]) checkSpaceOf(h *Handle, growth int64) error {
 	size := f.writeBuffer.Size()
 	if growth > 0 && size == h.refused.size {
@@ -125,10 +122,18 @@ func (f *File[F]) checkSpaceOf(h *Handle, growth int64) error {
 	if growth > 0 && dfs.CodeOf(err) == dfs.OverQuota {
 		h.refused = refusedGrowth{growth, size}
 	}
-	if dfs.CodeOf(err) == dfs.NoSpace && h.truncatedFrom > 0 && size+growth <= h.truncatedFrom && f.m.held.Load() < maxHeld {
+	if f.reusesTruncated(h, growth, err) && f.m.held.Load() < maxHeld {
 		return nil
 	}
 	return err
+}
+
+// reusesTruncated tells whether a write is admitted in spite of a rejection. On full DataNodes, a handle may write as
+// much as it has truncated, also while the file is held. A local disk would reuse the freed blocks, and "sort -o f f"
+// counts on that: the old content is gone already.
+func (f *File[F]) reusesTruncated(h *Handle, growth int64, rejection error) bool {
+	fits := h.truncatedFrom > 0 && f.writeBuffer.Size()+growth <= h.truncatedFrom
+	return fits && dfs.CodeOf(rejection) == dfs.NoSpace
 }
 
 // checkSpace refuses a write whose commit would certainly fail: shells do not check close, and a refused commit holds

@@ -32,7 +32,7 @@ type Handle struct {
 	closed        time.Time // when a descriptor of it was last closed
 	released      bool
 	refused       refusedGrowth // its last write that exceeded a quota; see checkSpaceOf
-	truncatedFrom int64         // the largest size that the file had before a truncation through it; see checkSpaceOf
+	truncatedFrom int64         // the largest size that the file had before a truncation through it; see reusesTruncated
 }
 
 // Reader returns a reader that works without the file's lock, or nil if the handle cannot be used.

@@ -45,6 +45,9 @@ func (f *File[F]) Admit(h *Handle, w *Write) error {
 	if w.Forced {
 		return nil
 	}
+	if f.State() == Held && f.reusesTruncated(h, w.growth(f.writeBuffer.Size()), f.cause) {
+		return nil
+	}
 	// A write buffer holds either appends or other changes, so a switch between them commits first. A held file takes
 	// a write only if its commit now succeeds.
 	if state := f.State(); state == Held || state == Dirty && w.Appends != f.appends {
