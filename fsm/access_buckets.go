@@ -34,18 +34,24 @@ func (c *CreateBucket) apply(tx *transaction) (Result, error) {
 		return Result{}, dfs.Errorf(dfs.Exists, "%s exists", c.Path)
 	}
 	b := &iam.Bucket{Name: strings.Clone(c.Path.Name()), Owner: string(tx.acting.Key())}
-	err := cmp.Or(tx.configure(b, c.Path, iam.SettingOwnership, c.Ownership), tx.configure(b, c.Path, iam.SettingACL, c.ACL), tx.buckets.Admit(nil, b))
+	err := cmp.Or(
+		tx.configure(b, c.Path, iam.SettingOwnership, c.Ownership),
+		tx.configure(b, c.Path, iam.SettingACL, c.ACL),
+		tx.buckets.Admit(nil, b),
+	)
 	if err != nil {
 		return Result{}, err
 	}
-	if _, err := (&Mkdir{Path: c.Path, Parents: true, Conditions: &MkdirConditions{Attributes: c.Attributes}}).apply(tx); err != nil {
+	mkdir := &Mkdir{Path: c.Path, Parents: true, Conditions: &MkdirConditions{Attributes: c.Attributes}}
+	if _, err := mkdir.apply(tx); err != nil {
 		return Result{}, err
 	}
 	dir, err := tx.tree.Directory(c.Path)
-	if err == nil {
-		tx.buckets.Set(dir.ID, b)
+	if err != nil {
+		return Result{}, err
 	}
-	return Result{}, err
+	tx.buckets.Set(dir.ID, b)
+	return Result{}, nil
 }
 
 func (c *CreateBucket) permit(v View) error {
@@ -53,18 +59,24 @@ func (c *CreateBucket) permit(v View) error {
 		return dfs.Errorf(dfs.Invalid, "a bucket gets its lifecycle and CORS rules after it is created")
 	}
 	// A bucket inside another bucket is also a write to the outer one, whose policy may deny that.
-	if inner := v.request(iam.PutObject, dfs.RightAdd, c.Path, ""); len(inner.Above) > 0 && inner.Above[0].Dir != c.Path && v.Denies(inner) {
-		return v.rejection(inner)
+	put := v.request(iam.PutObject, dfs.RightAdd, c.Path, "")
+	nested := len(put.Above) > 0 && put.Above[0].Dir != c.Path
+	if nested && v.Denies(put) {
+		return v.rejection(put)
 	}
 	q := v.request(iam.CreateBucket, dfs.RightAdd, c.Path, "")
 	err := cmp.Or(v.authorize(q), v.authorizeImpliedByBucket(c))
-	// An ACL, and an ownership that allows object ACLs, need the right to set them, as if the bucket existed.
+	// To give the new bucket an ACL, or an ownership that allows object ACLs, the caller needs the right to change
+	// that setting. Ask for it as if the bucket existed already.
 	b := &iam.Bucket{Name: c.Path.Name(), Owner: string(v.Key()), Ownership: c.Ownership}
-	q.Right, q.Above = dfs.RightOwn, append(q.Above, access.Scope{Dir: c.Path, Bucket: b})
-	if _, q.Action = iam.SettingACL.Actions(); c.ACL != "" {
+	q.Right = dfs.RightOwn
+	q.Above = append(q.Above, access.Scope{Dir: c.Path, Bucket: b})
+	if c.ACL != "" {
+		_, q.Action = iam.SettingACL.Actions()
 		err = cmp.Or(err, v.authorize(q))
 	}
-	if _, q.Action = iam.SettingOwnership.Actions(); b.ObjectACLs() { // object ACLs let each writer publish
+	if b.ObjectACLs() { // object ACLs let each writer publish
+		_, q.Action = iam.SettingOwnership.Actions()
 		err = cmp.Or(err, v.authorize(q))
 	}
 	return err
@@ -107,14 +119,17 @@ func (c *SetBucketAccess) apply(tx *transaction) (Result, error) {
 	}
 	old := tx.buckets.Get(dir.ID)
 	b := orZero(old)
-	// A policy that stays keeps the bucket name that it was written for.
+	// A policy names its resources by b.Name, and the directory may have been renamed since the policy was set. So
+	// b.Name follows the directory only if there is no policy, or the policy is being replaced.
 	if b.Policy == nil || c.Setting == iam.SettingPolicy {
 		b.Name = dir.Name
 	}
 	if err := cmp.Or(tx.configure(&b, c.Path, c.Setting, c.Value), tx.buckets.Admit(old, &b)); err != nil {
 		return Result{}, err
 	}
-	if before := orZero(old); c.Setting != iam.SettingNotifications && b.Get(c.Setting) != before.Get(c.Setting) {
+	before := orZero(old)
+	changed := b.Get(c.Setting) != before.Get(c.Setting)
+	if changed && c.Setting != iam.SettingNotifications {
 		tx.endAccessTokens() // the change may have taken a right to read away
 	}
 	if b.Owner == "" && b.Bytes() == 0 { // no owner and no setting is left
@@ -122,11 +137,11 @@ func (c *SetBucketAccess) apply(tx *transaction) (Result, error) {
 		return Result{}, nil
 	}
 	tx.buckets.Set(dir.ID, &b)
-	tx.setAttributes(dir, dir.Attributes()) // so that it is not pruned with its last object
+	tx.setAttributes(dir, dir.Attributes()) // makes the directory explicit, so that it is never pruned
 	return Result{}, nil
 }
 
-// setSetting is iam.Bucket.Set for the policy variables that the level has.
+// setSetting changes a setting of b. Below dfs.WorkloadsLevel, it refuses a policy that refers to token claims.
 func (s *tables) setSetting(b *iam.Bucket, setting iam.Setting, value string) error {
 	if s.level < dfs.WorkloadsLevel {
 		if err := iam.CheckWithoutClaims(setting, value); err != nil {
@@ -157,7 +172,8 @@ func (tx *transaction) configure(b *iam.Bucket, path dfs.Path, setting iam.Setti
 		if err := tx.checkACL(b.ACL, block, path); err != nil {
 			return err
 		}
-		if b.Ownership == "" && value != "" { // it is shown as OwnerEnforced, which would not be true any more
+		// Clients are shown an unset ownership as OwnerEnforced, which would be false of a bucket with an ACL.
+		if b.Ownership == "" && value != "" {
 			return b.Set(iam.SettingOwnership, iam.NoOwnership)
 		}
 	case iam.SettingNotifications:
@@ -179,7 +195,10 @@ func (s *tables) checkACL(acl iam.ACL, block iam.Block, path dfs.Path) error {
 		return dfs.Errorf(dfs.Forbidden, "the ACL is public, which a public access block forbids at %s", path)
 	}
 	for _, g := range acl.Grants {
-		if g.Grantee != iam.AllUsers && g.Grantee != iam.AuthenticatedUsers && (s.keys.Get(dfs.KeyID(g.Grantee)) == nil || g.Grantee == string(dfs.Anonymous)) {
+		if g.Grantee == iam.AllUsers || g.Grantee == iam.AuthenticatedUsers { // S3's predefined groups
+			continue
+		}
+		if s.keys.Get(dfs.KeyID(g.Grantee)) == nil || g.Grantee == string(dfs.Anonymous) {
 			return dfs.Errorf(dfs.Invalid, "the ACL names %s, which is no key", g.Grantee)
 		}
 	}
@@ -197,20 +216,26 @@ func (v View) settingOf(path dfs.Path, setting iam.Setting) string {
 // BucketAccess returns the owner and the ownership of a bucket, and the value of a setting unless setting is "".
 // Reading a value needs a right. But anybody who sees the bucket may learn that a setting is not set, unless a
 // policy denies reading it.
-func (v View) BucketAccess(path dfs.Path, setting iam.Setting) (owner, ownership, value string, _ error) {
+func (v View) BucketAccess(path dfs.Path, setting iam.Setting) (owner, ownership, value string, err error) {
 	action, _ := setting.Actions()
 	if action == "" && setting != "" {
 		return "", "", "", dfs.Errorf(dfs.Invalid, "%.40q is no setting of a bucket", setting)
 	}
 	q := v.request(action, dfs.RightRead, path, "")
-	if setting == iam.SettingPolicy || setting == iam.SettingNotifications || v.Key() == dfs.Anonymous {
+	ownersOnly := setting == iam.SettingPolicy || setting == iam.SettingNotifications
+	if ownersOnly || v.Key() == dfs.Anonymous {
 		q.Right = dfs.RightOwn
 	}
-	if value = v.settingOf(path, setting); value != "" || setting != "" && v.Denies(q) {
-		if err := v.authorize(q); err != nil {
-			return "", "", "", err
-		}
-	} else if _, err := v.Stat(path); err != nil {
+	value = v.settingOf(path, setting)
+	switch {
+	case value != "": // the value is revealed
+		err = v.authorize(q)
+	case setting != "" && v.Denies(q): // the setting is not set, but a policy denies learning even that
+		err = v.authorize(q)
+	default: // it is enough that the caller sees the bucket
+		_, err = v.Stat(path)
+	}
+	if err != nil {
 		return "", "", "", err
 	}
 	dir, err := v.state.tree.Directory(path)
@@ -221,7 +246,7 @@ func (v View) BucketAccess(path dfs.Path, setting iam.Setting) (owner, ownership
 	return b.Owner, b.Ownership, value, nil
 }
 
-// forgetBuckets drops the settings of directories that are gone for good, also from snapshots and the trash.
+// forgetBuckets drops the settings of deleted directories that neither a snapshot nor the trash holds any more.
 func (tx *transaction) forgetBuckets() {
 	tx.tree.ForgetBuckets()
 	var gone []uint64
@@ -235,7 +260,8 @@ func (tx *transaction) forgetBuckets() {
 	}
 }
 
-// disownBuckets keeps a later key of the same name from getting the buckets of one that was removed.
+// disownBuckets clears the owner of each bucket whose key was removed, so that a later key of the same name does
+// not get the bucket.
 func (tx *transaction) disownBuckets() {
 	var orphans []uint64
 	for id, b := range tx.buckets.All {

@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// The commands for what S3 attaches to keys. They are for admins: a policy can allow anything.
+// The commands that attach S3 credentials and policies to keys. They are for admins: a policy can allow anything.
 
 const (
 	maxSealedText = 8 << 10 // bytes of the secret of a credential or the token of a webhook, sealed
@@ -22,7 +22,7 @@ func codeSealedText(s *access.Sealed, x *codec.Coder) {
 	x.Fingerprint(&s.By)
 }
 
-// ImportKey changes what is attached to a key, and can make the key, all in one step.
+// ImportKey attaches a policy and S3 credentials to a key. It can make a missing key in the same step.
 type ImportKey struct {
 	ID      dfs.KeyID
 	Secret  *access.Sealed       // unless nil, a missing key is made with this secret
@@ -63,9 +63,10 @@ func (c *ImportKey) apply(tx *transaction) (Result, error) {
 	var policy *access.KeyPolicy
 	if c.Policy != nil {
 		parsed, err := tx.parseKeyPolicy(*c.Policy, c.Buckets)
-		if policy = &parsed; err != nil {
+		if err != nil {
 			return Result{}, err
 		}
+		policy = &parsed
 	}
 	credentials := make([]access.Credential, len(c.Add))
 	for i, given := range c.Add {
@@ -75,17 +76,23 @@ func (c *ImportKey) apply(tx *transaction) (Result, error) {
 		}
 		credentials[i] = access.Credential{ID: given.ID, Generation: tx.applied, Secret: given.Secret, Session: session, Expires: given.Expires}
 		if old := tx.keys.Credential(given.ID); old != nil && old.Secret == given.Secret {
-			credentials[i].Generation = old.Generation // importing the same secret again renews nothing
+			credentials[i].Generation = old.Generation // the secret is the same, so the credential is not renewed
 		}
 	}
 	if err := tx.keys.CheckAttach(c.ID, policy, credentials); err != nil {
 		return Result{}, err
 	}
-	if old := tx.keys.Get(c.ID); old != nil && policy != nil && (old.Policy.Policy.String() != *c.Policy || old.Policy.Root != policy.Root) {
-		tx.endAccessTokens() // the new policy may take a right to read away
-	} else if old == nil && c.Secret != nil {
-		if _, err := (&AddKey{ID: c.ID, Secret: *c.Secret, Root: dfs.Root, Grants: c.Grants}).apply(tx); err != nil {
+	old := tx.keys.Get(c.ID)
+	switch {
+	case old == nil && c.Secret != nil:
+		add := &AddKey{ID: c.ID, Secret: *c.Secret, Root: dfs.Root, Grants: c.Grants}
+		if _, err := add.apply(tx); err != nil {
 			return Result{}, err
+		}
+	case old != nil && policy != nil:
+		changed := old.Policy.Policy.String() != *c.Policy || old.Policy.Root != policy.Root
+		if changed {
+			tx.endAccessTokens() // the new policy may take a right to read away
 		}
 	}
 	return Result{}, tx.keys.Attach(c.ID, policy, credentials)
@@ -94,12 +101,13 @@ func (c *ImportKey) apply(tx *transaction) (Result, error) {
 // parseKeyPolicy parses the policy of a key, and refuses the features that the level does not have yet. Root is the
 // directory of the buckets.
 func (tx *transaction) parseKeyPolicy(text string, root dfs.Path) (access.KeyPolicy, error) {
-	if tx.level < dfs.ConditionsLevel && text != "" && !root.IsZero() {
+	given := text != "" && !root.IsZero()
+	if given && tx.level < dfs.ConditionsLevel {
 		if err := iam.CheckBasicKeyPolicy(text); err != nil {
 			return access.KeyPolicy{}, err
 		}
 	}
-	if tx.level < dfs.WorkloadsLevel && text != "" && !root.IsZero() {
+	if given && tx.level < dfs.WorkloadsLevel {
 		if err := iam.CheckKeyPolicyWithoutClaims(text); err != nil {
 			return access.KeyPolicy{}, err
 		}
@@ -116,8 +124,8 @@ func (c *RemoveCredential) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.keys.RemoveCredential(c.ID)
 }
 
-// ResealText is ResealKey for the secret of a credential or the token of a webhook. It does nothing
-// when that is not Old any more.
+// ResealText stores the secret of a credential, or the token of a webhook, sealed under a new secret of the cluster.
+// It does nothing if the stored text is no longer Old.
 type ResealText struct {
 	Webhook bool // Name is that of a webhook, and not the ID of a credential
 	Name    string
@@ -147,11 +155,11 @@ func (c *ResealText) apply(tx *transaction) (Result, error) {
 // Credential returns an S3 credential, which must not be changed; nil when there is none.
 func (s *State) Credential(id string) *access.Credential { return s.keys.Credential(id) }
 
-// Credentials returns all by ID. They must not be changed.
+// Credentials returns all S3 credentials, sorted by ID. They must not be changed.
 func (s *State) Credentials() []*access.Credential { return s.keys.Credentials() }
 
 // NeedsContext tells whether any policy, ACL or notification rule may read the context of a caller, such as its
-// address. While none does, the context would only lengthen the log. Below GrantsLevel none does.
+// address. Otherwise the context would only lengthen the log. The result is always false below GrantsLevel.
 func (s *State) NeedsContext() bool {
 	return s.buckets.Policies > 0 || s.buckets.Open > 0 || s.buckets.Notifies() || s.keys.HasPolicies()
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // The commands for identity providers and temporary credentials. Their rules are in package access.
-// They carry what a NameNode has verified, and never a token.
+// The commands carry the claims that a NameNode has verified, and never a token.
 
 // IdentityLevel is the level from which there are identity providers, temporary credentials and disabled keys.
 const IdentityLevel uint64 = dfs.IdentityLevel
@@ -21,9 +21,9 @@ const MaxExpiredCredentials = 1024
 
 func codeProviderName(x *codec.Coder, name *string) { codec.Text(x, name, dfs.MaxProviderName) }
 
-func codeTexts(x *codec.Coder, texts *[]string, count, length int) {
-	codec.List(x, texts, func(text *string, x *codec.Coder) { codec.Text(x, text, length) })
-	if x.Reads() && len(*texts) > count {
+func codeTexts(x *codec.Coder, texts *[]string, maxCount, maxLength int) {
+	codec.List(x, texts, func(text *string, x *codec.Coder) { codec.Text(x, text, maxLength) })
+	if x.Reads() && len(*texts) > maxCount {
 		x.Fail()
 	}
 }
@@ -35,7 +35,7 @@ func codeUser(x *codec.Coder, u *dfs.FederatedUser) {
 	codeTexts(x, &u.Groups, access.MaxRules, dfs.MaxClaimValue)
 }
 
-// codeUserDetails is a tail, which is left out for the zero value.
+// codeUserDetails codes the details as a tail, which is left out if they are the zero value.
 func codeUserDetails(x *codec.Coder, details *dfs.UserDetails) {
 	var tail *dfs.UserDetails
 	if *details != (dfs.UserDetails{}) {
@@ -47,11 +47,13 @@ func codeUserDetails(x *codec.Coder, details *dfs.UserDetails) {
 		codec.Text(x, &d.Email, dfs.MaxClaimValue)
 		x.Bool(&d.EmailVerified)
 		login := dfs.MillisOf(d.LastLogin)
-		if x.Int(&login); !x.Reads() {
+		x.Int(&login)
+		if !x.Reads() {
 			return
 		}
 		d.LastLogin = dfs.TimeOfMillis(login)
-		if *details = *d; *d == (dfs.UserDetails{}) { // a writer leaves the zero value out, so such a tail is malformed
+		*details = *d
+		if *d == (dfs.UserDetails{}) { // a writer leaves the zero value out, so such a tail is malformed
 			x.Fail()
 		}
 	})
@@ -75,7 +77,7 @@ func (c *SetProvider) code(x *codec.Coder) {
 	codeTexts(x, &s.Scopes, dfs.MaxProviderScopes, dfs.MaxProviderText)
 	x.Int(&s.MaxTTLSeconds)
 	codeSealedText(&c.ClientSecret, x)
-	var trusts *struct{} // the tail has no fields: it is there or not
+	var trusts *struct{} // TrustEmail is coded as the presence of a tail without fields
 	if s.TrustEmail {
 		trusts = new(struct{})
 	}
@@ -134,11 +136,13 @@ func (c *ChangeRule) apply(tx *transaction) (Result, error) {
 	}
 	if tx.level >= dfs.WorkloadsLevel && !c.Revoke {
 		// Make the new directories of users who are signed in.
-		tx.makeWritable(tx.withoutPath(tx.keys.GrantsToSignedIn(c.Provider, c.Rule)))
+		granted := tx.keys.GrantsToSignedIn(c.Provider, c.Rule)
+		tx.makeWritable(tx.grantsOnMissingPaths(granted))
 	}
 	if tx.level >= dfs.ConvergenceLevel {
-		// Have the next login make a directory that was just granted, if it is missing.
-		tx.keys.PrepareRule(c.Provider, c.Rule.Grants, tx.exists) // revoked grants are in the rule no more
+		// Have the next login make a directory that was just granted, if it is missing. After a revocation,
+		// PrepareRule ignores c.Rule.Grants, because the provider's rules no longer have them.
+		tx.keys.PrepareRule(c.Provider, c.Rule.Grants, tx.exists)
 	}
 	return Result{}, nil
 }
@@ -149,8 +153,8 @@ func (s *tables) exists(path dfs.Path) bool {
 	return dfs.CodeOf(err) != dfs.NotFound
 }
 
-// withoutPath returns the grants whose path does not exist.
-func (s *tables) withoutPath(grants []dfs.Grant) (missing []dfs.Grant) {
+// grantsOnMissingPaths returns the grants whose path does not exist.
+func (s *tables) grantsOnMissingPaths(grants []dfs.Grant) (missing []dfs.Grant) {
 	for _, g := range grants {
 		if !s.exists(g.Path) {
 			missing = append(missing, g)
@@ -186,7 +190,7 @@ type NewTemporary struct {
 	Expires int64           // Unix milliseconds
 	Name    string
 	Policy  string   // "" for none
-	Buckets dfs.Path // the directory of those that the policy names
+	Buckets dfs.Path // the directory of the buckets that the policy names
 }
 
 func (n *NewTemporary) code(x *codec.Coder) {
@@ -197,7 +201,7 @@ func (n *NewTemporary) code(x *codec.Coder) {
 	x.SomePath(&n.Buckets)
 }
 
-// record validates n and converts it. It stores nothing.
+// record validates the credential, and returns it in the form that the state keeps. It stores nothing.
 func (n *NewTemporary) record(tx *transaction) (access.Temporary, error) {
 	if n.Expires <= 0 {
 		return access.Temporary{}, dfs.Errorf(dfs.Invalid, "a temporary credential must expire")
@@ -206,14 +210,14 @@ func (n *NewTemporary) record(tx *transaction) (access.Temporary, error) {
 	return access.Temporary{ID: n.ID, Generation: tx.applied, Created: tx.stamp, Expires: n.Expires, Name: n.Name, Session: session}, err
 }
 
-// LogIn records the groups of a federated user, and issues a temporary credential, whose ID is the
-// result's. The first login makes the user's key; prepareDirectories says which directories a login
-// makes. If no rule matches any more, the user loses all grants, and the ID is 0.
+// LogIn records the groups of a federated user, and issues a temporary credential, whose ID it returns in Result.ID.
+// The first login makes the user's key; prepareDirectories says which directories a login makes. If no rule matches
+// any more, the user loses all grants, and Result.ID is 0.
 type LogIn struct {
 	Provider   string
 	Generation uint64 // of the provider's settings, by which the claims were verified
 	Claims     access.Claims
-	Key        dfs.KeyID     // that the leader expects, and has sealed Secret for
+	Key        dfs.KeyID     // the key that the leader expects the user to have, and has sealed Secret for
 	Secret     access.Sealed // taken if the key is new, or its secret is lost
 	Lost       bool          // the key is new, or the leader cannot unseal its secret
 	Credential NewTemporary
@@ -245,7 +249,7 @@ func (c *LogIn) code(x *codec.Coder) {
 
 func (c *LogIn) tailLevel() uint64 { return workloadsLevelIf(c.Claims.Profile != nil) }
 
-// grows lets known users sign in when the namespace is full: they may have come to delete something.
+// grows is false for known users, so that they can sign in when memory is short: they may want to delete something.
 func (c *LogIn) grows() bool { return c.Lost }
 
 func (c *LogIn) apply(tx *transaction) (Result, error) {
@@ -260,9 +264,13 @@ func (c *LogIn) apply(tx *transaction) (Result, error) {
 	if provider.Generation != c.Generation || key.ID != c.Key {
 		return Result{}, dfs.Errorf(dfs.Conflict, "provider %s or its users have just changed; try again", c.Provider)
 	}
-	old, profile := tx.keys.Get(key.ID), orZero(c.Claims.Profile)
+	old := tx.keys.Get(key.ID)
 	first := old == nil
-	if profile.GroupsOmitted && !first && len(old.User.Groups) > 0 { // only leaders of 0.8.0 say so
+	profile := orZero(c.Claims.Profile)
+	// If the provider has omitted the groups, the user's earlier credentials keep theirs. Only log entries of 0.8.0
+	// have GroupsOmitted.
+	keepsGroups := profile.GroupsOmitted && !first
+	if keepsGroups && len(old.User.Groups) > 0 {
 		key.EarlierGroups, key.EarlierUntil = old.User.Groups, tx.applied
 	}
 	if len(key.Grants) == 0 && first { // no rule matches, so no key is made
@@ -271,8 +279,9 @@ func (c *LogIn) apply(tx *transaction) (Result, error) {
 	if len(key.Grants) == 0 { // a known user loses all grants, and gets no credential
 		return Result{}, tx.keys.LogIn(key, nil)
 	}
-	// Take the new secret for a new key, or for a lost one that nobody has replaced yet.
-	if first || c.Lost && key.Secret.By != tx.policy.InUse() {
+	// An earlier login may have replaced a lost secret already. It is then sealed by the cluster secret in use.
+	stillLost := c.Lost && key.Secret.By != tx.policy.InUse()
+	if first || stillLost {
 		if err := tx.checkSealed(c.Secret); err != nil {
 			return Result{}, err
 		}
@@ -293,24 +302,25 @@ func (c *LogIn) apply(tx *transaction) (Result, error) {
 	return Result{ID: uint64(issued.ID)}, nil
 }
 
-// prepareDirectories makes the directories in which a user who logs in may write. From dfs.ConvergenceLevel (10)
-// on, it does not make a directory again that was deleted. It also checks the trash, which covers directories
-// whose key was removed since, or that were deleted at an earlier level.
+// prepareDirectories makes the directories in which a user who logs in may write. From dfs.ConvergenceLevel on, a
+// directory that was deleted is not made again. The keys remember most such directories (PrepareLogin). The trash
+// reveals the others: those of a key that was removed since, and those that were deleted at an earlier level.
 func (tx *transaction) prepareDirectories(key access.Key, first bool) {
 	if tx.level < dfs.ConvergenceLevel {
 		tx.makeWritable(tx.grantsToPrepare(key, first))
 		return
 	}
-	for _, path := range tx.outsideTrash(tx.keys.PrepareLogin(key.ID, key.Grants, tx.exists)) {
-		_, _ = (&Mkdir{Path: path, Parents: true}).apply(tx) // a login succeeds without it, as under a full quota
+	missing := tx.keys.PrepareLogin(key.ID, key.Grants, tx.exists)
+	for _, path := range tx.outsideTrash(missing) {
+		_, _ = (&Mkdir{Path: path, Parents: true}).apply(tx) // the login succeeds even if a quota refuses the directory
 	}
 }
 
-// grantsToPrepare returns the grants for which a login may make directories.
+// grantsToPrepare returns the grants for which a login may make directories below dfs.ConvergenceLevel.
 func (s *tables) grantsToPrepare(key access.Key, first bool) []dfs.Grant {
 	switch {
 	case s.level >= dfs.WorkloadsLevel:
-		return s.withoutPath(key.Grants)
+		return s.grantsOnMissingPaths(key.Grants)
 	case first:
 		return key.Grants
 	}
@@ -326,7 +336,7 @@ func (s *tables) outsideTrash(paths []dfs.Path) []dfs.Path {
 	return paths
 }
 
-// AssumeRole issues a temporary credential for S3 to the caller's key. Its ID is the result's.
+// AssumeRole issues a temporary credential for S3 to the caller's key. Result.ID is the credential's ID.
 type AssumeRole struct{ Credential NewTemporary }
 
 func (c *AssumeRole) code(x *codec.Coder) { c.Credential.code(x) }
@@ -348,7 +358,7 @@ func (c *AssumeRole) apply(tx *transaction) (Result, error) {
 	return Result{ID: uint64(issued.ID)}, tx.keys.AddTemporary(issued)
 }
 
-// EndTemporary ends a temporary credential of the caller's key, or of one that it manages.
+// EndTemporary ends a temporary credential of the caller's key, or of a key that the caller manages.
 type EndTemporary struct{ ID dfs.TemporaryID }
 
 func (c *EndTemporary) code(x *codec.Coder) { x.Uint64((*uint64)(&c.ID)) }
@@ -375,12 +385,14 @@ func (c *EndTemporary) apply(tx *transaction) (Result, error) {
 // endTemporary ends temporary credentials. If one of them is a login, it also ends the access tokens for chunks.
 // Other credentials get no such tokens, because a gateway reads for them.
 func (tx *transaction) endTemporary(ids ...dfs.TemporaryID) {
-	logins := false
+	anyLogin := false
 	for _, id := range ids {
-		logins = logins || orZero(tx.keys.Temporary(id)).Login
+		if orZero(tx.keys.Temporary(id)).Login {
+			anyLogin = true
+		}
 		tx.keys.EndTemporary(id)
 	}
-	if logins {
+	if anyLogin {
 		tx.endAccessTokens()
 	}
 }
@@ -400,10 +412,10 @@ func (c *ExpireTemporary) apply(tx *transaction) (Result, error) {
 // Providers returns the identity providers by name. They must not be changed.
 func (s *State) Providers() []*access.Provider { return s.keys.Providers() }
 
-// Provider is access.Keys.Provider.
+// Provider returns the identity provider with a name, which must not be changed. Errors: dfs.NotFound.
 func (s *State) Provider(name string) (*access.Provider, error) { return s.keys.Provider(name) }
 
-// UserFor is access.Keys.UserFor.
+// UserFor returns the key that a login with these claims would leave. See access.Keys.UserFor.
 func (s *State) UserFor(p *access.Provider, claims access.Claims) (access.Key, error) {
 	return s.keys.UserFor(p, claims)
 }
@@ -414,7 +426,7 @@ func (s *State) Temporary(id string) *access.Temporary {
 	return s.keys.Temporary(dfs.ParseTemporaryID(id))
 }
 
-// KeysOf is access.Keys.KeysOf.
+// KeysOf returns the key of each credential, with that credential's groups and grants. They must not be changed.
 func (s *State) KeysOf(credentials []*access.Temporary) []*access.Key {
 	return s.keys.KeysOf(credentials)
 }
@@ -425,7 +437,7 @@ func (s *State) ExpiryOf(by access.Caller) int64 {
 	return expires
 }
 
-// Temporary returns the temporary credentials that are wanted, of those that the caller may end.
+// Temporary returns the temporary credentials that wanted accepts and that the caller may end.
 func (v View) Temporary(wanted func(*access.Temporary) bool) []*access.Temporary {
 	return v.state.keys.FindTemporary(func(t *access.Temporary) bool { return wanted(t) && v.state.keys.MayEnd(v.Rights, t) })
 }

@@ -74,7 +74,8 @@ func (c *AddKey) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
-// checkNamesake refuses the name of a removed key while a bucket gives that name something.
+// checkNamesake refuses to reuse the name of a removed key while the policy or the ACL of a bucket still gives
+// rights to that name.
 func (tx *transaction) checkNamesake(id dfs.KeyID) error {
 	if !tx.keys.WasRemoved(id) {
 		return nil
@@ -86,18 +87,20 @@ func (tx *transaction) checkNamesake(id dfs.KeyID) error {
 	bucket := "a bucket"
 	if path, there := tx.tree.PathOf(dir); !there {
 		bucket = "a deleted bucket, which the trash or a snapshot still holds,"
-	} else if tx.acting.Admin() {
+	} else if tx.acting.Admin() { // only an admin is told the path
 		bucket = path
 	}
 	return dfs.Errorf(dfs.Conflict, "the policy or the ACL of %s still names the removed key %s, and a new key would get its rights; "+
 		"choose another name, or take the name out there first", bucket, id)
 }
 
-// makeWritable makes the directories in which a new key may write.
+// makeWritable makes the directories on which the grants let a key write, except those that are closed to the caller.
 func (tx *transaction) makeWritable(grants []dfs.Grant) {
 	for _, g := range grants {
-		if g.Right != dfs.RightRead && g != dfs.AllUsers && tx.acting.authorizeOpen(g.Path) == nil {
-			_, _ = (&Mkdir{Path: g.Path, Parents: true}).apply(tx) // where a file stands, the grant is for that
+		needsDirectory := g.Right != dfs.RightRead && g != dfs.AllUsers
+		if needsDirectory && tx.acting.authorizeOpen(g.Path) == nil {
+			// An error is ignored: if a file is at the path, the grant is for that file.
+			_, _ = (&Mkdir{Path: g.Path, Parents: true}).apply(tx)
 		}
 	}
 }
@@ -122,7 +125,7 @@ func (c *RenewKey) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.keys.Reseal(c.ID, tx.applied, c.Secret)
 }
 
-// ResealKey keeps the same secret of a key under another secret of the cluster. It does
+// ResealKey stores the unchanged secret of a key, sealed under a new secret of the cluster. It does
 // nothing when the key was renewed or removed meanwhile.
 type ResealKey struct {
 	ID         dfs.KeyID
@@ -156,10 +159,10 @@ func (c *RemoveKey) permit(v View) error { return v.state.keys.AuthorizeKey(v.Ri
 func (c *RemoveKey) apply(tx *transaction) (Result, error) {
 	defer tx.endLeasesOfRemovedKeys()
 	defer tx.disownBuckets()
-	earlier := tx.keys.All() // to find out which keys have gone
+	before := tx.keys.All() // RecordRemoved compares with these, to find out which keys have gone
 	err := tx.keys.Remove(c.ID)
 	if err == nil && tx.level >= dfs.Level012 {
-		tx.keys.RecordRemoved(earlier, tx.buckets.Favoured()) // for checkNamesake
+		tx.keys.RecordRemoved(before, tx.buckets.Favoured()) // for checkNamesake
 	}
 	return Result{}, err
 }
@@ -253,15 +256,16 @@ func (tx *transaction) setPolicy(next *access.Policy, err error) (Result, error)
 	return Result{}, err
 }
 
-// endAccessTokens lets all chunk access tokens expire, by advancing two epochs. It cannot end only those of one
-// key, because a token does not say whose it is. Clients that still have their rights get new tokens.
+// endAccessTokens makes all chunk access tokens expire. A token is valid in its own epoch and in the next, so this
+// advances by two epochs. It cannot end only the tokens of one key, because a token does not say whose it is.
+// Clients that still have their rights get new tokens.
 func (tx *transaction) endAccessTokens() {
 	if tx.level >= dfs.Level012 && tx.policy.InUse() != "" {
 		tx.policy = tx.policy.Advance(tx.policy.Epoch + 2)
 	}
 }
 
-// EnrollNode takes note of the key of a DataNode that has shown the join string.
+// EnrollNode records the public key of a DataNode that has shown the cluster's join string.
 type EnrollNode struct {
 	ID  dfs.NodeID
 	Key dfs.Fingerprint
@@ -276,7 +280,7 @@ func (c *EnrollNode) apply(tx *transaction) (Result, error) {
 	return tx.setPolicy(tx.policy.Enroll(c.ID, c.Key))
 }
 
-// AllowNode approves a key that has asked to enroll under the ID of a DataNode, and waits for an operator.
+// AllowNode is an operator's approval of a public key that is waiting to enroll under the ID of a DataNode.
 type AllowNode struct {
 	ID  dfs.NodeID
 	Key dfs.Fingerprint // the first digits of the key's fingerprint; "" if only one key waits
@@ -300,7 +304,7 @@ func (c *RevokeNode) apply(tx *transaction) (Result, error) {
 	return tx.setPolicy(tx.policy.Revoke(c.ID))
 }
 
-// AdvanceEpoch begins an epoch of access tokens. Those from two epochs before it expire.
+// AdvanceEpoch begins an epoch of access tokens. Tokens that are two or more epochs older expire.
 type AdvanceEpoch struct{ Epoch uint64 }
 
 func (c *AdvanceEpoch) code(x *codec.Coder) { x.Uint(&c.Epoch) }
@@ -309,8 +313,8 @@ func (c *AdvanceEpoch) apply(tx *transaction) (Result, error) {
 	return tx.setPolicy(tx.policy.Advance(c.Epoch), nil)
 }
 
-// UseSecret makes the cluster secret with Fingerprint the one in use, in place of Previous, which is "" for the
-// first.
+// UseSecret rotates the cluster's secret: the secret with Fingerprint replaces the secret with Previous. Previous is
+// "" for the cluster's first secret.
 type UseSecret struct {
 	Fingerprint, Previous dfs.Fingerprint
 	Certificate           string // see access.Secret
@@ -325,7 +329,8 @@ func (c *UseSecret) code(x *codec.Coder) {
 }
 
 func (c *UseSecret) apply(tx *transaction) (Result, error) {
-	return tx.setPolicy(tx.policy.Use(access.Secret{Fingerprint: c.Fingerprint, Certificate: c.Certificate}, c.Previous, c.Lost))
+	secret := access.Secret{Fingerprint: c.Fingerprint, Certificate: c.Certificate}
+	return tx.setPolicy(tx.policy.Use(secret, c.Previous, c.Lost))
 }
 
 // DropSecret ends a secret that was in use before.
@@ -337,7 +342,7 @@ func (c *DropSecret) apply(tx *transaction) (Result, error) {
 	return tx.setPolicy(tx.policy.Drop(c.Fingerprint))
 }
 
-// RequireCredentials closes the cluster to strangers, for good.
+// RequireCredentials makes the cluster require credentials. It cannot be undone.
 type RequireCredentials struct{}
 
 func (*RequireCredentials) code(*codec.Coder) {}

@@ -19,20 +19,23 @@ type aclCommand interface{ settleACL(*transaction) error }
 
 // settleEdit settles and authorizes an ACL, if there is one, among the attributes to be set on an existing file.
 func (tx *transaction) settleEdit(attributes *dfs.Attributes, t Target) error {
-	if _, wished := attributes.Get(dfs.AttrACL); wished {
-		if n, path, err := tx.present(t); err == nil { // also a deleted file, which may get a name again
-			key := t.Path.Name()
-			if !path.IsZero() {
-				key = tx.tree.KeyOf(n.Parent, n)
-			}
-			path = cmp.Or(path, t.Path)
-			if err := tx.settleACL(attributes, path, n); err != nil {
-				return err
-			}
-			return tx.authorizeSharing(*attributes, path.Parent(), key, n)
-		}
+	if _, requested := attributes.Get(dfs.AttrACL); !requested {
+		return nil
 	}
-	return nil
+	n, path, err := tx.present(t)
+	if err != nil {
+		return nil // the command's apply reports it
+	}
+	var key string
+	if path.IsZero() { // the file is deleted, but its ACL matters, because it may get a name again
+		path, key = t.Path, t.Path.Name()
+	} else {
+		key = tx.tree.KeyOf(n.Parent, n)
+	}
+	if err := tx.settleACL(attributes, path, n); err != nil {
+		return err
+	}
+	return tx.authorizeSharing(*attributes, path.Parent(), key, n)
 }
 
 // settleWrite settles and authorizes the ACL of a file or an object that is being uploaded.
@@ -40,12 +43,16 @@ func (tx *transaction) settleWrite(path dfs.Path, conditions *dfs.Conditions) er
 	if conditions == nil {
 		return nil
 	}
-	_, wished := conditions.Attributes.Get(dfs.AttrACL)
+	_, requested := conditions.Attributes.Get(dfs.AttrACL)
+	byKey := conditions.Object != nil
+	// Without a requested ACL, only a write by key may need one, to record the writer as the object's owner. A file
+	// that is written by path belongs to the bucket's owner.
+	mayNeedOwner := byKey && tx.buckets.ObjectACLs != 0
+	if !requested && !mayNeedOwner {
+		return nil
+	}
 	bucket, key := path.Parent(), path.Name()
-	switch {
-	case !wished && (tx.buckets.ObjectACLs == 0 || conditions.Object == nil):
-		return nil // a file that comes another way is the bucket owner's
-	case conditions.Object != nil:
+	if byKey { // the path is that of the bucket; from here on it is the object's directory
 		bucket, key = path, conditions.Object.Key
 		path, _ = dfs.SplitKey(bucket, key)
 	}
@@ -61,12 +68,16 @@ func (tx *transaction) authorizeSharing(settled dfs.Attributes, bucket dfs.Path,
 	text, _ := settled.Get(dfs.AttrACL)
 	writer := string(tx.acting.Key())
 	acl, err := iam.ParseACL(text)
-	if err != nil || acl.OnlyFor(writer) {
+	if err != nil {
 		return err
+	}
+	if acl.OnlyFor(writer) {
+		return nil
 	}
 	q := tx.acting.objectRequest(iam.PutObjectACL, dfs.RightWrite, bucket, key, n)
 	// Below level 13, or if the ACL shares only with the owner of the innermost bucket, no allow is needed.
-	if tx.level < dfs.Level012 || len(q.Above) > 0 && acl.OnlyFor(writer, q.Above[len(q.Above)-1].Bucket.Owner) {
+	onlyWithBucketOwner := len(q.Above) > 0 && acl.OnlyFor(writer, q.Above[len(q.Above)-1].Bucket.Owner)
+	if tx.level < dfs.Level012 || onlyWithBucketOwner {
 		return tx.acting.undenied(q)
 	}
 	if n == nil {
@@ -75,41 +86,50 @@ func (tx *transaction) authorizeSharing(settled dfs.Attributes, bucket dfs.Path,
 	return tx.acting.authorize(q)
 }
 
-// settleACL replaces the requested ACL in attributes with the ACL to store, if any, for an object at or in path.
-// Old is the existing record, whose owner is kept; nil for a new object.
+// settleACL replaces the requested ACL in attributes with the ACL to store, if any. The path is that of the object or
+// of its directory. The record old is the existing object, whose owner is kept; it is nil for a new object.
 func (tx *transaction) settleACL(attributes *dfs.Attributes, path dfs.Path, old *tree.Inode) error {
-	text, wished := attributes.Get(dfs.AttrACL)
-	if !wished && tx.buckets.ObjectACLs == 0 {
+	text, requested := attributes.Get(dfs.AttrACL)
+	if !requested && tx.buckets.ObjectACLs == 0 { // no bucket of the cluster has object ACLs
 		return nil
 	}
 	*attributes = attributes.Without(dfs.AttrACL)
-	acl, err := iam.ParseACL(text)
-	scopes, bucket, writer := tx.scopesOf(path), new(iam.Bucket), string(tx.acting.Key())
+	acl, parseErr := iam.ParseACL(text)
+	writer := string(tx.acting.Key())
+	scopes := tx.scopesOf(path)
+	bucket := new(iam.Bucket)
 	if len(scopes) > 0 {
 		bucket = scopes[len(scopes)-1].Bucket
 	}
 	block := access.BlockOf(scopes)
-	switch {
-	// Three results: the ACL is validated below, it is dropped silently, or it is refused. A bucket without object
-	// ACLs drops a private ACL, and any ACL of a new object unless its ownership is OwnerEnforced.
-	case bucket.ObjectACLs(), block.BlockPublicAcls && acl.Public(): // checkACL refuses the blocked one
-	case err == nil && acl.OnlyFor(bucket.Owner, writer), old == nil && bucket.Ownership != iam.OwnerEnforced:
-		return nil // it is not kept, so turning ACLs on later publishes nothing
-	default:
-		return cmp.Or(err, dfs.Errorf(dfs.ACLsDisabled, "the objects of this bucket have no ACLs; use a policy, or give it the ownership %s", iam.ObjectWriter))
+	blocked := block.BlockPublicAcls && acl.Public() // checkACL refuses such an ACL in any bucket
+	if !bucket.ObjectACLs() && !blocked {
+		// A bucket without object ACLs stores none, so turning ACLs on later publishes nothing. It either drops
+		// the ACL silently, or refuses it.
+		private := parseErr == nil && acl.OnlyFor(bucket.Owner, writer)
+		tolerated := old == nil && bucket.Ownership != iam.OwnerEnforced
+		if private || tolerated {
+			return nil
+		}
+		return cmp.Or(parseErr, dfs.Errorf(dfs.ACLsDisabled, "the objects of this bucket have no ACLs; use a policy, or give it the ownership %s", iam.ObjectWriter))
 	}
-	if err := cmp.Or(err, tx.checkACL(acl, block, path)); err != nil {
+	if err := cmp.Or(parseErr, tx.checkACL(acl, block, path)); err != nil {
 		return err
 	}
-	if acl.Owner = writer; old != nil {
-		text, _ := old.Attributes().Get(dfs.AttrACL)
-		before, _ := iam.ParseACL(text) // what is no ACL has no owner
-		acl.Owner = before.Owner
-	} else if writer == bucket.Owner || bucket.Ownership == iam.OwnerPreferred && acl.Canned == iam.BucketOwnerFullControl {
+	givenAway := bucket.Ownership == iam.OwnerPreferred && acl.Canned == iam.BucketOwnerFullControl
+	switch {
+	case old != nil:
+		oldText, _ := old.Attributes().Get(dfs.AttrACL)
+		oldACL, _ := iam.ParseACL(oldText) // a malformed ACL has no owner
+		acl.Owner = oldACL.Owner
+	case writer == bucket.Owner || givenAway:
 		acl.Owner = "" // stands for the owner of the bucket
+	default:
+		acl.Owner = writer
 	}
-	if old == nil && acl.Owner == "" && acl.Canned == iam.Private {
-		return nil // which is what no attribute says
+	isDefault := acl.Owner == "" && acl.Canned == iam.Private // the same as having no ACL attribute
+	if old == nil && isDefault {
+		return nil
 	}
 	settled, err := dfs.NewAttributes(map[string]string{dfs.AttrACL: acl.String()})
 	if err == nil {

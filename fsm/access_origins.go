@@ -15,28 +15,32 @@ import (
 // It also gives a bucket its settings back when it is copied from a snapshot to its old path. A scope is a
 // directory with bucket settings, with its path (see scopesOf).
 
-// scopesAt is scopesOf for any path. What lies in a snapshot is bound by the buckets that are at its
-// original path now, and by those in which it lay.
+// scopesAt returns the buckets whose policies apply at a path. For a path in a snapshot, those are the buckets that
+// are above its original path now, and the buckets with a deny that were above it when the snapshot was taken.
 func (s *tables) scopesAt(path dfs.Path) []access.Scope {
 	original := originalOf(path)
 	scopes := s.scopesOf(original)
 	if s.level < dfs.OriginsLevel || !s.buckets.Denies() {
 		return scopes
 	}
-	if path == original {
+	if path == original { // it is in no snapshot
 		return scopes
 	}
-	way := s.tree.Way(path)
+	// Climb from the path to the root. dirs[i] is the directory that the first i+1 names of the path lead to.
+	dirs := s.tree.Way(path)
 	for depth := len(path.Names()); depth > 0; depth-- {
-		if depth <= len(way) && way[depth-1].InSnapshot() && s.buckets.Get(way[depth-1].ID) != nil {
-			scopes = s.withFormerScope(scopes, originalOf(path), way[depth-1].ID)
+		if depth <= len(dirs) {
+			if dir := dirs[depth-1]; dir.InSnapshot() && s.buckets.Get(dir.ID) != nil {
+				scopes = s.withFormerScope(scopes, originalOf(path), dir.ID)
+			}
 		}
 		path = path.Parent()
 	}
 	return scopes
 }
 
-// withFormerScope adds the bucket that was at a path, if it denies something and is not among the scopes.
+// withFormerScope adds to scopes the bucket with the inode dir, which used to be at a path. It adds nothing unless
+// the bucket's policy has a deny.
 func (s *tables) withFormerScope(scopes []access.Scope, at dfs.Path, dir uint64) []access.Scope {
 	scope := access.Scope{Dir: at, Bucket: s.buckets.Get(dir)}
 	if scope.Bucket == nil || !scope.Bucket.Policy.HasDeny() || slices.Contains(scopes, scope) {
@@ -48,52 +52,62 @@ func (s *tables) withFormerScope(scopes []access.Scope, at dfs.Path, dir uint64)
 // denyingBelow returns the buckets below a directory whose policies have a deny. For a directory in a snapshot,
 // those are the buckets below its original path now, and the buckets that the snapshot holds.
 func (s *tables) denyingBelow(dir dfs.Path) (found []*iam.Bucket) {
-	above := strings.TrimSuffix(originalOf(dir).String(), "/") + "/"
+	prefix := strings.TrimSuffix(originalOf(dir).String(), "/") + "/"
 	top, err := s.tree.ResolveDirectory(dir)
-	inSnapshot := err == nil && top.InSnapshot() && s.level >= dfs.OriginsLevel
+	searchSnapshot := err == nil && top.InSnapshot() && s.level >= dfs.OriginsLevel
 	for id, b := range s.buckets.Denying {
-		path, there := s.tree.PathOf(id)
-		below := there && strings.HasPrefix(path, above)
-		if !below && inSnapshot && id != top.ID {
-			_, below = s.tree.WayTo(top, id)
+		path, hasPath := s.tree.PathOf(id)
+		belowNow := hasPath && strings.HasPrefix(path, prefix)
+		if belowNow {
+			found = append(found, b)
+			continue
 		}
-		if below {
+		if !searchSnapshot || id == top.ID {
+			continue
+		}
+		if _, belowInSnapshot := s.tree.WayTo(top, id); belowInSnapshot {
 			found = append(found, b)
 		}
 	}
 	return found
 }
 
-// authorizeOrigin keeps n, which is in the trash, from being restored out of the reach of a deny. Its old
-// path may mean something else by now, and in the trash it has lost the name that told its key.
+// authorizeOrigin refuses to restore a trash item, whose record is n, if a policy denies the caller reading it where
+// it came from. Otherwise a restore could take data out of the reach of a deny. Other buckets may be at the old path
+// by now, so the buckets in which the item lay are asked too.
 func (v View) authorizeOrigin(item *tree.Trashed, n *tree.Inode, to dfs.Path) error {
 	if v.state.level < dfs.OriginsLevel {
 		return nil
 	}
 	q := v.requestTree(iam.GetObject, dfs.RightRead, item.Path, n)
-	present := len(q.Above) // the buckets above its old path now; the loop adds those that it lay in
+	presentBuckets := len(q.Above)
+	origin := item.Origin() // the inodes of the directories that were above the item, from the top
 	for dir := item.Path.Parent(); !dir.IsRoot(); dir = dir.Parent() {
-		if depth := len(dir.Names()); depth <= len(item.Origin()) {
-			q.Above = v.state.withFormerScope(q.Above, dir, item.Origin()[depth-1])
+		if depth := len(dir.Names()); depth <= len(origin) {
+			q.Above = v.state.withFormerScope(q.Above, dir, origin[depth-1])
 		}
 	}
-	key := n.KeyUnder(item.Path.Name())
-	switch bucket, _ := multipartOn(item.Path); {
-	case !bucket.IsZero(): // part of a multipart upload, which may be for any key
-		return v.undenied(forAnyKey(*q, bucket))
-	case key != item.Path.Name(): // it had an alias, so ask about its key
-		q.Name = strings.TrimSuffix(q.Name, item.Path.Name()) + key
-	case to == item.Path && len(q.Above) == present: // it goes back under the same policies
+	samePolicies := len(q.Above) == presentBuckets
+	name := item.Path.Name()
+	key := n.KeyUnder(name)
+	uploadBucket, _ := multipartOn(item.Path)
+	switch {
+	case !uploadBucket.IsZero(): // the item was part of a multipart upload, which may be for any key
+		return v.undenied(forAnyKey(*q, uploadBucket))
+	case key != name: // the name was an alias, so ask about the object's key
+		q.Name = strings.TrimSuffix(q.Name, name) + key
+	case to == item.Path && samePolicies: // the item goes back to its place, and escapes no deny
 		return nil
 	}
 	return v.undenied(q)
 }
 
-// revival is the settings of a bucket in a snapshot, for its copy.
+// revival is settings that the copy of a bucket gets back from its original. It has either access settings or a
+// versioning configuration, so a bucket with both has two revivals.
 type revival struct {
-	original, copied uint64      // the inodes of the directory and of its copy
-	access           *iam.Bucket // nil for one that sets versioning
-	versioning       dfs.BucketConfig
+	original, copied uint64           // the inodes of the directory and of its copy
+	access           *iam.Bucket      // the owner, the policy and so on; or nil
+	versioning       dfs.BucketConfig // used if access is nil
 }
 
 // revivals returns the settings for the buckets that a complete copy job brings from a snapshot back to their own
@@ -110,7 +124,7 @@ func (tx *transaction) revivals(c *Copy, job uint64) (all []revival, err error) 
 			all = append(all, revival{original: id, copied: copied, versioning: config})
 		}
 	}
-	if versioned+len(all) > tree.MaxBuckets {
+	if versioned+len(all) > tree.MaxBuckets { // each revival so far adds a versioned bucket
 		return nil, dfs.Errorf(dfs.TooLarge, "%s holds versioned buckets, and at most %d can be; delete some first", c.From, tree.MaxBuckets)
 	}
 	for id, b := range tx.buckets.All {
@@ -125,8 +139,8 @@ func (tx *transaction) revivals(c *Copy, job uint64) (all []revival, err error) 
 	return all, err
 }
 
-// revive gives a copied bucket its settings. It drops the CORS rules that came from the snapshot, unless the
-// original directory still has the same rules.
+// revive gives a copied bucket its settings. CORS rules are attributes, so the copy has those of the snapshot, which
+// may be outdated. They are dropped unless the original directory still has the same rules.
 func (tx *transaction) revive(r revival) {
 	dir, _ := tx.tree.DirectoryByID(r.copied)
 	if r.access != nil {
@@ -135,8 +149,9 @@ func (tx *transaction) revive(r revival) {
 		_ = tx.tree.SetBucket(dir, dfs.Root, r.versioning) // fails only if it nests with another versioned bucket
 	}
 	original, _ := tx.tree.DirectoryByID(r.original)
-	rules, _ := dir.Attributes().Get(dfs.AttrCORS)
-	if now, _ := attributesOf(original).Get(dfs.AttrCORS); now != rules {
+	copiedRules, _ := dir.Attributes().Get(dfs.AttrCORS)
+	latestRules, _ := attributesOf(original).Get(dfs.AttrCORS)
+	if copiedRules != latestRules {
 		tx.setAttributes(dir, dir.Attributes().Without(dfs.AttrCORS))
 	}
 }

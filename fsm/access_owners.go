@@ -9,30 +9,36 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Who owns what a command makes or changes. Copies, moves and restores keep their owners, and do not come here.
+// This file decides who owns what a command makes or changes. Copies, moves and restores keep their owners, and do
+// not come here. An owner is a Unix user (dfs.AttrUID) or, if the caller has no Unix user, its key
+// (dfs.AttrOwnerKey). An owning key is stored only with a mode that excludes others.
 
-// ownNew returns the attributes, with the owner, of something that the caller makes at a path. Above is the inode of
-// the deepest directory on the way that exists.
-func (tx *transaction) ownNew(above uint64, path string, directory bool, a dfs.Attributes) (_ dfs.Attributes, err error) {
+// ownNew returns the attributes a of a new file or directory at a path, with its owner filled in. The inode parent
+// is the deepest existing directory above the path.
+func (tx *transaction) ownNew(parent uint64, path string, directory bool, a dfs.Attributes) (dfs.Attributes, error) {
 	if tx.level < dfs.Level012 {
 		return a, nil
 	}
 	if tx.acting.UnixUser() != nil && !strings.Contains(path+"/", "/"+dfs.MultipartDir+"/") {
-		if a, err = tx.asUser(above, directory, a); err != nil {
+		var err error
+		if a, err = tx.asUser(parent, directory, a); err != nil {
 			return "", err
 		}
 	}
 	if !a.ExcludesOthers(directory) {
 		return withoutOwnerKey(a), nil
 	}
-	at, unnamed := dfs.ParsePath(path)
+	parsed, err := dfs.ParsePath(path)
 	switch {
-	case unnamed != nil || tx.acting.upTo(ignoresPrivacy).mayFinish(at): // the caller could edit it there, or it has no path
+	case err != nil: // there is no valid path at which to check the caller's rights
 		return tx.acting.claim(a)
-	case tx.acting.AllUsers(): // it may name any owner
+	case tx.acting.upTo(ignoresPrivacy).mayFinish(parsed): // the caller may also edit at this path
+		return tx.acting.claim(a)
+	case tx.acting.AllUsers(): // the caller may name any owner
 		return a, nil
 	}
-	return withoutOwnerKey(a).Without(dfs.AttrUID), nil // the caller may only add here (a drop box), for others to read
+	// The caller may only add here, as in a drop box. What it adds is for others to read, so it gets no owner.
+	return withoutOwnerKey(a).Without(dfs.AttrUID), nil
 }
 
 func withoutOwnerKey(a dfs.Attributes) dfs.Attributes {
@@ -42,7 +48,7 @@ func withoutOwnerKey(a dfs.Attributes) dfs.Attributes {
 	return a
 }
 
-// withOwnerKeyOf adds the owning key of old, if there is one.
+// withOwnerKeyOf returns the attributes a with the owning key of old, if old has one.
 func withOwnerKeyOf(old, a dfs.Attributes) (dfs.Attributes, error) {
 	if key, has := old.Get(dfs.AttrOwnerKey); has {
 		return a.With(map[string]string{dfs.AttrOwnerKey: key})
@@ -50,12 +56,13 @@ func withOwnerKeyOf(old, a dfs.Attributes) (dfs.Attributes, error) {
 	return a, nil
 }
 
-// claim makes the caller the owner of something that excludes others.
+// claim returns the attributes with the caller as their owner. It is for attributes whose mode excludes others.
 func (v View) claim(a dfs.Attributes) (dfs.Attributes, error) {
 	user := v.UnixUser()
 	switch {
-	// Keep the owner that it names; the operator has no name to enter.
-	case v.AllUsers() && (a.Owner() != "" || v.Key() == ""):
+	case v.AllUsers() && a.Owner() != "": // such a caller may name any owner
+		return a, nil
+	case v.AllUsers() && v.Key() == "": // the operator has no name to store as the owner
 		return a, nil
 	case user == nil: // without a Unix user, the key itself is the owner
 		return a.With(map[string]string{dfs.AttrOwnerKey: v.OwnerName()})
@@ -70,37 +77,42 @@ func (v View) claim(a dfs.Attributes) (dfs.Attributes, error) {
 // asUser gives a new file or directory the owner, the group and the permissions that it would get from the
 // caller's Unix user. Attributes that already name an owner or a group, as those from a mount always do, keep
 // their permissions.
-func (tx *transaction) asUser(above uint64, directory bool, a dfs.Attributes) (dfs.Attributes, error) {
+func (tx *transaction) asUser(parentID uint64, directory bool, a dfs.Attributes) (dfs.Attributes, error) {
 	user := tx.acting.UnixUser()
 	_, hasUID := a.Get(dfs.AttrUID)
 	gid, hasGID := a.ID(dfs.AttrGID)
-	parent, _ := tx.tree.DirectoryByID(above)
+	parent, _ := tx.tree.DirectoryByID(parentID)
 	dirGID, dirMode := tx.groupAbove(parent)
 	setgid := dirMode&fs.ModeSetgid != 0
 
+	// The owner and the group.
 	added := make(map[string]string)
-	if !hasUID || !tx.acting.AllUsers() {
+	if !hasUID || !tx.acting.AllUsers() { // only all-users may name another owner
 		added[dfs.AttrUID] = dfs.FormatID(user.UID)
 	}
+	isDirGroup := setgid && gid == dirGID
+	mayNameGroup := user.InGroup(a) || tx.acting.AllUsers() || isDirGroup
 	switch {
-	// The caller may name this group, so it stays.
-	case hasGID && (user.InGroup(a) || tx.acting.AllUsers() || setgid && gid == dirGID):
+	case hasGID && mayNameGroup: // keep the group that the attributes name
 	case setgid: // inherit the directory's group
 		added[dfs.AttrGID] = dfs.FormatID(dirGID)
 	default:
 		added[dfs.AttrGID] = dfs.FormatID(user.Groups[0])
 	}
-	_, link := a.Get(dfs.AttrTarget)
+	_, isSymlink := a.Get(dfs.AttrTarget)
 	_, hasACL := a.Get(dfs.AttrAccessACL)
-	if hasUID || hasGID || hasACL || link {
+	bringsPermissions := hasUID || hasGID || hasACL
+	if bringsPermissions || isSymlink {
 		return a.With(added)
 	}
 
+	// The mode and the ACLs.
 	text, _ := attributesOf(parent).Get(dfs.AttrDefaultACL)
 	inherited := dfs.ParsePosixACL(text)
 	mode, hasMode := a.Mode()
 	if !hasMode {
-		if mode = 0o666; directory {
+		mode = 0o666
+		if directory {
 			mode = 0o777
 		}
 		if inherited == nil {
@@ -112,9 +124,13 @@ func (tx *transaction) asUser(above uint64, directory bool, a dfs.Attributes) (d
 	} else if setgid && directory {
 		mode |= fs.ModeSetgid
 	}
-	maps.Copy(added, dfs.FirstPermissions(directory, mode, 0, inherited))
-	// FirstPermissions leaves the usual modes out, so the given one must go too.
-	if _, unusual := added[dfs.AttrMode]; hasMode && !unusual && inherited != nil {
+	const noUmask = 0
+	maps.Copy(added, dfs.FirstPermissions(directory, mode, noUmask, inherited))
+	// A default ACL may have reduced the caller's mode to 644 or 755. Those modes are not stored, so added has no mode
+	// to overwrite the caller's, which must then be removed.
+	_, storesMode := added[dfs.AttrMode]
+	mayBeReduced := hasMode && inherited != nil
+	if mayBeReduced && !storesMode {
 		a = a.Without(dfs.AttrMode)
 	}
 	return a.With(added)
@@ -131,25 +147,29 @@ func (s *tables) groupAbove(dir *tree.Inode) (uint32, fs.FileMode) {
 	return 0, 0
 }
 
-// OwnParent implements tree.Owners. A parent that comes back must not shut out the caller who brings it back.
-func (tx *transaction) OwnParent(above uint64, name string, given dfs.Attributes) dfs.Attributes {
-	v, owned := tx.acting, given
+// OwnParent implements tree.Owners: it returns the attributes of a missing parent that a command makes in the
+// directory above. If a restore brings a deleted parent back, former is the attributes that it had; else former is "".
+func (tx *transaction) OwnParent(above uint64, name string, former dfs.Attributes) dfs.Attributes {
+	v := tx.acting
+	owned := former
 	var err error
+	isNew := former == "" && name != dfs.MultipartDir
 	switch {
-	case given == "" && v.UnixUser() != nil && name != dfs.MultipartDir: // a new parent
+	case isNew && v.UnixUser() != nil:
 		owned, err = tx.asUser(above, true, "")
-	// A former parent that is closed to the caller.
-	case given.Private(true) && !v.AllUsers() && !v.passes(given, dfs.MaySearch):
-		owned, err = v.claim(given)
+	case former.Private(true) && !v.AllUsers():
+		if !v.permits(former, dfs.MaySearch) { // the parent must not shut out the caller who brings it back
+			owned, err = v.claim(former)
+		}
 	}
-	if err != nil { // with its ACLs, the attributes are too large
+	if err != nil { // the ACLs have made the attributes too large, so fall back to mode 700 for the caller
 		owned, _ = v.claim(dfs.Attributes("").ClosedParent())
 	}
 	return owned
 }
 
-// ownFile is ownNew for the file that draft prepares (content_write.go). A file that replaces another keeps the
-// old file's owner, unless it brings other permissions.
+// ownFile returns the attributes a of the file that draft prepares (content_write.go), with its owner filled in. A
+// file that replaces another keeps the old file's owner, unless it brings other permissions.
 func (tx *transaction) ownFile(d *destination, a dfs.Attributes) (dfs.Attributes, error) {
 	switch {
 	case tx.level < dfs.Level012:
@@ -158,30 +178,27 @@ func (tx *transaction) ownFile(d *destination, a dfs.Attributes) (dfs.Attributes
 		return tx.ownChanged(d.Old, d.path, a, d.Attributes, nil)
 	case d.makesDirectory() && tx.acting.AllUsers():
 		return a, nil
-	case d.makesDirectory(): // its attributes go to a directory that may be another's
+	case d.makesDirectory(): // an S3 folder: the attributes go to a directory that may belong to somebody else
 		return a.WithoutPermissions(), nil
 	}
-	// The permissions are those of the old file, and they either name an owner or were only inherited.
-	if d.Old != nil && a.HasPermissions() && samePermissions(d.Old.Attributes(), a) && (a.Owner() != "" || !d.Attributes.HasPermissions()) {
-		return a, nil
+	keepsPermissions := d.Old != nil && a.HasPermissions() && samePermissions(d.Old.Attributes(), a)
+	if keepsPermissions {
+		onlyInherited := !d.Attributes.HasPermissions() // the caller has sent none
+		if a.Owner() != "" || onlyInherited {
+			return a, nil
+		}
 	}
 	return tx.ownNew(d.Deepest(), d.path, false, a)
 }
 
-// ownDirectory is ownNew for a Mkdir. The directory of a multipart upload has the key and the content of its
-// object, so it is private if anything guards that.
+// ownDirectory returns the attributes a of the directory that a Mkdir makes, with its owner filled in. The directory
+// of a multipart upload reveals the key and the content of its object. So if the object's path is private, that
+// directory is made private too.
 func (tx *transaction) ownDirectory(at tree.Location, path dfs.Path, a dfs.Attributes) (dfs.Attributes, error) {
-	guarded := false
-	if key, _ := a.Get(dfs.AttrUploadKey); tx.hasPrivate() && isUploadDir(path) && dfs.CheckKey(key) == nil {
-		bucket := path.Parent().Parent()
-		tx.tree.PrivateOn(dfs.KeyPath(bucket, key), func(_ *tree.Inode, length int) bool {
-			guarded = length > lengthOf(bucket) // what guards the bucket also guards the upload
-			return !guarded
-		})
-	}
-	if !guarded {
+	if !tx.uploadsToPrivatePath(path, a) {
 		return tx.ownNew(at.Deepest(), path.String(), true, a)
 	}
+	// User 0 remains the owner only for the operator. Any other caller becomes the owner itself.
 	closed, err := a.With(map[string]string{dfs.AttrMode: "700", dfs.AttrUID: "0"})
 	if err != nil || tx.acting.Key() == "" {
 		return closed, err
@@ -189,27 +206,53 @@ func (tx *transaction) ownDirectory(at tree.Location, path dfs.Path, a dfs.Attri
 	return tx.acting.claim(closed.Without(dfs.AttrUID))
 }
 
-// samePermissions ignores the set-ID bits, which a write by anybody clears.
+// uploadsToPrivatePath tells whether dir, with the attributes a, is a multipart upload to a key on whose path
+// something inside the bucket is private. What is private at or above the bucket hides the upload anyway.
+func (tx *transaction) uploadsToPrivatePath(dir dfs.Path, a dfs.Attributes) (private bool) {
+	if !tx.hasPrivate() || !isUploadDir(dir) {
+		return false
+	}
+	key, _ := a.Get(dfs.AttrUploadKey)
+	if dfs.CheckKey(key) != nil {
+		return false
+	}
+	bucket := dir.Parent().Parent()
+	tx.tree.PrivateOn(dfs.KeyPath(bucket, key), func(_ *tree.Inode, pathLength int) bool {
+		private = pathLength > lengthOf(bucket)
+		return !private
+	})
+	return private
+}
+
+// samePermissions tells whether a and b have the same owner, group, mode and ACLs. It ignores the set-ID bits, which
+// a write by anybody clears.
 func samePermissions(a, b dfs.Attributes) bool {
 	modeA, hasA := a.Mode()
 	modeB, hasB := b.Mode()
-	return hasA == hasB && (modeA^modeB)&^(fs.ModeSetuid|fs.ModeSetgid) == 0 &&
-		a.Permissions().Without(dfs.AttrMode) == b.Permissions().Without(dfs.AttrMode)
+	const setID = fs.ModeSetuid | fs.ModeSetgid
+	sameMode := hasA == hasB && modeA&^setID == modeB&^setID
+	return sameMode && a.Permissions().Without(dfs.AttrMode) == b.Permissions().Without(dfs.AttrMode)
 }
 
-// ownChanged authorizes a change of the attributes of n, which is at path. Next is the attributes after set and
-// remove were applied. It returns next, with the owner that results from the change.
+// ownChanged authorizes a change of the attributes of n, which is at path. The caller has asked to set some attributes
+// and to remove others, and next is the result. It returns next, with the owner that follows from the change.
 func (tx *transaction) ownChanged(n *tree.Inode, path string, next, set dfs.Attributes, remove []string) (dfs.Attributes, error) {
-	if tx.level < dfs.Level012 || len(remove) == 0 && !set.HasPermissions() {
+	if tx.level < dfs.Level012 {
+		return next, nil
+	}
+	if len(remove) == 0 && !set.HasPermissions() {
 		return next, nil
 	}
 	v, old := tx.acting, n.Attributes()
-	_, chowns := set.Get(dfs.AttrUID)
-	_, namesKey := set.Get(dfs.AttrOwnerKey)
+	_, setsUID := set.Get(dfs.AttrUID)
+	_, setsOwnerKey := set.Get(dfs.AttrOwnerKey)
 	switch {
-	case v.AllUsers() && chowns && !namesKey: // the new user ID replaces the owning key
-		next = withoutOwnerKey(next)
-	case !v.AllUsers() && namesKey && withoutOwnerKey(set) != "": // a restore sends the owner key with other attributes; ignore it, as for a new file
+	case v.AllUsers():
+		if setsUID && !setsOwnerKey { // the new user ID replaces the owning key
+			next = withoutOwnerKey(next)
+		}
+	case setsOwnerKey && withoutOwnerKey(set) != "":
+		// A restore sends the owning key along with other attributes. Ignore it, as for a new file.
 		var err error
 		if next, err = withOwnerKeyOf(old, withoutOwnerKey(next)); err != nil {
 			return "", err
@@ -230,30 +273,33 @@ func (tx *transaction) ownChanged(n *tree.Inode, path string, next, set dfs.Attr
 	return v.claim(next)
 }
 
-// authorizeOwner refuses other permissions for n that the caller may not give it.
+// authorizeOwner refuses to give n the attributes next if the caller may not make that change of permissions.
 func (v View) authorizeOwner(n *tree.Inode, path string, next dfs.Attributes) error {
 	if v.AllUsers() {
 		return nil
 	}
 	old, user := n.Attributes(), v.UnixUser()
-	changes := func(name string) (to string, changed, had bool) {
+	// replaces returns the next value of an attribute, and whether it takes the place of a different old value.
+	replaces := func(name string) (string, bool) {
 		from, had := old.Get(name)
-		to, _ = next.Get(name)
-		return to, to != from, had
+		to, _ := next.Get(name)
+		return to, had && to != from
 	}
 	if n.Private() && !v.owns(old) {
 		return dfs.Errorf(dfs.Forbidden, "%s is private, so only its owner %.140s can change its mode, owner or ACL, or a key with all-users", path, old.Owner())
 	}
-	if key, changed, _ := changes(dfs.AttrOwnerKey); changed && key != v.OwnerName() {
+	oldKey, _ := old.Get(dfs.AttrOwnerKey)
+	nextKey, _ := next.Get(dfs.AttrOwnerKey)
+	if nextKey != oldKey && nextKey != v.OwnerName() {
 		return dfs.Errorf(dfs.Forbidden, "key %s may not change the attribute %s of %s; that needs the grant all-users", v.Key(), dfs.AttrOwnerKey, path)
 	}
 	if user == nil {
 		return nil
 	}
-	if uid, changed, had := changes(dfs.AttrUID); changed && had && uid != dfs.FormatID(user.UID) {
+	if uid, replaced := replaces(dfs.AttrUID); replaced && uid != dfs.FormatID(user.UID) {
 		return dfs.Errorf(dfs.Forbidden, "key %s is user %d, and cannot give %s away; that needs the grant all-users", v.Key(), user.UID, path)
 	}
-	if gid, changed, had := changes(dfs.AttrGID); changed && had && !user.InGroup(next) {
+	if gid, replaced := replaces(dfs.AttrGID); replaced && !user.InGroup(next) {
 		return dfs.Errorf(dfs.Forbidden, "key %s is not in group %.20q, and cannot give %s to it; an admin adds groups with 'dfs admin key set'", v.Key(), gid, path)
 	}
 	return nil

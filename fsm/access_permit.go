@@ -11,8 +11,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// userCommand is a command that others than admins may ask for. Its permit stands beside its apply,
-// and changes nothing. This file has the rules that several commands share.
+// This file has the rules of authorization that several commands share.
+
+// userCommand is a command that callers other than admins may ask for. Its permit authorizes the caller, and changes
+// nothing.
 type userCommand interface{ permit(View) error }
 
 // Permit refuses a command that the caller may not ask for.
@@ -42,7 +44,7 @@ func (v View) authorizeFile(path dfs.Path, overwrite bool) error {
 	return nil
 }
 
-// ownUpload hides the uploads of other keys.
+// ownUpload returns an open upload of the caller. The upload of another key is reported as gone.
 func (v View) ownUpload(id dfs.UploadID) (*upload.Upload, error) {
 	u, err := v.state.store.Open.Get(id)
 	if err == nil && u.Key != v.Key() {
@@ -51,8 +53,8 @@ func (v View) ownUpload(id dfs.UploadID) (*upload.Upload, error) {
 	return u, err
 }
 
-// authorizeUpload also looks whether the key may still make the file: the directory may have
-// been moved, or a grant revoked.
+// authorizeUpload authorizes a step of an open upload. The upload must be the caller's, and the caller must still be
+// allowed to make the file: the directory may have been moved, or a grant revoked.
 func (v View) authorizeUpload(id dfs.UploadID, conditions *dfs.Conditions) error {
 	u, err := v.ownUpload(id)
 	if err != nil {
@@ -63,7 +65,7 @@ func (v View) authorizeUpload(id dfs.UploadID, conditions *dfs.Conditions) error
 	}
 	dir, there := v.state.tree.PathOf(u.Parent)
 	if !there {
-		return nil // no commit can succeed, and each says why
+		return nil // the directory is deleted, so the commit will fail with a better message
 	}
 	if path, err := dfs.ParsePath(dir + "/" + u.Name); err != nil || v.authorizeFile(path, u.Overwrite) != nil {
 		return dfs.Errorf(dfs.Forbidden, "key %s may not make %q any more: a grant was revoked, or the directory was moved", v.Key(), u.Name)
@@ -71,18 +73,22 @@ func (v View) authorizeUpload(id dfs.UploadID, conditions *dfs.Conditions) error
 	return nil
 }
 
-// authorizeWrite is authorizeFile, plus the rights for whatever else the conditions touch. They may be nil.
+// authorizeWrite authorizes making a file at a path, and whatever else the conditions, which may be nil, ask for.
 func (v View) authorizeWrite(path dfs.Path, overwrite bool, conditions *dfs.Conditions) error {
 	t := orZero(conditions)
-	switch {
-	case t.Object != nil:
+	if t.Object != nil {
 		return v.authorizeObjectWrite(path, overwrite, conditions)
-	case t.Inode == 0 && t.Consume.IsZero() && v.ownsMultipart(path.Parent()): // a part of the caller's own multipart upload
+	}
+	onlyAtPath := t.Inode == 0 && t.Consume.IsZero()
+	if onlyAtPath && v.ownsMultipart(path.Parent()) { // a part of the caller's own multipart upload
 		return nil
 	}
 	err := v.authorizeFile(path, overwrite || t.Append)
-	if err == nil && t.Append && !v.Rights.May(dfs.RightWrite, path) && v.isFile(path) { // a policy allows only whole objects
-		err = v.Authorize(dfs.RightWrite, path)
+	if err == nil && t.Append {
+		// A policy that allows PutObject allows only whole objects. To append to a file needs the right to write.
+		if !v.Rights.May(dfs.RightWrite, path) && v.isFile(path) {
+			err = v.Authorize(dfs.RightWrite, path)
+		}
 	}
 	if err == nil && t.Inode != 0 {
 		_, path, err = v.find(dfs.RightWrite, Target{path, t.Inode})
@@ -96,31 +102,36 @@ func (v View) authorizeWrite(path dfs.Path, overwrite bool, conditions *dfs.Cond
 	return err
 }
 
-// authorizeRemoval also keeps a user from getting rid of a quota or of scheduled snapshots along with its directory.
+// authorizeRemoval authorizes deleting what is at a path. See authorizeDeparture.
 func (v View) authorizeRemoval(path dfs.Path) error { return v.authorizeDeparture(path, dfs.Path{}) }
 
-// authorizeDeparture is authorizeRemoval for what moves to another path, or with the zero Path is deleted.
+// authorizeDeparture authorizes moving what is at path to another path or, if to is zero, deleting it. It also keeps
+// a user from getting rid of a quota or of scheduled snapshots along with their directory.
 func (v View) authorizeDeparture(path, to dfs.Path) error {
 	if err := v.authorizeDelete(path); err != nil {
 		return err
 	}
-	dir, missing := v.state.tree.Directory(path)
-	if missing != nil {
-		return nil
+	dir, err := v.state.tree.Directory(path)
+	if err != nil {
+		return nil // only directories have quotas and snapshots
 	}
-	rejection := v.authorizeScheduled(dir, path)
-	if rejection != nil && !to.IsZero() && v.keepsScheduledSafe(path, to) {
-		rejection = nil
+	scheduleErr := v.authorizeScheduled(dir, path)
+	refusedMove := scheduleErr != nil && !to.IsZero()
+	if refusedMove && v.keepsScheduledSafe(path, to) {
+		scheduleErr = nil
 	}
-	return cmp.Or(v.authorizeQuotas(dir, path), rejection)
+	return cmp.Or(v.authorizeQuotas(dir, path), scheduleErr)
 }
 
 // authorizeQuotas authorizes the quotas that leave or reach a path along with a directory.
 func (v View) authorizeQuotas(dir *tree.Inode, path dfs.Path) error {
-	switch {
-	case v.state.tree.QuotaOf(dir) != dfs.Quota{}: // the directory itself has a quota
-		return v.authorizeQuota(path) // whoever passes also owns all below
-	case v.state.level >= GrantsLevel && !v.May(dfs.RightOwn, path) && v.state.tree.HasQuotaBelow(dir):
+	if v.state.tree.QuotaOf(dir) != (dfs.Quota{}) {
+		return v.authorizeQuota(path) // whoever may change this quota may also change those below
+	}
+	if v.state.level < GrantsLevel || v.May(dfs.RightOwn, path) {
+		return nil
+	}
+	if v.state.tree.HasQuotaBelow(dir) {
 		return dfs.Errorf(dfs.Forbidden, "key %s may not do this: a directory in %s has a quota, or would bring one; remove that quota first, or ask for the grant own:%[2]s", v.Key(), path)
 	}
 	return nil
@@ -132,35 +143,42 @@ func (v View) authorizeQuota(path dfs.Path) error {
 	if !path.IsRoot() && v.May(dfs.RightOwn, path.Parent()) {
 		return nil
 	}
+	// A caller who may not read the path gets that rejection instead, which does not reveal the directory.
 	return cmp.Or(v.Authorize(dfs.RightRead, path),
 		dfs.Errorf(dfs.Forbidden, "key %s may not change the quota of %s, or take it away with the directory; that needs own on a directory above it, or admin", v.Key(), path))
 }
 
-// OwnsTrashed tells whether the caller has deleted something, and still may write where it was.
+// OwnsTrashed tells whether the caller is an admin, or has deleted the item and may still write where it was.
 func (v View) OwnsTrashed(item *tree.Trashed) bool {
-	return v.Admin() || item.Key == v.Key() && v.upTo(onlyWay).May(dfs.RightWrite, item.Path)
+	if v.Admin() {
+		return true
+	}
+	return item.Key == v.Key() && v.upTo(onlyWay).May(dfs.RightWrite, item.Path)
 }
 
 // LostToAdmin tells whether an admin, or the cluster itself, has deleted the item from a directory where the
 // caller may write. The caller may restore such an item, but not destroy it.
 //
-// The directory must be the same inode as then, so that whoever gets a new directory at that path gets nothing. No
-// directory between it and the item may be closed to the caller.
+// That directory is the lowest one above the item that is still in place, with the same inode. So whoever gets a new
+// directory at an old path gets no old items. Neither the item, nor a directory between the two, may be closed to the
+// caller.
 func (v View) LostToAdmin(item *tree.Trashed) bool {
-	t, origin, dir := v.state.tree, item.Origin(), item.Path.Parent()
+	origin := item.Origin() // the inodes of the directories that were above the item, from the top
+	dir := item.Path.Parent()
+	originKnown := v.state.level >= dfs.Level012 && len(origin) == len(dir.Names())
 	byAdmin := item.Key == "" || v.state.keys.Get(item.Key).IsAdmin()
-	if v.state.level < dfs.Level012 || !byAdmin || v.Key() == dfs.Anonymous || len(origin) != len(dir.Names()) {
+	if !originKnown || !byAdmin || v.Key() == dfs.Anonymous {
 		return false
 	}
-	if _, n := t.InTrash(item.ID); !v.Passes(n.Attributes(), n.Directory) {
+	if _, n := v.state.tree.InTrash(item.ID); !v.Passes(n.Attributes(), n.Directory) {
 		return false
 	}
-	// Origin has the inodes of the directories that were above the item. Climb to the lowest that is still in place.
+	// Climb to the lowest directory that is still in place.
 	for _, id := range slices.Backward(origin) {
-		if now, err := t.Directory(dir); err == nil && now.ID == id {
+		if current, err := v.state.tree.Directory(dir); err == nil && current.ID == id {
 			break
 		}
-		if former, exists := t.DirectoryByID(id); !exists || !v.Passes(former.Attributes(), true) {
+		if former, exists := v.state.tree.DirectoryByID(id); !exists || !v.Passes(former.Attributes(), true) {
 			return false
 		}
 		dir = dir.Parent()
@@ -174,7 +192,11 @@ func (v View) authorizeTrash(ids ...string) error {
 		return dfs.Errorf(dfs.Forbidden, "key %s has no trash; that needs a grant to write", v.Key())
 	}
 	for _, id := range ids {
-		if item, _ := v.state.tree.InTrash(id); item != nil && !v.OwnsTrashed(item) && !v.LostToAdmin(item) {
+		item, _ := v.state.tree.InTrash(id)
+		if item == nil {
+			continue // the command deals with an unknown ID
+		}
+		if !v.OwnsTrashed(item) && !v.LostToAdmin(item) {
 			return notInTrash(id)
 		}
 	}
@@ -183,18 +205,22 @@ func (v View) authorizeTrash(ids ...string) error {
 
 // authorizeLease authorizes a lock on a path or, for the zero Path, a session.
 func (v View) authorizeLease(path dfs.Path) error {
-	switch {
-	case v.mayLockOffsite(path): // allowed: the lock of the caller's own off-site runs
-	case !path.IsZero(): // a lock; the cases below are sessions
+	if v.mayLockOffsite(path) {
+		return nil
+	}
+	if !path.IsZero() {
 		return v.Authorize(dfs.RightWrite, path)
-	case v.Key() != dfs.Anonymous && v.state.level >= dfs.PolicyEditsLevel && v.state.buckets.Policies > 0: // a bucket policy may let the key read
-	case v.Key() == dfs.Anonymous || !v.Anywhere(dfs.RightRead):
+	}
+	// A session needs a key that may be able to read something, by a bucket policy or by a grant.
+	policyMayAllow := v.state.level >= dfs.PolicyEditsLevel && v.state.buckets.Policies > 0
+	mayRead := policyMayAllow || v.Anywhere(dfs.RightRead)
+	if v.Key() == dfs.Anonymous || !mayRead {
 		return dfs.Errorf(dfs.Forbidden, "key %s may open no session; that needs a key with a grant to read", v.Key())
 	}
 	return nil
 }
 
-// authorizeRenewal lets no lease outlive the grants that it was taken with.
+// authorizeRenewal authorizes renewing a lease as if it were taken anew, so that no lease outlives its grants.
 func (v View) authorizeRenewal(token uint64) error {
 	if err := v.ownLease(token); err != nil {
 		return err
@@ -203,7 +229,7 @@ func (v View) authorizeRenewal(token uint64) error {
 	return v.authorizeLease(l.Path)
 }
 
-// ownLease hides the leases of other keys.
+// ownLease refuses a lease that the caller does not hold. The lease of another key is reported as gone.
 func (v View) ownLease(token uint64) error {
 	if l, ok := v.state.leases.Get(token); !ok || l.Key != v.Key() {
 		return lease.Gone(token)

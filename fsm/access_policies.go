@@ -14,6 +14,9 @@ import (
 // This file translates a question about grants ("may the caller read this path?") into S3 actions on resources
 // ("s3:GetObject on this key"), which access.Rights.Allows evaluates. That is how a policy binds every protocol,
 // and not only S3.
+//
+// View embeds access.Rights, and overrides some of its methods. So v.Rights.May and v.Rights.Authorize ask only the
+// grants, whereas v.May and v.Authorize also ask the policies and the Unix modes.
 
 // need is a request that must be allowed or, with denyOnly, must not be denied.
 type need struct {
@@ -21,19 +24,30 @@ type need struct {
 	denyOnly bool
 }
 
-// refused returns the first of the needs that is not met, or nil. The needs must be such that a grant of right at
-// path meets them all: where no policy can deny anything, the grant alone decides, and needs is not called.
+// meets tells whether a need is met for the caller.
+func (v View) meets(n need) bool {
+	if n.denyOnly {
+		return !v.Denies(n.Request)
+	}
+	return v.Allows(n.Request)
+}
+
+// refused checks a right at a path. It returns the request that is refused, or nil if the caller has the right.
+//
+// The function needs translates the right into S3 requests. It is not called if the caller has a grant and no policy
+// can deny anything. So it must return only needs that such a grant would meet.
 func (v View) refused(right dfs.Right, path dfs.Path, needs func(dfs.Right, dfs.Path) []need) *access.Request {
 	if v.hidesUndo(path) { // the cluster's undo snapshots are for admins only
 		return &access.Request{Right: right, Path: path}
 	}
-	mayDeny := v.HasPolicy() || v.state.buckets.Denies() || v.OnlyPublished(path)
 	if v.Admin() {
 		return nil
 	}
+	// A public access block can deny what the caller may read only by a grant to everybody.
+	mayDeny := v.HasPolicy() || v.state.buckets.Denies() || v.OnlyPublished(path)
 	if mayDeny || !v.Rights.May(right, path) {
 		for _, n := range needs(right, path) {
-			if n.denyOnly && v.Denies(n.Request) || !n.denyOnly && !v.Allows(n.Request) {
+			if !v.meets(n) {
 				return n.Request
 			}
 		}
@@ -44,9 +58,8 @@ func (v View) refused(right dfs.Right, path dfs.Path, needs func(dfs.Right, dfs.
 	return nil
 }
 
-// May tells whether the caller has a right at a path. To read is to get a file or to list a
-// directory, and to add is to put. All else needs a grant or the ownership of the bucket, and that
-// neither putting nor getting is denied; but see editsByPolicy.
+// May tells whether the caller has a right at a path, by its grants, the policies and the Unix modes. needsOf says
+// which S3 actions each right stands for.
 func (v View) May(right dfs.Right, path dfs.Path) bool {
 	if right > dfs.RightWrite { // no policy gives such a right, like own or backup
 		return v.Rights.May(right, path) && v.authorizeOpen(path) == nil
@@ -62,34 +75,49 @@ func (v View) Authorize(right dfs.Right, path dfs.Path) error {
 	return v.rejection(v.refused(right, path, v.needsOf))
 }
 
-// needsOf returns what a right at a path stands for.
+// needsOf returns the S3 requests that the right to read, to add or to write stands for at a path.
 func (v View) needsOf(right dfs.Right, path dfs.Path) []need {
 	n := v.at(path)
-	q := v.requestAt(iam.PutObject, right, path, n)
-	isDir := n != nil && n.Directory
-	switch {
-	case right == dfs.RightWrite && v.editsByPolicy(path, n): // a policy may allow the edit, as a get and a put
-		return []need{{Request: v.requestAt(iam.GetObject, right, path, n)}, {Request: q}}
-	case right == dfs.RightWrite: // a policy can only deny it
-		q.GrantsOnly = true
-		return []need{{Request: v.requestAt(iam.GetObject, right, path, n), denyOnly: true}, {Request: q}}
-	case right != dfs.RightRead: // to add is PutObject, as q says already; the cases below are reads
-	case path.Name() == dfs.MultipartDir && v.operation().ListsUploads:
-		q = v.request(iam.ListUploads, right, path.Parent(), "/")
-	case isDir && v.operation().BucketRead != "": // an S3 operation that reads a setting of the bucket
-		q = v.request(v.operation().BucketRead, right, path, "")
-	case isDir:
-		q.Action, q.Delimiter = iam.ListBucket, "/"
-	default:
-		q.Action = iam.GetObject
+	if right == dfs.RightRead {
+		return []need{{Request: v.requestToRead(path, n)}}
 	}
-	return []need{{Request: q}}
+	put := v.requestAt(iam.PutObject, right, path, n)
+	if right != dfs.RightWrite { // to add is to put
+		return []need{{Request: put}}
+	}
+	get := v.requestAt(iam.GetObject, right, path, n)
+	if v.editsByPolicy(path, n) {
+		return []need{{Request: get}, {Request: put}}
+	}
+	// Any other write needs a grant or the ownership of the bucket. A policy can only deny it, as a get or a put.
+	put.GrantsOnly = true
+	return []need{{Request: get, denyOnly: true}, {Request: put}}
 }
 
-// editsByPolicy tells whether policies decide on a change in place of n, which may be nil. Whoever may
-// get and put a file could make the same change by an upload.
+// requestToRead returns the S3 request that reading n, which is at path and may be nil, stands for.
+func (v View) requestToRead(path dfs.Path, n *tree.Inode) *access.Request {
+	isDir := n != nil && n.Directory
+	switch {
+	case path.Name() == dfs.MultipartDir && v.operation().ListsUploads:
+		return v.request(iam.ListUploads, dfs.RightRead, path.Parent(), "/")
+	case isDir && v.operation().BucketRead != "": // an S3 operation that reads a setting of the bucket
+		return v.request(v.operation().BucketRead, dfs.RightRead, path, "")
+	case isDir:
+		q := v.requestAt(iam.ListBucket, dfs.RightRead, path, n)
+		q.Delimiter = "/"
+		return q
+	}
+	return v.requestAt(iam.GetObject, dfs.RightRead, path, n)
+}
+
+// editsByPolicy tells whether policies can allow a caller without a grant to edit n, which may be nil, in place.
+// Whoever may get and put a file could make the same change by an upload, unless the file has other hard links.
 func (v View) editsByPolicy(path dfs.Path, n *tree.Inode) bool {
-	return v.state.level >= dfs.PolicyEditsLevel && n != nil && !n.Directory && !n.Linked() && !v.Rights.May(dfs.RightWrite, path)
+	if v.state.level < dfs.PolicyEditsLevel {
+		return false
+	}
+	fileWithOneName := n != nil && !n.Directory && !n.Linked()
+	return fileWithOneName && !v.Rights.May(dfs.RightWrite, path)
 }
 
 // at returns what is at a path, or nil.
@@ -101,23 +129,25 @@ func (v View) at(path dfs.Path) *tree.Inode {
 	return found.Inode
 }
 
-// request asks about the resource that has suffix behind a path. A path in a snapshot is evaluated
-// as its original.
+// request builds the request for an action whose resource is the path followed by suffix, such as "/" and the prefix
+// of a listing. A path in a snapshot is evaluated as its original.
 func (v View) request(action string, right dfs.Right, path dfs.Path, suffix string) *access.Request {
-	original := originalOf(path)
-	return &access.Request{Action: action, Right: right, Path: path, Name: strings.TrimSuffix(original.String(), "/") + suffix, Above: v.state.scopesAt(path)}
+	resource := strings.TrimSuffix(originalOf(path).String(), "/") + suffix
+	return &access.Request{Action: action, Right: right, Path: path, Name: resource, Above: v.state.scopesAt(path)}
 }
 
-// requestAt asks about the object that n, which may be nil, is at a path. A directory is the key
-// that ends with a slash.
+// requestAt builds the request for an action on the object n, which is at path and may be nil. The key of a directory
+// ends with a slash.
 func (v View) requestAt(action string, right dfs.Right, path dfs.Path, n *tree.Inode) *access.Request {
 	q := v.request(action, right, path, "")
-	switch q.Object = attributesOf(n); {
+	q.Object = attributesOf(n)
+	switch {
 	case n == nil: // a missing object is asked about by its path
 	case n.Directory:
 		q.Name += "/"
-	case v.state.tree.KeyOf(n.Parent, n) != n.Name: // it stands under an alias
-		q.Name = q.Name[:strings.LastIndexByte(q.Name, '/')+1] + v.state.tree.KeyOf(n.Parent, n)
+	case v.state.tree.KeyOf(n.Parent, n) != n.Name: // the name is an alias, so replace it with the object's key
+		dir := q.Name[:strings.LastIndexByte(q.Name, '/')+1]
+		q.Name = dir + v.state.tree.KeyOf(n.Parent, n)
 	}
 	return q
 }
@@ -129,11 +159,13 @@ func attributesOf(n *tree.Inode) *dfs.Attributes {
 	return new(n.Attributes())
 }
 
-// requestTree asks about n, which may be nil, and all that lies in it.
+// requestTree is requestAt for n and, if n is a directory, for everything below it.
 func (v View) requestTree(action string, right dfs.Right, path dfs.Path, n *tree.Inode) *access.Request {
 	q := v.requestAt(action, right, path, n)
 	if n != nil && n.Directory {
-		q.Below, q.Object, q.Inside = true, nil, v.state.denyingBelow(path)
+		q.Below = true
+		q.Object = nil // the attributes of the objects below are unknown
+		q.Inside = v.state.denyingBelow(path)
 	}
 	return q
 }
@@ -146,51 +178,62 @@ func originalOf(path dfs.Path) dfs.Path {
 	}
 	names := path.Names()
 	if at := slices.Index(names, dfs.SnapshotDir); at >= 0 {
-		names = slices.Delete(names, at, min(at+2, len(names)))
+		names = slices.Delete(names, at, min(at+2, len(names))) // SnapshotDir and the snapshot's name
 	}
-	original, _ := dfs.ParsePath("/" + strings.Join(names, "/")) // it is shorter
+	original, _ := dfs.ParsePath("/" + strings.Join(names, "/")) // cannot fail: it is shorter than path
 	return original
 }
 
-// scopesOf returns the directories with settings on the way to a path, from the top.
+// scopesOf returns the buckets (directories with an owner or access settings) at and above a path, from the top.
 func (s *tables) scopesOf(path dfs.Path) (scopes []access.Scope) {
 	if s.buckets.Len() == 0 {
 		return nil
 	}
-	text, dir, end := path.String(), uint64(tree.Root), 0
-	for name := range strings.SplitSeq(text[1:], "/") {
+	dir := uint64(tree.Root)
+	dirLength := 0 // of the path of dir, in bytes
+	for name := range strings.SplitSeq(path.String()[1:], "/") {
 		n := s.tree.Child(dir, name)
 		if n == nil || !n.Directory {
 			break
 		}
-		dir, end = n.ID, end+1+len(name)
+		dir = n.ID
+		dirLength += 1 + len(name)
 		if b := s.buckets.Get(dir); b != nil {
-			at := path
-			for len(at.String()) > end {
-				at = at.Parent()
+			dirPath := path
+			for len(dirPath.String()) > dirLength {
+				dirPath = dirPath.Parent()
 			}
-			scopes = append(scopes, access.Scope{Dir: at, Bucket: b})
+			scopes = append(scopes, access.Scope{Dir: dirPath, Bucket: b})
 		}
 	}
 	return scopes
 }
 
-// Allows is access.Rights.Allows, also for the object that a part of a multipart upload is to become.
-// Neither a grant nor a policy opens what is private.
+// Allows tells whether the caller is allowed a request. A request for a part of a multipart upload must also be
+// allowed for the object that the part is to become. Neither a grant nor a policy opens what is closed to the caller.
+// If that is the only obstacle, Allows stores the rejection in q.Closed.
 func (v View) Allows(q *access.Request) bool {
-	object := v.forUploadedKey(q)
+	if v.hidesUndo(q.Path) {
+		return false
+	}
+	object := v.forUploadedKey(q) // nil unless q is for a part
 	allows := func(q *access.Request) bool { return v.Rights.Allows(q) || v.readsOwnDirectory(q) }
-	if allowed := !v.hidesUndo(q.Path) && allows(q) && (object == nil || allows(object)); !allowed {
+	allowed := allows(q) && (object == nil || allows(object))
+	if !allowed {
 		return false
 	}
 	q.Closed = v.authorizeOpenFor(q)
 	return q.Closed == nil
 }
 
-// Denies is access.Rights.Denies, also for the object that a part of a multipart upload is to become.
+// Denies tells whether a policy denies a request or, for a part of a multipart upload, the same request for the
+// object that the part is to become.
 func (v View) Denies(q *access.Request) bool {
+	if v.Rights.Denies(q) {
+		return true
+	}
 	object := v.forUploadedKey(q)
-	return v.Rights.Denies(q) || object != nil && v.Rights.Denies(object)
+	return object != nil && v.Rights.Denies(object)
 }
 
 func (v View) authorize(q *access.Request) error {
@@ -210,59 +253,68 @@ func (v View) undenied(q *access.Request) error {
 }
 
 // rejection returns the error for a refused request, or nil if q is nil. A caller who may know of the bucket gets
-// Forbidden, and other callers get NotFound. A gateway gets Forbidden, with the same text whatever is at the path.
+// Forbidden, and other callers get NotFound. A gateway must not report as missing what may exist, so it gets Forbidden
+// in place of that NotFound, with a text that does not depend on what is at the path.
 func (v View) rejection(q *access.Request) error {
 	if q == nil {
 		return nil
 	}
-	err := v.Rights.Authorize(q.Right, q.Path)
+	grantsErr := v.Rights.Authorize(q.Right, q.Path) // what the grants alone say
+	grantsHide := dfs.CodeOf(grantsErr) == dfs.NotFound
 	switch {
 	case v.hidesUndo(q.Path):
 		return v.undoRejection(q.Right, q.Path)
 	case q.Closed != nil:
 		return q.Closed
 	case v.Key() == dfs.Anonymous:
-		return cmp.Or(err, dfs.Errorf(dfs.Unauthenticated, "a policy denies %s on %s to callers without a key; log in with 'dfs login'", q.Action, q.Path))
-	// Only the credential's session policy is in the way.
-	case v.narrowed(q) && (dfs.CodeOf(err) != dfs.NotFound || v.knowsOf(q)):
+		return cmp.Or(grantsErr, dfs.Errorf(dfs.Unauthenticated, "a policy denies %s on %s to callers without a key; log in with 'dfs login'", q.Action, q.Path))
+	case v.onlySessionRefuses(q) && (!grantsHide || v.knowsOf(q)): // say so, unless that would reveal the bucket
 		return sessionRejection(q.Action, q.Path)
-	case err == nil: // the grants allow it
+	case grantsErr == nil:
 		return dfs.Errorf(dfs.Forbidden, "a policy denies %s on %s to key %s, or may deny it below", cmp.Or(q.Action, "this"), q.Path, v.Key())
-	case dfs.CodeOf(err) != dfs.NotFound: // the grants' own rejection; below, the grants hide the path
-		return err
+	case !grantsHide:
+		return grantsErr
+	}
+	// The grants hide the path. Two kinds of callers get Forbidden all the same.
+	switch {
 	case v.knowsOf(q):
 		return dfs.Errorf(dfs.Forbidden, "key %s may not do this: neither a grant %s:%s nor a policy allows %s there", v.Key(), q.Right, q.Path, cmp.Or(q.Action, "it"))
 	case v.gateway != 0 && !v.seesMissing(q):
 		return dfs.Errorf(dfs.Forbidden, "key %s may not do this: it needs a grant on %s", v.Key(), q.Path)
 	}
-	return err
+	return grantsErr
 }
 
 // knowsOf tells whether the caller may know of the request's bucket, so that it may get Forbidden and not
 // NotFound.
 func (v View) knowsOf(q *access.Request) bool {
-	if v.seesMissing(q) {
+	if v.seesMissing(q) { // then NotFound is the truth
 		return false
 	}
-	_, belowRoot := v.bucketOn(q.Path)
-	return belowRoot || slices.ContainsFunc(q.Above, func(s access.Scope) bool { return v.sees(s.Dir) })
+	_, inBucketRoot := v.bucketOn(q.Path)
+	return inBucketRoot || slices.ContainsFunc(q.Above, func(s access.Scope) bool { return v.sees(s.Dir) })
 }
 
-// seesMissing tells whether nothing is at the path of a request, and the caller can know that: by a
-// listing, or by making its bucket.
+// seesMissing tells whether nothing is at the path of a request, and the caller could find that out anyway.
 func (v View) seesMissing(q *access.Request) bool {
-	if q.Right == dfs.RightRead && v.at(q.Path) == nil && v.Allows(v.request(iam.ListBucket, dfs.RightRead, q.Path, "")) {
+	readsMissing := q.Right == dfs.RightRead && v.at(q.Path) == nil
+	if readsMissing && v.Allows(v.request(iam.ListBucket, dfs.RightRead, q.Path, "")) { // a listing would show it
 		return true
 	}
-	bucket, belowRoot := v.bucketOn(q.Path)
-	return belowRoot && q.Action != iam.CreateBucket && v.at(bucket) == nil && v.Allows(v.request(iam.CreateBucket, dfs.RightAdd, bucket, ""))
+	bucket, inBucketRoot := v.bucketOn(q.Path)
+	if !inBucketRoot || q.Action == iam.CreateBucket {
+		return false
+	}
+	// The whole bucket is missing, and the caller would learn that by creating it.
+	return v.at(bucket) == nil && v.Allows(v.request(iam.CreateBucket, dfs.RightAdd, bucket, ""))
 }
 
 // bucketOn returns the bucket that a path is or lies in, if that is in one of the caller's BucketRoots.
 func (v View) bucketOn(path dfs.Path) (bucket dfs.Path, found bool) {
 	for _, root := range v.BucketRoots() {
 		if path != root && path.Within(root) {
-			bucket, _ = root.Join(path.Names()[len(root.Names())]) // it is a part of a path
+			name := path.Names()[len(root.Names())]
+			bucket, _ = root.Join(name) // cannot fail: the result is a prefix of path
 			return bucket, true
 		}
 	}
@@ -272,22 +324,34 @@ func (v View) bucketOn(path dfs.Path) (bucket dfs.Path, found bool) {
 // sees tells whether the caller may know of a bucket other than by a grant.
 func (v View) sees(dir dfs.Path) bool {
 	q := v.request(iam.ListBucket, dfs.RightRead, dir, "/")
-	return v.KnowsBucket(dir, q.Above) || len(q.Above) > 0 && v.Allows(q)
+	if v.KnowsBucket(dir, q.Above) {
+		return true
+	}
+	return len(q.Above) > 0 && v.Allows(q) // it may list the bucket
 }
 
 // listed tells whether the caller could find the entry of a path by listing its parent. Such a caller may stat the
 // path even if a policy denies reading it, because file systems stat before they write. This does not apply to S3
 // requests, which need no such step.
 func (v View) listed(path dfs.Path) bool {
-	dir := v.at(path.Parent())
-	return v.Context().Get(iam.Operation) == "" && path.Name() != dfs.SnapshotDir && dir != nil && dir.Directory && v.May(dfs.RightRead, path.Parent())
+	overS3 := v.Context().Get(iam.Operation) != ""
+	if overS3 || path.Name() == dfs.SnapshotDir { // no listing shows SnapshotDir
+		return false
+	}
+	parent := v.at(path.Parent())
+	return parent != nil && parent.Directory && v.May(dfs.RightRead, path.Parent())
 }
 
 // Anywhere tells whether the caller has a right at any path. A caller without a key may read what
 // a bucket publishes.
 func (v View) Anywhere(right dfs.Right) bool {
-	return v.Rights.Anywhere(right) || right == dfs.RightRead && v.state.buckets.Open > 0 ||
-		right <= dfs.RightWrite && len(v.BucketRoots()) > 0
+	if v.Rights.Anywhere(right) {
+		return true
+	}
+	if right == dfs.RightRead && v.state.buckets.Open > 0 { // some bucket is open to everybody
+		return true
+	}
+	return right <= dfs.RightWrite && len(v.BucketRoots()) > 0 // the caller may have buckets without a grant
 }
 
 // Ways returns the names in dir that lead to a grant of the caller or to a bucket that it may know
@@ -295,29 +359,42 @@ func (v View) Anywhere(right dfs.Right) bool {
 func (v View) Ways(dir dfs.Path) (names []string, onTheWay bool) {
 	names, onTheWay = v.Rights.Ways(dir)
 	if inSnapshots := v.waysInSnapshots(dir); len(inSnapshots) > 0 {
-		names, onTheWay = append(names, inSnapshots...), true
+		names = append(names, inSnapshots...)
+		onTheWay = true
 	}
 	roots := v.BucketRoots()
 	for _, root := range roots {
 		if root != dir && root.Within(dir) {
-			names, onTheWay = append(names, root.Names()[len(dir.Names())]), true
+			nextName := root.Names()[len(dir.Names())]
+			names = append(names, nextName)
+			onTheWay = true
 		}
 	}
-	if slices.Contains(roots, dir) && v.at(dir) != nil && v.authorizeOpen(dir) == nil {
+	isBucketRoot := slices.Contains(roots, dir) && v.at(dir) != nil
+	if isBucketRoot && v.authorizeOpen(dir) == nil {
+		names = append(names, v.knownBucketsIn(dir)...)
 		onTheWay = true
-		knows := v.KnowsBucket
-		if v.operation().ListsBuckets { // as at Amazon; scripts take what is listed for their own
-			knows = v.HasBucket
-		}
-		v.state.tree.Children(v.at(dir).ID, "", func(child *tree.Inode) bool {
-			if bucket, err := dir.Join(child.Name); err == nil && child.Directory && knows(bucket, v.state.scopesOf(bucket)) {
-				names = append(names, child.Name)
-			}
-			return true
-		})
 	}
 	slices.Sort(names)
 	return slices.Compact(names), onTheWay
+}
+
+// knownBucketsIn returns the names of the buckets in dir, which must exist, that the caller may know of.
+func (v View) knownBucketsIn(dir dfs.Path) (names []string) {
+	knows := v.KnowsBucket
+	if v.operation().ListsBuckets {
+		// As at Amazon, ListBuckets leaves out the buckets that others have opened to the caller, because scripts
+		// treat every listed bucket as their own.
+		knows = v.HasBucket
+	}
+	v.state.tree.Children(v.at(dir).ID, "", func(child *tree.Inode) bool {
+		bucket, err := dir.Join(child.Name)
+		if err == nil && child.Directory && knows(bucket, v.state.scopesOf(bucket)) {
+			names = append(names, child.Name)
+		}
+		return true
+	})
+	return names
 }
 
 // shown tells whether the caller may know of a directory that it may not read.
@@ -326,29 +403,31 @@ func (v View) shown(dir dfs.Path) bool {
 	return onTheWay || v.KnowsBucket(dir, v.state.scopesOf(dir))
 }
 
-// AuthorizeListing is Authorize for a listing of all that lies below a directory and begins with prefix.
-// When shallow, it ends at the next slash.
+// AuthorizeListing authorizes listing the keys below a directory that begin with prefix. A shallow listing does not
+// descend beyond the next slash.
 func (v View) AuthorizeListing(dir dfs.Path, prefix string, shallow bool) error {
 	if isUploadDir(dir) {
 		return cmp.Or(v.authorizeRead(dir), v.authorizeUploadAction(iam.ListMultipartUploadParts, dir))
 	}
-	return v.rejection(v.refused(dfs.RightRead, dir, func(right dfs.Right, dir dfs.Path) []need {
+	needs := func(right dfs.Right, dir dfs.Path) []need {
 		q := v.request(iam.ListBucket, right, dir, "/"+prefix)
 		if shallow {
 			q.Delimiter = "/"
 		}
-		if shallow && !strings.Contains(prefix, "/") {
+		if shallow && !strings.Contains(prefix, "/") { // it shows only the names in dir itself
 			return []need{{Request: q}}
 		}
 		return []need{{Request: q}, {Request: v.requestBelow(*q), denyOnly: true}}
-	}))
+	}
+	return v.rejection(v.refused(dfs.RightRead, dir, needs))
 }
 
-// requestBelow extends the listing of a directory to the buckets further down.
+// requestBelow extends the request to list a directory to the buckets further down, whose policies may deny it.
 func (v View) requestBelow(q access.Request) *access.Request {
 	original := originalOf(q.Path)
-	q.Below, q.Inside = true, v.state.denyingBelow(q.Path)
-	if v.AboveBuckets(original) {
+	q.Below = true
+	q.Inside = v.state.denyingBelow(q.Path)
+	if v.AboveBuckets(original) { // drop the prefix, so that the request covers all buckets that a key's policy names
 		q.Name = strings.TrimSuffix(original.String(), "/") + "/"
 	}
 	return &q

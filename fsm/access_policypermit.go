@@ -20,63 +20,71 @@ func (v View) isFile(path dfs.Path) bool {
 	return err == nil && !n.Directory
 }
 
-// authorizeDelete is Authorize for taking away what is at a path.
+// authorizeDelete authorizes deleting what is at a path, or moving it away.
 func (v View) authorizeDelete(path dfs.Path) error {
 	v = v.upTo(allButFile) // a private file can be deleted by others
 	return v.rejection(v.refused(dfs.RightWrite, path, v.needsOfDelete))
 }
 
-// needsOfDelete returns the S3 actions that deleting a path stands for. For a directory, no bucket in it may be
-// denied deletion. If it is a bucket itself, its deletion must be allowed, which suffices when it is empty.
+// needsOfDelete returns the S3 requests that deleting a path stands for.
 func (v View) needsOfDelete(right dfs.Right, path dfs.Path) (needs []need) {
 	n := v.at(path)
 	if n == nil && v.Rights.May(right, path) {
-		return nil // a rename replaces nothing
+		return nil // nothing is deleted, as by a rename to a free name, so no policy can object
 	}
 	if n != nil && n.Directory {
+		// No policy may deny deleting a bucket inside the directory.
 		needs = append(needs, need{Request: v.requestTree(iam.DeleteBucket, right, path, n), denyOnly: true})
-		if v.state.tree.HoldsVersions(n) { // they go with their bucket
+		if v.state.tree.HoldsVersions(n) { // the versions are deleted with their bucket
 			needs = append(needs, need{Request: v.requestTree(iam.DeleteObjectVersion, right, path, n)})
 		}
-		if v.state.buckets.Get(n.ID) != nil || slices.Contains(v.BucketRoots(), path.Parent()) {
+		isBucket := v.state.buckets.Get(n.ID) != nil || slices.Contains(v.BucketRoots(), path.Parent())
+		if isBucket {
 			needs = append(needs, need{Request: v.request(iam.DeleteBucket, right, path, "")})
 			if inside, _ := v.state.tree.Usage(n); inside.Files+inside.Directories == 0 {
-				return needs
+				return needs // an empty bucket needs no DeleteObject
 			}
 		}
 	}
 	return append(needs, need{Request: v.requestTree(iam.DeleteObject, right, path, n)})
 }
 
-// authorizeTransfer authorizes a move or copy of n, or of what is at from if n is nil. The caller must be allowed
-// to get it at from, so that data cannot escape a deny, and to put it at to. Right is what grants must give at to.
-func (v View) authorizeTransfer(n *tree.Inode, from, to dfs.Path, right dfs.Right) error {
-	n = cmp.Or(n, v.at(from))
-	arrival := v.requestTree(iam.PutObject, right, to, n)
-	if n != nil && !n.Directory {
-		arrival = v.requestAt(iam.PutObject, right, to, v.at(to))
+// authorizeTransfer authorizes a move or copy of n or, if n is nil, of what is at the source. The caller must be
+// allowed to get it at the source, so that data cannot escape a deny, and to put it at the target. A grant allows the
+// put if it gives targetRight.
+func (v View) authorizeTransfer(n *tree.Inode, source, target dfs.Path, targetRight dfs.Right) error {
+	n = cmp.Or(n, v.at(source))
+	get := v.requestTree(iam.GetObject, dfs.RightRead, source, n)
+	put := v.requestTree(iam.PutObject, targetRight, target, n)
+	if n != nil && !n.Directory { // for a file, the put is about the object that it would replace
+		put = v.requestAt(iam.PutObject, targetRight, target, v.at(target))
 	}
-	return cmp.Or(v.authorize(v.requestTree(iam.GetObject, dfs.RightRead, from, n)), v.authorize(arrival))
+	return cmp.Or(v.authorize(get), v.authorize(put))
 }
 
-// attributeActions maps an attribute to the S3 action that changes it: under true for a directory, under false for
-// a file. An attribute of the one kind means nothing on the other kind.
-var attributeActions = map[bool]map[string]string{
-	true: {
-		dfs.AttrLifecycle: iam.PutLifecycleConfiguration, dfs.AttrCORS: iam.PutBucketCORS, dfs.AttrTags: iam.PutBucketTagging,
+// These tables map an attribute of a directory, or of a file, to the S3 action that changes it.
+var (
+	directoryActions = map[string]string{
+		dfs.AttrLifecycle:     iam.PutLifecycleConfiguration,
+		dfs.AttrCORS:          iam.PutBucketCORS,
+		dfs.AttrTags:          iam.PutBucketTagging,
 		s3meta.AttrEncryption: iam.PutEncryptionConfiguration,
-	},
-	false: {dfs.AttrTags: iam.PutObjectTagging, dfs.AttrACL: iam.PutObjectACL},
-}
+	}
+	fileActions = map[string]string{dfs.AttrTags: iam.PutObjectTagging, dfs.AttrACL: iam.PutObjectACL}
+)
 
-// attributeActionsOf returns the actions of a change of attributes, each once. "" stands for the
-// attributes that have none.
+// attributeActionsOf returns the S3 actions that a change of attributes stands for, each once. The result contains ""
+// if any of the attributes has no action.
 func attributeActionsOf(directory bool, set dfs.Attributes, remove []string) (actions []string) {
+	actionOf := fileActions
+	if directory {
+		actionOf = directoryActions
+	}
 	for name := range set.All() {
-		actions = append(actions, attributeActions[directory][name])
+		actions = append(actions, actionOf[name])
 	}
 	for _, name := range remove {
-		action := attributeActions[directory][name]
+		action := actionOf[name]
 		if action == iam.PutObjectTagging {
 			action = iam.DeleteObjectTagging
 		}
@@ -88,14 +96,20 @@ func attributeActionsOf(directory bool, set dfs.Attributes, remove []string) (ac
 	return slices.Compact(actions)
 }
 
-// authorizeUndenied is for attributes that come with an edit of a file. Of those, only tags need an allow.
+// authorizeUndenied authorizes the attributes that an edit sets on the file n. For most of them it is enough that no
+// policy denies their action. Tags also need an allow, from level 13 on.
 func (v View) authorizeUndenied(path dfs.Path, n *tree.Inode, set dfs.Attributes) error {
 	for _, action := range attributeActionsOf(n.Directory, set, nil) {
-		if action != "" {
-			q := v.requestAt(action, dfs.RightWrite, path, n)
-			if v.Denies(q) || action == iam.PutObjectTagging && v.state.level >= dfs.Level012 && !v.Allows(q) {
-				return v.rejection(q)
-			}
+		if action == "" {
+			continue
+		}
+		q := v.requestAt(action, dfs.RightWrite, path, n)
+		if v.Denies(q) {
+			return v.rejection(q)
+		}
+		needsAllow := action == iam.PutObjectTagging && v.state.level >= dfs.Level012
+		if needsAllow && !v.Allows(q) {
+			return v.rejection(q)
 		}
 	}
 	return nil
@@ -105,34 +119,39 @@ func (v View) authorizeUndenied(path dfs.Path, n *tree.Inode, set dfs.Attributes
 func (v View) authorizeSettings(path dfs.Path, set dfs.Attributes, remove ...string) (err error) {
 	dir := v.at(path)
 	for _, action := range attributeActionsOf(true, set, remove) {
-		switch action {
-		case "": // an attribute without an S3 action
-		case attributeActions[true][dfs.AttrLifecycle]: // the rules also reach the buckets below
-			err = cmp.Or(err, v.undenied(v.requestTree(action, dfs.RightWrite, path, dir)))
-		case attributeActions[true][dfs.AttrTags]:
-			if dir == nil || v.state.buckets.Get(dir.ID) == nil && !v.AboveBuckets(path.Parent()) {
-				continue // tags of a directory that does not exist yet, or is no bucket
-			}
-			fallthrough
-		default:
-			err = cmp.Or(err, v.undenied(v.request(action, dfs.RightWrite, path, "")))
+		if action == "" {
+			continue // an attribute without an S3 action
 		}
+		if action == iam.PutBucketTagging {
+			isBucket := dir != nil && (v.state.buckets.Get(dir.ID) != nil || v.AboveBuckets(path.Parent()))
+			if !isBucket {
+				continue // policies say nothing about the tags of other directories
+			}
+		}
+		var q *access.Request
+		if action == iam.PutLifecycleConfiguration { // the rules also reach the buckets below
+			q = v.requestTree(action, dfs.RightWrite, path, dir)
+		} else {
+			q = v.request(action, dfs.RightWrite, path, "")
+		}
+		err = cmp.Or(err, v.undenied(q))
 	}
 	return err
 }
 
-// authorizeImplicit is for a command that may make the directory at path implicit: it loses its
-// attributes, and goes with the last thing in it.
+// authorizeImplicit authorizes a command that may make the directory at path implicit. Such a directory loses its
+// attributes, and is pruned once it is empty. So no policy may deny removing its settings, or deleting it as a bucket.
 func (v View) authorizeImplicit(path dfs.Path) error {
 	dir := v.at(path)
 	if dir == nil || !dir.Directory {
 		return nil
 	}
-	return cmp.Or(v.undenied(v.request(iam.DeleteBucket, dfs.RightWrite, path, "")), v.authorizeSettings(path, dir.Attributes()))
+	deletion := v.request(iam.DeleteBucket, dfs.RightWrite, path, "")
+	return cmp.Or(v.undenied(deletion), v.authorizeSettings(path, dir.Attributes()))
 }
 
-// authorizeFolder is for a write or a delete of a key that ends in a slash. Seen from the directory
-// above, that is also the key of a bucket.
+// authorizeFolder authorizes what a write or a delete of a key that ends in a slash does to the directory of that
+// name. The directory may itself be a bucket, whose settings would change. Any other key passes.
 func (v View) authorizeFolder(bucket dfs.Path, key string, set dfs.Attributes) error {
 	dir, rest := dfs.SplitKey(bucket, key)
 	if rest != "" {
@@ -151,12 +170,13 @@ func (v View) authorizeTags(attributes dfs.Attributes, bucket dfs.Path, key stri
 	if tags == "" {
 		return nil
 	}
-	q := v.objectRequest(iam.PutObjectTagging, dfs.RightAdd, bucket, key, v.versionOf(&ObjectRef{Bucket: bucket, Key: key}))
+	current := v.versionOf(&ObjectRef{Bucket: bucket, Key: key})
+	q := v.objectRequest(iam.PutObjectTagging, dfs.RightAdd, bucket, key, current)
 	q.NewTags = tags
 	if v.state.level < dfs.Level012 {
 		return v.undenied(q)
 	}
-	q.Brings = iam.PutObjectTagging
+	q.Brings = iam.PutObjectTagging // the tags come with a write
 	return v.authorize(q)
 }
 
@@ -175,8 +195,8 @@ func (v View) authorizeTagsAt(attributes dfs.Attributes, path dfs.Path) error {
 // operation describes the S3 operation for which a gateway makes the request; it is zero for other requests.
 func (v View) operation() iam.Meaning { return v.Context().Meaning() }
 
-// authorizeOperation refuses an S3 operation on a bucket that a policy denies, also to a caller whom the
-// bucket is shown for another reason.
+// authorizeOperation refuses the gateway's S3 operation on a bucket if a policy denies it, or the session policy does
+// not allow it. It is for a caller who sees the bucket without having the right to read it.
 func (v View) authorizeOperation(bucket dfs.Path) error {
 	if action := v.operation().BucketRead; action != "" {
 		q := v.request(action, dfs.RightRead, bucket, "")
@@ -188,45 +208,63 @@ func (v View) authorizeOperation(bucket dfs.Path) error {
 	return nil
 }
 
-// authorizeObject authorizes everything that is asked for by key. The action is S3's name for it, and
-// n, which may be nil, the version that it is about.
+// authorizeObject authorizes an S3 action on a key in a bucket. The record n is the version that the action is about,
+// or nil.
 func (v View) authorizeObject(action string, right dfs.Right, bucket dfs.Path, key string, n *tree.Inode) error {
 	q := v.objectRequest(action, right, bucket, key, n)
-	// The operation has its own action, such as for reading tags.
-	if read := v.operation().ObjectRead; read != "" && action == iam.GetObject {
-		q.Action = read
-	} else if read != "" && action == iam.GetObjectVersion {
-		q.Action = iam.Versioned(read)
+	// An S3 operation that reads something other than the content, such as the tags, has an action of its own.
+	if ownAction := v.operation().ObjectRead; ownAction != "" {
+		switch action {
+		case iam.GetObject:
+			q.Action = ownAction
+		case iam.GetObjectVersion:
+			q.Action = iam.Versioned(ownAction)
+		}
 	}
 	if v.Allows(q) {
 		return nil
 	}
-	if q.Action == iam.GetObject && (n == nil || n.IsDeleteMarker()) && v.Allows(v.objectRequest(iam.ListBucket, right, bucket, key, nil)) && !v.Denies(q) {
-		return (&ObjectRef{Bucket: bucket, Key: key}).missing() // as a listing would show
+	// A caller who may list the key is told that it is missing, as a listing would show.
+	missing := n == nil || n.IsDeleteMarker()
+	if q.Action == iam.GetObject && missing {
+		listing := v.objectRequest(iam.ListBucket, right, bucket, key, nil)
+		if v.Allows(listing) && !v.Denies(q) {
+			return (&ObjectRef{Bucket: bucket, Key: key}).missing()
+		}
 	}
 	return v.objectRejection(q, bucket)
 }
 
-// objectRequest asks about a key in a bucket, or with the key "" about the bucket. The version n may be nil.
+// objectRequest builds the request for an action on a key in a bucket or, if the key is "", on the bucket itself. For
+// a listing, the key is the prefix. The version n may be nil.
 func (v View) objectRequest(action string, right dfs.Right, bucket dfs.Path, key string, n *tree.Inode) *access.Request {
 	path := dfs.KeyPath(bucket, key)
 	q := v.request(action, right, path, "")
-	if q.Name = strings.TrimSuffix(originalOf(bucket).String(), "/"); key != "" || iam.Lists(action) {
+	q.Name = strings.TrimSuffix(originalOf(bucket).String(), "/")
+	if key != "" || iam.Lists(action) {
 		q.Name += "/" + key
 	}
 	if n != nil {
 		q.Version = n.VersionID()
 	}
-	q.Object, q.Versions = attributesOf(n), action == iam.GetObjectVersion || action == iam.ListBucketVersions
+	q.Object = attributesOf(n)
+	q.Versions = action == iam.GetObjectVersion || action == iam.ListBucketVersions
 	return q
 }
 
-// objectRejection tells a caller who could make a bucket that it is missing.
+// objectRejection returns the error for a refused request by key. It is rejection, with better messages for two cases.
 func (v View) objectRejection(q *access.Request, bucket dfs.Path) error {
-	if _, err := v.state.tree.Bucket(bucket); err != nil && q.Closed == nil && v.Allows(v.request(iam.CreateBucket, dfs.RightWrite, bucket, "")) {
-		return err
+	if q.Closed != nil {
+		return v.rejection(q)
 	}
-	if q.Closed == nil && q.Versions && v.Rights.May(q.Right, q.Path) && !v.Denies(q) && !v.narrowed(q) {
+	// A caller who could create the bucket is told that it is missing.
+	_, noBucket := v.state.tree.Bucket(bucket)
+	if noBucket != nil && v.Allows(v.request(iam.CreateBucket, dfs.RightWrite, bucket, "")) {
+		return noBucket
+	}
+	// If a grant covers the path and no policy is in the way, the grant is one to everybody, which covers no versions.
+	granted := q.Versions && v.Rights.May(q.Right, q.Path)
+	if granted && !v.Denies(q) && !v.onlySessionRefuses(q) {
 		return dfs.Errorf(dfs.Forbidden, "the versions of objects are not public; this needs a key with %s:%s", q.Right, q.Path)
 	}
 	return v.rejection(q)
@@ -237,7 +275,9 @@ func (v View) objectRejection(q *access.Request, bucket dfs.Path) error {
 func (v View) authorizeListing(action string, bucket dfs.Path, query tree.ObjectQuery) error {
 	dir, _ := dfs.SplitKey(bucket, query.Prefix)
 	q := v.objectRequest(action, dfs.RightRead, bucket, query.Prefix, nil)
-	q.Path, q.Delimiter, q.Above = dir, query.Delimiter, v.state.scopesOf(originalOf(dir))
+	q.Path = dir
+	q.Above = v.state.scopesOf(originalOf(dir))
+	q.Delimiter = query.Delimiter
 	if !v.Allows(q) {
 		return v.objectRejection(q, bucket)
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// PreflightS3 is Preflight for a request by bucket and key. Now and release are what the leader
-// would stamp into the command.
+// PreflightS3 is the dry run of an S3 request: it returns the error that the request would get, and changes nothing.
+// The arguments now and release are what the leader would stamp into the command.
 func (v View) PreflightS3(c dfs.Planned, now time.Time, release Release) error {
 	switch c.Action {
 	case dfs.PlanGetObject, dfs.PlanPutObject, dfs.PlanDeleteObject:
@@ -28,7 +28,7 @@ func (v View) PreflightS3(c dfs.Planned, now time.Time, release Release) error {
 	case dfs.PlanSetLifecycle:
 		return v.Permit(&SetAttributes{Path: c.Path, Remove: []string{dfs.AttrLifecycle}})
 	case dfs.PlanSetPolicy:
-		return v.Permit(&SetBucketAccess{Path: c.Path, Setting: iam.SettingPolicy, Value: "{}"}) // any but the empty one
+		return v.Permit(&SetBucketAccess{Path: c.Path, Setting: iam.SettingPolicy, Value: "{}"}) // "" would be a delete
 	}
 	return dfs.Errorf(dfs.Invalid, "%.40q is no action on a bucket or an object; docs/http-api.md lists them", c.Action)
 }
@@ -51,12 +51,14 @@ func (v View) preflightObject(c dfs.Planned, now time.Time, release Release) err
 		return err
 	}
 	n := v.state.tree.Version(&slot, ref.Version)
-	if n == nil || ref.Version == 0 { // in a bucket with locks, that only adds a delete marker
+	// Only the deletion of a named version can break a lock: a delete without a version ID adds a delete marker.
+	if n == nil || ref.Version == 0 {
 		return nil
 	}
-	// The clock of the state moves only with entries, so a copy gets the time that the command would bring.
-	then := &tables{position: v.state.position}
-	then.clock = max(then.clock, now.UnixMilli())
-	tx := &transaction{tables: then, acting: v, stamp: now.UnixMilli()}
+	// The state's clock moves only with log entries. So check the lock against a scratch state, whose clock is the
+	// time that the command would bring.
+	scratch := &tables{position: v.state.position}
+	scratch.clock = max(scratch.clock, now.UnixMilli())
+	tx := &transaction{tables: scratch, acting: v, stamp: now.UnixMilli()}
 	return tx.checkDestruction(&ref, n.Lock(), release)
 }

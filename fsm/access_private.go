@@ -17,10 +17,10 @@ import (
 // is private if it has an owner and its mode excludes others (dfs.Attributes.Private). It is closed to a caller
 // whom its owner, mode and ACL shut out.
 //
-// View.passes is the one predicate for this. View.refused and View.Allows consult it for every path. Code that
+// View.permits is the one predicate for this. View.refused and View.Allows consult it for every path. Code that
 // reveals names or entries below a path must use Sees, Passes or masked.
 
-// depth is how much of a path a View checks for privacy.
+// depth is how much of a path a View checks for privacy. Each value checks less than the one before it.
 type depth uint8
 
 const (
@@ -39,12 +39,16 @@ func (v View) upTo(d depth) View {
 // hasPrivate tells whether anything may be private. While nothing is, no path is walked.
 func (s *tables) hasPrivate() bool { return s.level >= dfs.Level012 && s.tree.MayHoldPrivate() }
 
-// Guarded is like guarded, but also counts private directories of the past that events still refer to.
+// Guarded tells whether privacy may hide anything from the caller, in the tree or in the feed of events. Events can
+// still refer to private directories that are gone.
 func (v View) Guarded() bool {
-	return v.state.level >= dfs.Level012 && !v.AllUsers() && (v.state.hasPrivate() || v.state.events.HasPrivate())
+	if v.state.level < dfs.Level012 || v.AllUsers() {
+		return false
+	}
+	return v.state.hasPrivate() || v.state.events.HasPrivate()
 }
 
-// guarded tells whether anything may be closed to the caller.
+// guarded tells whether anything in the tree may be closed to the caller. If not, all checks of privacy are skipped.
 func (v View) guarded() bool {
 	return v.state.hasPrivate() && v.checks != ignoresPrivacy && !v.AllUsers()
 }
@@ -58,8 +62,8 @@ func (v View) owns(a dfs.Attributes) bool {
 	return has && v.UnixUser() != nil && v.UnixUser().UID == uid
 }
 
-// passes tells whether the caller owns something private, or gets the wanted permission from its mode or ACL.
-func (v View) passes(a dfs.Attributes, wanted fs.FileMode) bool {
+// permits tells whether private attributes give the caller the wanted permission: as the owner, or by the mode or ACL.
+func (v View) permits(a dfs.Attributes, wanted fs.FileMode) bool {
 	user := v.UnixUser()
 	if key, _ := a.Get(dfs.AttrOwnerKey); key != "" {
 		user = nil // a key owns it, so the caller's Unix user does not count
@@ -70,67 +74,83 @@ func (v View) passes(a dfs.Attributes, wanted fs.FileMode) bool {
 // Passes tells whether privacy lets the caller read a file, or list a directory, that has these attributes.
 // It also serves for what is not in the tree any more.
 func (v View) Passes(a dfs.Attributes, directory bool) bool {
-	if v.state.level < dfs.Level012 || v.checks == ignoresPrivacy || !a.Private(directory) || v.AllUsers() {
+	exempt := v.state.level < dfs.Level012 || v.checks == ignoresPrivacy
+	if exempt || !a.Private(directory) || v.AllUsers() {
 		return true
 	}
-	return v.passes(a, dfs.MayRead) && (!directory || v.passes(a, dfs.MaySearch))
+	if directory && !v.permits(a, dfs.MaySearch) {
+		return false
+	}
+	return v.permits(a, dfs.MayRead)
 }
 
 // authorizeInode refuses n, which is or was at a path, if it is closed to the caller.
 func (v View) authorizeInode(n *tree.Inode, path dfs.Path) error {
-	// Nothing is refused if the view's depth leaves this kind of entry unchecked.
-	if !v.guarded() || v.checks == onlyWay || v.checks == allButFile && !n.Directory || v.Passes(n.Attributes(), n.Directory) {
+	if !v.guarded() {
+		return nil
+	}
+	unchecked := v.checks == onlyWay || (v.checks == allButFile && !n.Directory)
+	if unchecked || v.Passes(n.Attributes(), n.Directory) {
 		return nil
 	}
 	return dfs.ClosedError(path.String(), n.Directory, n.Attributes())
 }
 
-// authorizeOpen refuses a path that is closed to the caller. It names nothing below what is closed. Ask the grants
-// first: they say whether the caller may know even that.
+// authorizeOpen refuses a path that is closed to the caller. The error names the topmost closed entry, and nothing
+// below it. That reveals the entry, so check the caller's grants first.
 func (v View) authorizeOpen(path dfs.Path) (err error) {
 	if !v.guarded() {
 		return nil
 	}
 	v.state.tree.PrivateOn(path, func(n *tree.Inode, length int) bool {
-		if length == lengthOf(path) { // n is the entry itself; length is that of n's path
+		pathOfN := path.String()[:length] // "" for the root
+		if length == lengthOf(path) {     // n is the entry itself
 			err = v.authorizeInode(n, path)
-		} else if !v.passes(n.Attributes(), dfs.MaySearch) {
-			err = dfs.ClosedError(cmp.Or(path.String()[:length], "/"), true, n.Attributes())
+		} else if !v.permits(n.Attributes(), dfs.MaySearch) {
+			err = dfs.ClosedError(cmp.Or(pathOfN, "/"), true, n.Attributes())
 		}
 		if err != nil && n.ID == 0 { // n stands for a deleted directory
 			err = dfs.Because(dfs.Closed, dfs.Errorf(dfs.Forbidden, "%s. The directory is deleted, but still guards the old versions of its files, so its owner must first run 'dfs mkdir -p %s'",
-				dfs.MessageOf(err), dfs.ShellQuote(path.String()[:length])))
+				dfs.MessageOf(err), dfs.ShellQuote(pathOfN)))
 		}
 		return err == nil
 	})
 	return err
 }
 
-// lengthOf is that of a path as tree.Tree.PrivateOn counts it.
+// lengthOf returns the length of a path in bytes, and 0 for the root, as tree.Tree.PrivateOn counts it. Among the
+// directories on one path, the length tells which is higher up.
 func lengthOf(path dfs.Path) int { return len(strings.TrimSuffix(path.String(), "/")) }
 
-// authorizeOpenFor is authorizeOpen for a request. A version or an alias is judged by its own mode.
+// authorizeOpenFor refuses a request for something that is closed to the caller.
 func (v View) authorizeOpenFor(q *access.Request) error {
 	if !v.guarded() {
 		return nil
 	}
-	if q.Action == iam.DeleteObject || q.Action == iam.DeleteObjectVersion {
+	if q.Action == iam.DeleteObject || q.Action == iam.DeleteObjectVersion { // a closed file can be deleted
 		return v.upTo(allButFile).authorizeOpen(q.Path)
 	}
 	if q.Version == 0 { // the request names no record, so the path decides
 		return v.authorizeOpen(q.Path)
 	}
+	// An old version, or an object under an alias, is not the file at q.Path. So it is judged by its own mode.
 	var version tree.Inode
 	version.SetAttributes(*q.Object)
 	return cmp.Or(v.upTo(allButFile).authorizeOpen(q.Path), v.authorizeInode(&version, q.Path))
 }
 
-// unlisted finds the first private directory that keeps a recursive listing of top from showing the names in dir.
-// It returns the length of that directory's path, and whether there is such a directory.
-func (v View) unlisted(top, dir dfs.Path) (length int, found bool) {
-	v.state.tree.PrivateOn(dir, func(n *tree.Inode, at int) bool {
-		length = at
-		found = n.Directory && (!v.passes(n.Attributes(), dfs.MaySearch) || at >= lengthOf(top) && !v.passes(n.Attributes(), dfs.MayRead))
+// unlistableDirectory finds the first private directory that keeps a recursive listing of top from showing the names
+// in dir. It returns the length of that directory's path, and whether there is such a directory.
+func (v View) unlistableDirectory(top, dir dfs.Path) (length int, found bool) {
+	v.state.tree.PrivateOn(dir, func(n *tree.Inode, pathLength int) bool {
+		length = pathLength
+		switch {
+		case !n.Directory: // a private file hides no names
+		case !v.permits(n.Attributes(), dfs.MaySearch):
+			found = true
+		case pathLength >= lengthOf(top): // from top downwards, the listing also reads each directory
+			found = !v.permits(n.Attributes(), dfs.MayRead)
+		}
 		return !found
 	})
 	return length, found
@@ -141,14 +161,15 @@ func (v View) Sees(top, path dfs.Path) bool {
 	if !v.guarded() || path == top {
 		return true
 	}
-	_, hidden := v.unlisted(top, path.Parent())
+	_, hidden := v.unlistableDirectory(top, path.Parent())
 	return !hidden
 }
 
-// masked returns an entry as the caller may see it.
+// masked returns an entry as the caller may see it. A closed entry keeps only the attributes that stat(2) shows.
 func (v View) masked(e Entry) Entry {
 	if v.state.hasPrivate() && !v.Passes(e.Attributes, e.Directory) {
-		e.Closed, e.Attributes = true, e.Attributes.OfStat()
+		e.Closed = true
+		e.Attributes = e.Attributes.OfStat()
 	}
 	return e
 }
@@ -162,22 +183,23 @@ func (v View) allMasked(entries []Entry) []Entry {
 	return entries
 }
 
-// closedPrefixes returns the tree.ObjectQuery.Closed for a listing, or nil if it needs none.
+// closedPrefixes returns the function for tree.ObjectQuery.Closed, or nil if nothing is closed to the caller. For a
+// key, that function returns the prefix, such as "a/b/", of the directory that hides the key, or "" if none does.
 func (v View) closedPrefixes(bucket dfs.Path, prefix string) func(key string) string {
 	if !v.guarded() {
 		return nil
 	}
 	top, _ := dfs.SplitKey(bucket, prefix)
-	open := top // the keys of a directory follow each other
+	lastOpen := top // saves repeating the check, because the keys of one directory follow each other
 	return func(key string) string {
 		dir, _ := dfs.SplitKey(bucket, key)
-		if dir == open {
+		if dir == lastOpen {
 			return ""
 		}
-		if length, found := v.unlisted(top, dir); found {
+		if length, found := v.unlistableDirectory(top, dir); found {
 			return key[:length-lengthOf(bucket)]
 		}
-		open = dir
+		lastOpen = dir
 		return ""
 	}
 }
@@ -186,7 +208,9 @@ func (v View) closedPrefixes(bucket dfs.Path, prefix string) func(key string) st
 func (s *tables) innermostPrivate(path dfs.Path) (id uint64) {
 	if s.hasPrivate() && !path.IsZero() && !path.IsRoot() {
 		s.tree.PrivateOn(path.Parent(), func(n *tree.Inode, _ int) bool {
-			id = cmp.Or(n.ID, id)
+			if n.ID != 0 { // the ID 0 stands for a deleted directory
+				id = n.ID
+			}
 			return true
 		})
 	}
@@ -197,39 +221,48 @@ func (s *tables) innermostPrivate(path dfs.Path) (id uint64) {
 // by the private directories above its path now, and by the private directory in which it lay, wherever that is
 // now. A rename of which only one end is visible becomes a deletion or a creation.
 func (v View) Watched(top dfs.Path, e event.Event) (event.Event, bool) {
-	sees := func(path dfs.Path, private uint64) bool {
-		return !path.Within(top) || v.Sees(top, path) && v.seesInto(top, private)
+	sees := func(path dfs.Path, privateDir uint64) bool {
+		if !path.Within(top) {
+			return true // only paths within top are checked here
+		}
+		return v.Sees(top, path) && v.seesInto(top, privateDir)
 	}
-	from := sees(e.Path, e.Private)
-	to := e.Type == event.Rename && sees(e.To, e.PrivateTo)
+	isRename := e.Type == event.Rename
+	seesPath := sees(e.Path, e.Private)
+	seesTarget := isRename && sees(e.To, e.PrivateTo)
 	switch {
-	case from && (to || e.Type != event.Rename): // all of it is visible
+	case seesPath && (seesTarget || !isRename): // all of the event is visible
 		return e, true
-	case from: // only the source of a rename is
+	case seesPath: // only the source of a rename is visible
 		return event.Event{Type: event.Delete, Path: e.Path}, true
-	case to && e.Tree: // only the target is, and it is a directory
+	case seesTarget && e.Tree: // only the target is visible, and it is a directory
 		return event.Event{Type: event.Mkdir, Path: e.To, Tree: true}, true
 	}
-	return event.Event{Type: event.Create, Path: e.To}, to
+	return event.Event{Type: event.Create, Path: e.To}, seesTarget // a file has arrived, or nothing is visible
 }
 
-// seesInto is Sees for the names in the directory with an ID, which may be 0 for none. One that is deleted for
-// good is closed.
+// seesInto tells whether privacy lets a watcher of top see the names in the directory with an ID, wherever that is
+// now. The ID 0 stands for no private directory. A directory that is deleted for good counts as closed.
 func (v View) seesInto(top dfs.Path, id uint64) bool {
 	if id == 0 || v.AllUsers() {
 		return true
 	}
 	dir, exists := v.state.tree.DirectoryByID(id)
-	for ok := exists; ok; dir, ok = v.state.tree.DirectoryByID(dir.Parent) {
+	if !exists {
+		return false
+	}
+	for ; exists; dir, exists = v.state.tree.DirectoryByID(dir.Parent) {
 		if !v.Passes(dir.Attributes(), true) {
-			at := v.state.pathOfDirectory(dir.ID)
-			return !at.IsZero() && top.Within(at) // the caller has been let through it
+			// A closed directory at or above top hides nothing, because the caller was authorized to watch top.
+			closedPath := v.state.pathOfDirectory(dir.ID)
+			return !closedPath.IsZero() && top.Within(closedPath)
 		}
 	}
-	return exists
+	return true
 }
 
-// privacyOf returns the private directories at and above a path, for listeners.
+// privacyOf returns the private directories at and above a path, including those that the command has just taken
+// away from it. They are stored with an S3 event, for hearsPrivate.
 func (tx *transaction) privacyOf(path dfs.Path) (guards []outbox.Guard) {
 	if tx.hasPrivate() {
 		tx.tree.PrivateOn(path, func(n *tree.Inode, length int) bool {
@@ -242,15 +275,21 @@ func (tx *transaction) privacyOf(path dfs.Path) (guards []outbox.Guard) {
 	return append(guards, tx.departedGuards...)
 }
 
-// hearsPrivate tells whether privacy lets a listener of top hear of a record at a path, then and now.
+// hearsPrivate tells whether privacy lets a listener of top receive the S3 event r about a path. The object must have
+// been open to the caller at the time of the event, and its path must be open now.
 func (v View) hearsPrivate(top, path dfs.Path, r *outbox.Record) bool {
-	if len(r.Guards) == 0 && r.Permissions == "" && !v.guarded() {
+	wasPrivate := len(r.Guards) > 0 || r.Permissions != ""
+	if !wasPrivate && !v.guarded() {
 		return true
 	}
 	for _, g := range r.Guards {
-		if g.Length >= lengthOf(top) && !v.Passes(g.Permissions, true) {
+		withinTop := g.Length >= lengthOf(top)
+		if withinTop && !v.Passes(g.Permissions, true) {
 			return false
 		}
 	}
-	return v.Passes(r.Permissions, false) && v.Sees(top, path) && v.authorizeOpen(path) == nil
+	if !v.Passes(r.Permissions, false) { // the object's own permissions at the time
+		return false
+	}
+	return v.Sees(top, path) && v.authorizeOpen(path) == nil
 }

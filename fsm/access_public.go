@@ -9,23 +9,38 @@ import (
 
 // What is public, and how public access blocks cover the grants to dfs.Anonymous.
 
-// IsPublic tells whether a policy, an ACL or a grant opens a bucket, or a part of it, to everybody,
-// and no public access block prevents that. Objects tells whether the ACLs of single objects can do so.
+// IsPublic tells whether a policy, an ACL or a grant opens a bucket, or a part of it, to everybody, and no public
+// access block prevents that. The second result tells whether the ACLs of single objects could make them public.
 func (s *State) IsPublic(bucket dfs.Path) (public, objects bool) {
 	scopes := s.scopesOf(bucket)
 	block := access.BlockOf(scopes)
-	objects = !block.IgnorePublicAcls && slices.ContainsFunc(scopes, func(scope access.Scope) bool { return scope.Bucket.ObjectACLs() })
+	hasObjectACLs := slices.ContainsFunc(scopes, func(scope access.Scope) bool { return scope.Bucket.ObjectACLs() })
+	objects = hasObjectACLs && !block.IgnorePublicAcls
 	for _, scope := range scopes {
-		if scope.Bucket.Policy.Public() && !block.RestrictPublicBuckets || scope.Bucket.ACL.Public() && !block.IgnorePublicAcls {
+		byPolicy := scope.Bucket.Policy.Public() && !block.RestrictPublicBuckets
+		byACL := scope.Bucket.ACL.Public() && !block.IgnorePublicAcls
+		if byPolicy || byACL {
 			return true, objects
 		}
 	}
-	everybody, _ := s.As(access.Caller{Key: dfs.Anonymous}) // it needs no key
-	return everybody.Rights.May(dfs.RightRead, bucket) || slices.ContainsFunc(orZero(s.keys.Get(dfs.Anonymous)).Grants, func(g dfs.Grant) bool {
-		return g.Right == dfs.RightRead && g.Path.Within(bucket) && everybody.Rights.May(dfs.RightRead, g.Path)
-	}), objects
+	return s.publicByGrant(bucket), objects
 }
 
+// publicByGrant tells whether a grant to dfs.Anonymous lets everybody read a bucket, or a path in it.
+func (s *State) publicByGrant(bucket dfs.Path) bool {
+	everybody, _ := s.As(access.Caller{Key: dfs.Anonymous}) // cannot fail for the anonymous caller
+	if everybody.Rights.May(dfs.RightRead, bucket) {
+		return true
+	}
+	grants := orZero(s.keys.Get(dfs.Anonymous)).Grants
+	return slices.ContainsFunc(grants, func(g dfs.Grant) bool {
+		readsInside := g.Right == dfs.RightRead && g.Path.Within(bucket)
+		return readsInside && everybody.Rights.May(dfs.RightRead, g.Path) // May also applies the blocks
+	})
+}
+
+// withBlocks adds the rules of level 13 to rights: public access blocks cover the grants to dfs.Anonymous, and owning
+// an object is not enough to change its ACL.
 func (s *tables) withBlocks(rights access.Rights) access.Rights {
 	if s.level < dfs.Level012 {
 		return rights

@@ -15,7 +15,8 @@ import (
 // else. So the snapshot must hold the very directory that the grant names now, by its inode. The key
 // then sees what a snapshot of that directory itself would show. Denies apply as in any snapshot.
 
-// noSelfService is what an upgrade stores: the operator may rely on grants to hide those snapshots.
+// noSelfService turns the feature off. An upgrade stores this setting, because the operator of an existing cluster may
+// rely on grants to hide such snapshots.
 var noSelfService = dfs.ConfigValue{Key: "snapshot-self-service", Value: "false"}
 
 // readsOwnDirectory tells whether a request reads in the caller's part of a snapshot.
@@ -24,12 +25,13 @@ func (v View) readsOwnDirectory(q *access.Request) bool {
 		return false
 	}
 	original := originalOf(q.Path)
-	if original == q.Path {
+	if original == q.Path { // it is in no snapshot
 		return false
 	}
-	top, below := splitAtSnapshots(q.Path)
+	top, inside := splitAtSnapshots(q.Path)
 	for _, own := range v.ownDirectoriesBelow(top) {
-		if original.Within(own) && v.snapshotHolds(top, below[0], own) { // it lies below top, so below has a name
+		// A path within own leads into a snapshot, so inside is not empty, and begins with the snapshot's name.
+		if original.Within(own) && v.snapshotHolds(top, inside[0], own) {
 			return !v.Rights.Denies(q) && !v.OutsideSession(q)
 		}
 	}
@@ -42,19 +44,24 @@ func (v View) waysInSnapshots(dir dfs.Path) (names []string) {
 	if original == dir {
 		return nil
 	}
-	top, below := splitAtSnapshots(dir)
+	top, inside := splitAtSnapshots(dir)
 	for _, own := range v.ownDirectoriesBelow(top) {
-		if len(below) == 0 {
+		if len(inside) == 0 { // dir is the list of snapshots
 			names = append(names, v.snapshotsHolding(top, own)...)
-		} else if own != original && own.Within(original) && v.snapshotHolds(top, below[0], own) {
-			names = append(names, own.Names()[len(original.Names())])
+			continue
+		}
+		leadsToOwn := own != original && own.Within(original)
+		if leadsToOwn && v.snapshotHolds(top, inside[0], own) {
+			nextName := own.Names()[len(original.Names())]
+			names = append(names, nextName)
 		}
 	}
 	return names
 }
 
-// splitAtSnapshots returns what comes before and after dfs.SnapshotDir in a path that has it.
-func splitAtSnapshots(whole dfs.Path) (top dfs.Path, below []string) {
+// splitAtSnapshots splits a path at dfs.SnapshotDir, which it must have: /home/.snapshot/monday/alice gives /home,
+// and the names monday and alice.
+func splitAtSnapshots(whole dfs.Path) (top dfs.Path, inside []string) {
 	names := whole.Names()
 	at := slices.Index(names, dfs.SnapshotDir)
 	top = whole
@@ -64,13 +71,16 @@ func splitAtSnapshots(whole dfs.Path) (top dfs.Path, below []string) {
 	return top, names[at+1:]
 }
 
-// ownDirectoriesBelow returns the paths below top at which a grant lets the caller write.
+// ownDirectoriesBelow returns the paths below top at which a grant lets the caller write. It returns none if
+// self-service is off.
 func (v View) ownDirectoriesBelow(top dfs.Path) (paths []dfs.Path) {
-	if v.Own() == nil || v.state.level < dfs.Level011 || slices.Contains(v.state.config.values, noSelfService) {
+	enabled := v.state.level >= dfs.Level011 && !slices.Contains(v.state.config.values, noSelfService)
+	if !enabled || v.Own() == nil {
 		return nil
 	}
 	for _, g := range v.Own().Grants {
-		if g.Right.OnPaths() && g.Path != top && g.Path.Within(top) && v.Rights.May(dfs.RightWrite, g.Path) {
+		belowTop := g.Right.OnPaths() && g.Path != top && g.Path.Within(top)
+		if belowTop && v.Rights.May(dfs.RightWrite, g.Path) {
 			paths = append(paths, g.Path)
 		}
 	}
@@ -79,17 +89,18 @@ func (v View) ownDirectoriesBelow(top dfs.Path) (paths []dfs.Path) {
 
 // snapshotHolds tells whether a snapshot of top has the directory that is at dir now, at the same place.
 func (v View) snapshotHolds(top dfs.Path, snapshot string, dir dfs.Path) bool {
-	now, missing := v.state.tree.Directory(dir)
-	inside := strings.Join(dir.Names()[len(top.Names()):], "/")
-	place, tooLong := dfs.ParsePath(strings.TrimSuffix(top.String(), "/") + "/" + dfs.SnapshotDir + "/" + snapshot + "/" + inside)
+	live, missing := v.state.tree.Directory(dir)
+	snapshotRoot := strings.TrimSuffix(top.String(), "/") + "/" + dfs.SnapshotDir + "/" + snapshot
+	relative := strings.Join(dir.Names()[len(top.Names()):], "/")
+	pathInSnapshot, tooLong := dfs.ParsePath(snapshotRoot + "/" + relative)
 	if missing != nil || tooLong != nil {
 		return false
 	}
-	then := v.at(place)
-	return then != nil && then.ID == now.ID
+	held := v.at(pathInSnapshot)
+	return held != nil && held.ID == live.ID
 }
 
-// snapshotsHolding returns the names of the snapshots of top for which snapshotHolds.
+// snapshotsHolding returns the names of the snapshots of top that hold dir, in the sense of snapshotHolds.
 func (v View) snapshotsHolding(top, dir dfs.Path) []string {
 	above := v.at(top)
 	if above == nil {

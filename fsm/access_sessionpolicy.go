@@ -17,8 +17,8 @@ func sessionRejection(action string, path dfs.Path) error {
 	return dfs.Errorf(dfs.Forbidden, "the session policy of this credential does not allow %s on %s", cmp.Or(action, "this"), path)
 }
 
-// narrowed tells whether a request fails only for lack of an allow in the session policy.
-func (v View) narrowed(q *access.Request) bool {
+// onlySessionRefuses tells whether a request fails only for lack of an allow in the session policy.
+func (v View) onlySessionRefuses(q *access.Request) bool {
 	return v.OutsideSession(q) && !v.Denies(q) && v.WithoutSession().Allows(q)
 }
 
@@ -44,13 +44,14 @@ func lockOfUpload(attributes dfs.Attributes) *dfs.ObjectLock {
 	hold, _ := attributes.Get(uploadLockHold)
 	lock := &dfs.ObjectLock{Hold: hold == "ON"}
 	until, err := time.Parse(time.RFC3339Nano, date)
-	if err == nil { // else it has no retention, or cannot be completed
+	if err == nil { // without a valid date, the upload has no retention, or can never be completed
 		lock.Retention = dfs.Retention{Mode: strings.ToLower(mode), Until: until.UnixMilli()}
 	}
 	return lock
 }
 
-// authorizeImpliedByUpload is authorizeImplied for the start of a multipart upload.
+// authorizeImpliedByUpload is authorizeImplied for the start of a multipart upload. It lets the conditions of the
+// session policy see the lock that the object is to get.
 func (v View) authorizeImpliedByUpload(attributes dfs.Attributes, bucket dfs.Path, key string) error {
 	if v.Strict() {
 		v.Rights = v.WithLock(lockOfUpload(attributes))
@@ -65,7 +66,7 @@ func impliedAction(name, value string) string {
 		return ""
 	case name == dfs.AttrTags:
 		return iam.PutObjectTagging
-	case name == dfs.AttrACL && !strings.HasSuffix(value, ":"+iam.Private): // the default
+	case name == dfs.AttrACL && !strings.HasSuffix(value, ":"+iam.Private): // a private ACL is the default
 		return iam.PutObjectACL
 	case name == uploadLockMode:
 		return iam.PutObjectRetention
@@ -75,7 +76,8 @@ func impliedAction(name, value string) string {
 	return ""
 }
 
-// authorizeImplied is for the attributes that come with an object.
+// authorizeImplied refuses the attributes of a new object if they imply an action that the session policy does not
+// allow.
 func (v View) authorizeImplied(attributes dfs.Attributes, bucket dfs.Path, key string) (err error) {
 	if !v.Strict() {
 		return nil
@@ -85,15 +87,16 @@ func (v View) authorizeImplied(attributes dfs.Attributes, bucket dfs.Path, key s
 		if action == "" {
 			continue
 		}
-		q := v.objectRequest(action, dfs.RightAdd, bucket, key, v.versionOf(&ObjectRef{Bucket: bucket, Key: key}))
+		current := v.versionOf(&ObjectRef{Bucket: bucket, Key: key})
+		q := v.objectRequest(action, dfs.RightAdd, bucket, key, current)
 		q.NewTags, _ = attributes.Get(dfs.AttrTags)
 		err = cmp.Or(err, v.authorizeOfSession(q))
 	}
 	return err
 }
 
-// authorizeImpliedByBucket is for the tags of a new bucket, and for its object lock. Later commands
-// enable that, and their rejection would leave a bucket without it.
+// authorizeImpliedByBucket refuses a new bucket if the session policy does not allow its tags or its object lock.
+// Later commands enable the lock. It is checked now, because their rejection would leave a bucket without the lock.
 func (v View) authorizeImpliedByBucket(c *CreateBucket) (err error) {
 	var actions []string
 	tags, _ := c.Attributes.Get(dfs.AttrTags)

@@ -15,7 +15,7 @@ import (
 // maxRemovedWorkloads is how many one RemoveIdleWorkloads removes.
 const maxRemovedWorkloads = 1024
 
-// workloadsLevelIf is the tailLevel of a command that may use a field of dfs.WorkloadsLevel.
+// workloadsLevelIf returns the tailLevel of a command: dfs.WorkloadsLevel if it uses a field of that level.
 func workloadsLevelIf(needed bool) uint64 {
 	if needed {
 		return dfs.WorkloadsLevel
@@ -47,21 +47,23 @@ func (s *tables) removableWorkloads(limit int) (keys []*access.Key) {
 	if len(idle) == 0 {
 		return nil
 	}
-	named, personal := s.keysInUse()
+	named, personalBuckets := s.keysInUse()
 	for _, key := range idle {
-		if named[string(key.ID)] || s.hasPersonalFiles(key) || s.hasPersonalObjects(key, personal) {
+		inUse := named[string(key.ID)] || s.hasPersonalFiles(key) || s.hasPersonalObjects(key, personalBuckets)
+		if inUse {
 			continue
 		}
-		if keys = append(keys, key); len(keys) == limit {
+		keys = append(keys, key)
+		if len(keys) == limit {
 			break
 		}
 	}
 	return keys
 }
 
-// keysInUse returns the keys that hold a lease or that the settings of a bucket name, and the buckets
-// whose policy gives each key a prefix.
-func (s *tables) keysInUse() (named map[string]bool, personal []uint64) {
+// keysInUse returns the names of the keys that hold a lease, or that the settings of a bucket name. It also returns
+// the inodes of the buckets whose policy gives each key its own prefix, by ${aws:username}.
+func (s *tables) keysInUse() (named map[string]bool, personalBuckets []uint64) {
 	named = make(map[string]bool)
 	for _, l := range s.leases.Values() {
 		named[string(l.Key)] = true
@@ -75,13 +77,14 @@ func (s *tables) keysInUse() (named map[string]bool, personal []uint64) {
 			named[name] = true
 		}
 		if len(b.Policy.PersonalPrefixes("any")) > 0 { // any key name will do, to see whether there are such prefixes
-			personal = append(personal, id)
+			personalBuckets = append(personalBuckets, id)
 		}
 	}
-	return named, personal
+	return named, personalBuckets
 }
 
-// hasPersonalFiles tells whether there is a file at or below a path that a rule names with {user}.
+// hasPersonalFiles tells whether there is a file at or below one of the key's personal paths. Those are the paths
+// that the rules of its identity provider grant with the placeholder {user}.
 func (s *tables) hasPersonalFiles(key *access.Key) bool {
 	return slices.ContainsFunc(s.keys.PersonalPaths(key), func(path dfs.Path) bool {
 		n, err := s.tree.Lookup(path)
@@ -93,7 +96,7 @@ func (s *tables) hasPersonalFiles(key *access.Key) bool {
 	})
 }
 
-// hasPersonalObjects tells whether one of some buckets has an object that its policy names with ${aws:username}.
+// hasPersonalObjects tells whether any of the buckets has an object under a prefix that its policy gives to the key.
 func (s *tables) hasPersonalObjects(key *access.Key, buckets []uint64) bool {
 	for _, id := range buckets {
 		bucket := s.pathOfDirectory(id)
@@ -103,11 +106,12 @@ func (s *tables) hasPersonalObjects(key *access.Key, buckets []uint64) bool {
 		for _, prefix := range s.buckets.Get(id).Policy.PersonalPrefixes(string(key.ID)) {
 			found := false
 			query := tree.ObjectQuery{Prefix: prefix, Versions: true}
-			more, err := s.tree.ListObjects(bucket, query, func(tree.Object) bool {
+			next, err := s.tree.ListObjects(bucket, query, func(tree.Object) bool {
 				found = true
 				return false
 			})
-			if err == nil && (found || more != nil) {
+			mayHaveObjects := found || next != nil // a listing can stop early, before it has found anything
+			if err == nil && mayHaveObjects {
 				return true
 			}
 		}

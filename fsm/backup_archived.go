@@ -14,9 +14,10 @@ import (
 // The commands that bring back from an off-site archive what no ordinary command can set. They have
 // no permit, so they are for admins.
 
-// RestoreVersion inserts a version into the history of a key, at the place that its serial gives it,
-// in one step with its lock. The bucket's default retention does not apply, and nobody is notified.
-// A current version whose ID is taken, or which is not the newest, gets a new ID.
+// RestoreVersion inserts an archived version, with its lock, into the history of a key. The version's serial, which
+// orders the versions and is also its ID, decides the place. The bucket's default retention does not apply, and no S3
+// event is made. A version that was current in the archive becomes current again: it gets a new ID if its own is
+// taken, or is not the newest.
 type RestoreVersion struct {
 	Bucket  dfs.Path
 	Key     string
@@ -56,8 +57,10 @@ func (c *RestoreVersion) apply(tx *transaction) (Result, error) {
 	version := c.Version
 	latest := tx.tree.Latest(&slot)
 	newest := latest == nil || latest.ArchivedVersion().Serial < version.Serial
-	switch taken := tx.tree.HasVersion(&slot, version); {
-	case version.Since == 0 && (taken || !newest): // Since is 0 for the current version
+	taken := tx.tree.HasVersion(&slot, version)
+	wasCurrent := version.Since == 0
+	switch {
+	case wasCurrent && (taken || !newest):
 		version.Serial = tx.tree.NextID
 		version.Null = false
 		newest = true
@@ -77,7 +80,7 @@ func (c *RestoreVersion) apply(tx *transaction) (Result, error) {
 	return Result{Version: version.ID(), Marker: version.Marker}, nil
 }
 
-// content returns the staged file, and a copy of its record with the ACL; nil for a delete marker.
+// content returns the staged file, and a copy of its record that has the ACL. Both are nil for a delete marker.
 func (c *RestoreVersion) content(tx *transaction) (staged, content *tree.Inode, err error) {
 	if c.Version.Marker != c.Staged.IsZero() {
 		return nil, nil, dfs.Errorf(dfs.Invalid, "a version needs a staged file, and a delete marker takes none")
@@ -88,23 +91,26 @@ func (c *RestoreVersion) content(tx *transaction) (staged, content *tree.Inode, 
 	if staged, err = tx.tree.File(c.Staged); err != nil {
 		return nil, nil, err
 	}
-	if !c.Staged.Within(c.Bucket) || tx.tree.Versioned(staged.Parent) || staged.Linked() {
+	// Inside a versioned bucket, only dfs.MultipartDir has no versions.
+	inStagingArea := c.Staged.Within(c.Bucket) && !tx.tree.Versioned(staged.Parent)
+	if !inStagingArea || staged.Linked() {
 		return nil, nil, dfs.Errorf(dfs.Invalid, "a staged file lies in %s/%s, and has no hard links", c.Bucket, dfs.MultipartDir)
 	}
 	content, err = withACL(staged, c.ACL)
 	return staged, content, err
 }
 
+// insertNewest inserts a version that is newer than all others of its key. It takes the place of the current file.
 func (c *RestoreVersion) insertNewest(tx *transaction, slot *tree.Slot, content *tree.Inode, version dfs.ArchivedVersion) error {
 	if slot.Current != nil && !c.Replace {
 		return dfs.Errorf(dfs.Exists, "%.200q exists in %s; ask for replace to supersede it", c.Key, c.Bucket)
 	}
 	at, path, err := tx.tree.Claim(slot)
-	if err != nil && !version.Marker {
+	if err != nil && !version.Marker { // a delete marker needs no place in the tree
 		return err
 	}
 	inserted := tx.tree.InsertVersion(slot, content, version)
-	goesBack := tx.tree.GoesBack(slot.Current, inserted)
+	archivedEarlier := tx.tree.GoesBack(slot.Current, inserted) // its modification time is before the current file's
 	switch {
 	case slot.Current == nil: // nothing is in the way
 	case slot.Current.Directory: // a directory stands for the key, and stops doing so
@@ -117,7 +123,7 @@ func (c *RestoreVersion) insertNewest(tx *transaction, slot *tree.Slot, content 
 		tx.clearSlot(slot)
 		tx.emitParents(slot.Dir, slot.Missing())
 		current := tx.tree.Promote(inserted, at, tx.clock)
-		if !goesBack { // the key's time of modification must not go back
+		if !archivedEarlier { // show the archived modification time, unless the key's time would then go back
 			tx.tree.ShowImportedTime(current)
 		}
 		tx.emitContent(path, nil)
@@ -125,7 +131,7 @@ func (c *RestoreVersion) insertNewest(tx *transaction, slot *tree.Slot, content 
 	return nil
 }
 
-// withACL returns a copy of a record that has an ACL as it is, with its owner; "" changes nothing.
+// withACL returns a copy of n that has the given ACL, stored verbatim, with its owner. An acl of "" changes nothing.
 func withACL(n *tree.Inode, acl string) (*tree.Inode, error) {
 	changed := *n
 	if acl == "" {
@@ -139,12 +145,14 @@ func withACL(n *tree.Inode, acl string) (*tree.Inode, error) {
 	return &changed, err
 }
 
-// RestoreSettings gives a file or a directory settings as they were, without the checks of their
-// first setting: a public access block or the removal of a key may have come later.
+// RestoreSettings gives a file or a directory its archived settings. It skips the checks of an ordinary change,
+// because the settings may be older than a public access block, or than the removal of a key that they name.
 type RestoreSettings struct {
-	Path     dfs.Path
-	ACL      string             // of an object
-	Modified int64              // of a directory, see tree.DirTimes; from Level012, any but 0 has a file show its imported time
+	Path dfs.Path
+	ACL  string // of an object
+	// Modified is the modification time for a directory (tree.DirTimes), or 0. For a file, from dfs.Level012 on, it is
+	// only a flag: any positive value makes the file show the archived time that is in its attributes.
+	Modified int64
 	Bucket   dfs.ArchivedBucket // zero for what is no bucket
 	Replace  bool               // also overwrite the settings that the bucket has now
 }
@@ -170,7 +178,9 @@ func (c *RestoreSettings) apply(tx *transaction) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if !n.Directory && (c.Modified != 0 && tx.level < dfs.Level012 || c.Bucket.Name != "" || c.Bucket.Config != dfs.BucketConfig{}) {
+	setsBucket := c.Bucket.Name != "" || c.Bucket.Config != dfs.BucketConfig{}
+	setsDirectoryTime := c.Modified != 0 && tx.level < dfs.Level012
+	if !n.Directory && (setsBucket || setsDirectoryTime) {
 		return Result{}, dfs.Errorf(dfs.NotDirectory, "%s is not a directory", c.Path)
 	}
 	changed, badACL := withACL(n, c.ACL)
@@ -180,7 +190,9 @@ func (c *RestoreSettings) apply(tx *transaction) (Result, error) {
 	}
 	config, present := c.Bucket.Config, tx.tree.ConfigOf(n.ID)
 	// Without Replace, only turn on what is off: versioning, or object lock.
-	if config.Versioning != "" && (c.Replace || present.Versioning == "" || config.ObjectLock && !present.ObjectLock) {
+	addsVersioning := present.Versioning == ""
+	addsLock := config.ObjectLock && !present.ObjectLock
+	if config.Versioning != "" && (c.Replace || addsVersioning || addsLock) {
 		if _, err := (&SetBucket{Path: c.Path, BucketConfig: config}).apply(tx); err != nil {
 			return Result{}, err
 		}
@@ -188,14 +200,15 @@ func (c *RestoreSettings) apply(tx *transaction) (Result, error) {
 	if bucket != nil {
 		tx.buckets.Set(n.ID, bucket)
 	}
-	if changed.Attributes() != n.Attributes() || bucket != nil && n.Implicit {
+	becomesExplicit := bucket != nil && n.Implicit // by setAttributes, so that the bucket is never pruned
+	if changed.Attributes() != n.Attributes() || becomesExplicit {
 		tx.setAttributes(n, changed.Attributes())
 		tx.emit(event.Event{Type: event.Attributes, Path: c.Path})
 	}
 	if c.Modified > 0 && n.Directory {
 		tx.tree.SetModified(n.ID, min(c.Modified, tx.clock))
 	} else if c.Modified > 0 {
-		tx.tree.ShowImportedTime(tx.tree.Child(n.Parent, n.Name))
+		tx.tree.ShowImportedTime(tx.tree.Child(n.Parent, n.Name)) // setAttributes may have replaced the record n
 	}
 	return Result{}, nil
 }
@@ -212,7 +225,8 @@ func (c *RestoreSettings) bucket(tx *transaction, dir *tree.Inode) (*iam.Bucket,
 	old := tx.buckets.Get(dir.ID)
 	b := orZero(old)
 	b.Name = cmp.Or(b.Name, c.Bucket.Name)
-	if (c.Replace || b.Owner == "") && tx.keys.Get(dfs.KeyID(c.Bucket.Owner)) != nil {
+	takesOwner := c.Replace || b.Owner == ""
+	if takesOwner && tx.keys.Get(dfs.KeyID(c.Bucket.Owner)) != nil {
 		b.Owner = c.Bucket.Owner
 	}
 	for _, s := range c.Bucket.Settings {
@@ -220,7 +234,7 @@ func (c *RestoreSettings) bucket(tx *transaction, dir *tree.Inode) (*iam.Bucket,
 		if b.Get(setting) != "" && !c.Replace {
 			continue
 		}
-		if setting == iam.SettingPolicy {
+		if setting == iam.SettingPolicy { // the policy names its resources by the archived name
 			b.Name = c.Bucket.Name
 		}
 		if err := tx.setSetting(&b, setting, s.Value); err != nil {
@@ -235,7 +249,7 @@ type RestoreKey struct {
 	Key     AddKey
 	Maker   string // the key that has made it; "" for an admin
 	Policy  string
-	Buckets dfs.Path // the directory of those that the policy names
+	Buckets dfs.Path // the directory of the buckets that the policy names
 	Forms   []access.KeyForm
 	Status  *KeyStatus // nil for an ordinary key that is enabled
 }
@@ -265,7 +279,9 @@ func (c *RestoreKey) code(x *codec.Coder) {
 }
 
 func (c *RestoreKey) tailLevel() uint64 {
-	return max(levelOfGrants(c.Key.Grants), workloadsLevelIf(orZero(orZero(c.Status).User).UserDetails != dfs.UserDetails{}))
+	user := orZero(c.Status).User
+	hasDetails := user != nil && user.UserDetails != dfs.UserDetails{}
+	return max(levelOfGrants(c.Key.Grants), workloadsLevelIf(hasDetails))
 }
 
 func (*RestoreKey) grows() bool { return true }

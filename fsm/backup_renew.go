@@ -14,11 +14,12 @@ const (
 	// time in milliseconds, and no cluster issues 2^22 IDs per millisecond. So a new history begins above all IDs
 	// of an earlier one, even if both began from the same copy.
 	generationBits = 22
-	// eventShift keeps the indexes of events below 2^53, for readers of JSON that have only floats.
+	// eventShift is how many low bits of the generation the counter of events ignores. That keeps the indexes of
+	// events below 2^53, for readers of JSON that have only floats.
 	eventShift = 12
 )
 
-// afterJump is where a counter of chunks or uploads goes on in a generation.
+// afterJump returns the value at which an ID counter resumes in a new generation.
 func afterJump(counter, generation uint64) uint64 {
 	next := counter + counterJump
 	if generation < 1<<(63-generationBits) { // a larger generation is not a time, and would overflow
@@ -34,31 +35,34 @@ type Renewal struct {
 	FromBackup bool   // the state comes from a backup, which may be restored once more
 }
 
-// Renew makes s, which came from a copy or from a NameNode that survived alone,
-// the beginning of a new history. What was acknowledged after the moment of s is
-// lost; what DataNodes hold of it must not be taken for rubbish, nor its IDs be
-// given out again. So all counters jump, the IDs between are remembered as lost,
-// and so are the chunks of uploads and pools that were open: they may have become
-// files. Other members are removed: they can only join as new. DataNodes are
-// suspect until they report, and are asked for their inventory.
+// Renew makes s the beginning of a new history: a new log that continues from this state. The state comes from a
+// backup, or from a NameNode that survived alone. Whatever the old cluster acknowledged after s is the lost history.
+//
+// DataNodes may still hold chunks of the lost history. Those must not be deleted as garbage, nor may their IDs be
+// issued again. So all counters jump, and the skipped IDs are remembered as lost. So are the chunks of open uploads
+// and pools, which may have become files.
+//
+// The other NameNodes are removed, and can only join as new members. DataNodes are suspect until they report, and are
+// asked for their inventory.
 func (s *State) Renew(r Renewal) {
 	s.raiseLevel(dfs.FloorLevel, dfs.FloorVersion)
 	s.generation = max(s.generation+1, r.Generation)
 	if r.FromBackup {
-		s.store.RecordBackups(s.now(), s.applied, s.applied)
-		s.tree.DeleteUndoSnapshots() // their chunks may be gone
+		s.store.RecordBackups(s.now(), s.applied, s.applied) // s itself is the newest begun and complete backup
+		s.tree.DeleteUndoSnapshots()                         // their chunks may be gone
 	}
 	s.store.Renew(s.now(), func(counter uint64) uint64 { return afterJump(counter, s.generation) })
 	s.tree.NextID += counterJump
 	if s.policy.InUse() != "" {
 		s.policy = s.policy.Advance(s.generation) // beyond all access tokens of the lost history
 	}
-	s.events = event.Feed{Forgotten: afterJump(s.events.Last(), s.generation>>eventShift)} // every watcher is too late
-	s.outbox.Sequence += counterJump                                                       // receivers have seen those of the lost history
+	// Make the position of every watcher too old, so that each learns that it has missed events.
+	s.events = event.Feed{Forgotten: afterJump(s.events.Last(), s.generation>>eventShift)}
+	s.outbox.Sequence += counterJump // webhooks have seen the sequence numbers of the lost history
 	s.members.Renew(r.Member)
 	s.keys.EndAllTemporary() // some may have been ended in the lost history
 	for _, l := range s.leases.Values() {
-		if l.IsDelegation() { // its holder knows the lost history
+		if l.IsDelegation() { // its holder may have cached what the lost history changed
 			s.leases.Delete(l.Token)
 		}
 	}
@@ -77,7 +81,8 @@ func (s *State) Unreported() (nodes []NodeNum) {
 		if n.Liveness == Down || n.Service == Drained {
 			continue
 		}
-		// A replica that is known only from a commit is not in the digest that Inventoried compares.
+		// Inventoried does not cover the replicas that are known only from a commit. Look for one from before this
+		// history. They are sorted by node and chunk, so the first from this node on decides.
 		unconfirmed := false
 		s.store.Unconfirmed.Ascend(storage.Replica{Node: n.Num}, func(lowest storage.Replica) bool {
 			unconfirmed = lowest.Node == n.Num && lowest.Chunk < firstNew

@@ -47,10 +47,11 @@ func (c *ScheduleSnapshots) apply(tx *transaction) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	return Result{}, tx.backups.SetSchedule(dir.ID, c.Schedule, func(id uint64) bool {
+	directoryExists := func(id uint64) bool {
 		_, exists := tx.tree.DirectoryByID(id)
 		return exists
-	})
+	}
+	return Result{}, tx.backups.SetSchedule(dir.ID, c.Schedule, directoryExists)
 }
 
 // ReportOffsite records that a run of an off-site copy has begun or, if Point is set, has completed that restore
@@ -94,17 +95,24 @@ func (c *ReportOffsite) apply(tx *transaction) (Result, error) {
 	if c.Forget {
 		return Result{}, tx.backups.Forget(row)
 	}
-	if text := c.Target + " " + c.Point + " "; !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl) {
+	if !isPlainText(c.Target + " " + c.Point) {
 		return Result{}, dfs.Errorf(dfs.Invalid, "the target and the point of a report must be UTF-8 without control characters")
 	}
 	if c.Whole != nil {
-		row.Surveyed, row.Whole = true, slices.DeleteFunc(slices.Sorted(slices.Values(*c.Whole)), func(inode uint64) bool { return inode == 0 })
+		sorted := slices.Sorted(slices.Values(*c.Whole)) // for the binary search in OffsiteGaps
+		row.Whole = slices.DeleteFunc(sorted, func(inode uint64) bool { return inode == 0 })
+		row.Surveyed = true
 	}
 	return Result{}, tx.backups.Report(row, tx.clock)
 }
 
-// ReportOutcome records how a run of a watched copy has ended or, with a Lease, that it has begun. A
-// run whose lease ends before its result is reported has failed.
+// isPlainText tells whether a text is UTF-8 without control characters.
+func isPlainText(text string) bool {
+	return utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl)
+}
+
+// ReportOutcome is sent twice for each run of a watched copy. At the beginning it records the runner's Lease, and at
+// the end the result. A run whose lease ends before its result is reported has failed.
 type ReportOutcome struct {
 	Path    dfs.Path
 	Target  string
@@ -122,12 +130,12 @@ func (c *ReportOutcome) code(x *codec.Coder) {
 func (c *ReportOutcome) permit(v View) error { return v.Authorize(dfs.RightBackup, c.Path) }
 
 func (c *ReportOutcome) apply(tx *transaction) (Result, error) {
-	if !utf8.ValidString(c.Problem) || strings.ContainsFunc(c.Problem, unicode.IsControl) {
+	if !isPlainText(c.Problem) {
 		return Result{}, dfs.Errorf(dfs.Invalid, "the problem of a report must be UTF-8 without control characters")
 	}
 	return Result{}, tx.backups.Update(backups.Copy{Dir: c.Path, Target: c.Target}, func(row *backups.Copy) {
 		if c.Lease != 0 {
-			row.Problem = tx.problemOf(row) // until this run succeeds
+			row.Problem = tx.problemOf(row) // a run begins: keep showing how the previous run has failed
 		} else {
 			row.Problem = c.Problem
 		}
@@ -157,7 +165,8 @@ func levelOfGrants(grants []dfs.Grant) uint64 {
 	return MinLevel
 }
 
-// authorizeSnapshot lets a key with the grant backup take and delete its own snapshots only.
+// authorizeSnapshot authorizes taking or deleting a snapshot of a directory. That needs the right to write, except
+// that the grant backup is enough for the snapshots of the caller's own off-site runs.
 func (v View) authorizeSnapshot(path dfs.Path, name string) error {
 	if dfs.IsOffsiteSnapshot(name, v.Key()) && v.May(dfs.RightBackup, path) {
 		return nil
@@ -168,10 +177,11 @@ func (v View) authorizeSnapshot(path dfs.Path, name string) error {
 	return v.authorizeSnapshotName(path, name)
 }
 
-// mayLockOffsite tells whether a path is the lock of the caller's off-site runs. No file can have
-// that path, so the lock keeps nobody from a file.
+// mayLockOffsite tells whether a path is the lock of off-site runs for a directory that the caller may back up. The
+// lock lies in the directory's dfs.SnapshotDir, where no file can be, so it keeps nobody from a file.
 func (v View) mayLockOffsite(path dfs.Path) bool {
-	return strings.HasPrefix(path.Name(), dfs.OffsitePrefix) && path.Parent().Name() == dfs.SnapshotDir && v.May(dfs.RightBackup, path.Parent().Parent())
+	isOffsiteLock := strings.HasPrefix(path.Name(), dfs.OffsitePrefix) && path.Parent().Name() == dfs.SnapshotDir
+	return isOffsiteLock && v.May(dfs.RightBackup, path.Parent().Parent())
 }
 
 // ScheduledDirectory is a directory with a snapshot schedule.
@@ -186,7 +196,8 @@ type ScheduledDirectory struct {
 func (s *State) Schedules() (all []ScheduledDirectory) {
 	for _, row := range s.backups.Schedules() {
 		text, reachable := s.tree.PathOf(row.Dir)
-		if path, err := dfs.ParsePath(text + "/"); reachable && err == nil {
+		path, err := dfs.ParsePath(text + "/") // the slash is for the root, whose text is ""
+		if reachable && err == nil {
 			all = append(all, ScheduledDirectory{row.Dir, path, row.Schedule})
 		}
 	}
@@ -214,32 +225,37 @@ type OffsiteCopy struct {
 // OffsiteCopies returns the watched off-site copies, sorted by directory and target.
 func (s *State) OffsiteCopies() (all []OffsiteCopy) {
 	for _, c := range s.backups.Copies() {
-		all = append(all, OffsiteCopy{c.Dir, c.Target, time.Duration(c.Seconds) * time.Second, c.Point, time.UnixMilli(c.Taken).UTC(), s.problemOf(c)})
+		all = append(all, OffsiteCopy{
+			Dir: c.Dir, Target: c.Target, Every: time.Duration(c.Seconds) * time.Second,
+			Point: c.Point, Taken: time.UnixMilli(c.Taken).UTC(), Problem: s.problemOf(c),
+		})
 	}
 	return all
 }
 
 // OffsiteGaps returns the directories that the last restore point of a copy lacks, or holds only in part. It
 // checks the copied directory itself and, where the copy covers their parent, the top-level directories and the
-// buckets. Buckets is the directory that holds the S3 buckets. Known is false if the runner has not reported what
-// the restore point holds.
-func (s *State) OffsiteGaps(of OffsiteCopy, buckets dfs.Path) (gaps []dfs.Path, known bool) {
+// S3 buckets, which lie in bucketsDir. The result known is false if the runner has not reported what the restore
+// point holds.
+func (s *State) OffsiteGaps(of OffsiteCopy, bucketsDir dfs.Path) (gaps []dfs.Path, known bool) {
 	c, _ := s.backups.Get(backups.Copy{Dir: of.Dir, Target: of.Target})
 	if c == nil || !c.Surveyed { // Surveyed: a report has brought Whole
 		return nil, false
 	}
-	lacks := func(n *tree.Inode) bool {
-		_, held := slices.BinarySearch(c.Whole, n.ID)
-		return n.Directory && !held
+	isGap := func(n *tree.Inode) bool {
+		_, whole := slices.BinarySearch(c.Whole, n.ID)
+		return n.Directory && !whole
 	}
-	for _, parent := range slices.Compact([]dfs.Path{dfs.Root, buckets}) {
+	parents := slices.Compact([]dfs.Path{dfs.Root, bucketsDir}) // the two may be the same
+	for _, parent := range parents {
 		dir, err := s.tree.Directory(parent)
 		if err != nil || !parent.Within(c.Dir) {
 			continue
 		}
 		names := 0
 		s.tree.Children(dir.ID, "", func(n *tree.Inode) bool {
-			if path, err := parent.Join(n.Name); err == nil && path != buckets && lacks(n) {
+			// bucketsDir itself is left out, because its buckets are checked one by one.
+			if path, err := parent.Join(n.Name); err == nil && path != bucketsDir && isGap(n) {
 				gaps = append(gaps, path)
 			}
 			names++
@@ -247,9 +263,11 @@ func (s *State) OffsiteGaps(of OffsiteCopy, buckets dfs.Path) (gaps []dfs.Path, 
 			return names < dfs.MaxWholeDirectories/2
 		})
 	}
-	// The copied directory is a gap itself if it is incomplete. But the root and the directory of the buckets are
-	// named only if no gap was found inside them: a copy of / that lacks /logs reports /logs, and not also /.
-	if dir, err := s.tree.Directory(c.Dir); err == nil && lacks(dir) && (gaps == nil || !c.Dir.IsRoot() && c.Dir != buckets) {
+	// A copy of / that lacks /logs reports /logs, and not also /. The same goes for bucketsDir.
+	if len(gaps) > 0 && slices.Contains(parents, c.Dir) {
+		return gaps, true
+	}
+	if dir, err := s.tree.Directory(c.Dir); err == nil && isGap(dir) {
 		gaps = append(gaps, c.Dir)
 	}
 	return gaps, true
@@ -267,8 +285,9 @@ func (v View) Schedule(path dfs.Path) (dfs.Schedule, error) {
 	return v.state.backups.ScheduleOf(dir.ID), nil
 }
 
-// Quotas calls found with the quotas at and below a directory, by inode. It looks at limit quotas
-// of the cluster, from the inode from on, and returns where to go on: 0 at the end.
+// Quotas calls found with each quota at or below a directory, in the order of the inodes. It works in pages: one call
+// looks at up to limit of the cluster's quotas, starting at the inode from. It returns the inode at which the next
+// page starts, or 0 at the end.
 func (v View) Quotas(path dfs.Path, from uint64, limit int, found func(inode uint64, quota dfs.Quota)) (next uint64, err error) {
 	if err := v.Authorize(dfs.RightRead, path); err != nil {
 		return 0, err
@@ -280,7 +299,8 @@ func (v View) Quotas(path dfs.Path, from uint64, limit int, found func(inode uin
 	return v.state.tree.QuotasWithin(top, from, limit, found), nil
 }
 
-// Aliases is tree.Tree.Aliases.
+// Aliases calls fn with each alias in a directory that sorts behind after, and with the rest of the key that the alias
+// stands for, until fn returns false. See tree.Tree.Aliases.
 func (v View) Aliases(path dfs.Path, after string, fn func(name, rest string) bool) error {
 	if err := v.Authorize(dfs.RightRead, path); err != nil {
 		return err

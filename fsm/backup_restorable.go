@@ -8,7 +8,7 @@ import (
 // YoungGarbageSince returns the log index from which on garbage may be younger than storage.GarbageHold.
 func (s *State) YoungGarbageSince() uint64 {
 	if s.level < dfs.HoldLevel {
-		return 1
+		return 1 // the ages are not known yet, so all garbage may be young
 	}
 	return s.YoungGarbage(s.Clock())
 }
@@ -30,8 +30,9 @@ func (c *NoteBackups) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
-// AdoptStripe takes in a stripe that was made after the backup which this history began with. A
-// DataNode has computed the checksums of the parity from the data. The shards name no DataNodes.
+// AdoptStripe records an erasure-coded stripe that DataNodes hold, but that the state does not know, because it was
+// made after the backup from which the cluster was restored. A DataNode has computed the checksums of the parity from
+// the data. The shards name no DataNodes.
 type AdoptStripe struct{ Data, Parity []StoredChunk }
 
 func (c *AdoptStripe) code(x *codec.Coder) {

@@ -7,9 +7,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Scheduled snapshots guard a directory against the keys that may write to it. So they belong to
-// whoever may set the schedule: nobody else deletes them, takes one under such a name, which would
-// displace a real one, deletes their directory, or moves it to where other keys could do so.
+// Scheduled snapshots protect a directory against the keys that may write to it. So they belong to whoever may set
+// the schedule. Nobody else may delete them, take a snapshot under a scheduled name (it would displace a real one),
+// delete their directory, or move it to where other keys could do these things.
 
 // maxSnapshotSearch is how many names a command looks at for the snapshots below a directory.
 const maxSnapshotSearch = 1024
@@ -37,24 +37,32 @@ func (v View) authorizeScheduled(top *tree.Inode, path dfs.Path) error {
 	if inside, _ := v.state.tree.Usage(top); inside.Snapshots == 0 || v.maySchedule(path) {
 		return nil
 	}
-	if v.state.hasScheduledSnapshots(top) || !v.May(dfs.RightOwn, path) && v.state.hasScheduledSnapshotsBelow(top) {
+	// An owner of top controls the schedules below it, but not that of top itself.
+	protected := v.state.hasScheduledSnapshots(top)
+	if !protected && !v.May(dfs.RightOwn, path) {
+		protected = v.state.hasScheduledSnapshotsBelow(top)
+	}
+	if protected {
 		return dfs.Errorf(dfs.Forbidden, "key %s may not move, replace or delete %s, which holds scheduled snapshots; that needs own on a directory above it, or admin", v.Key(), path)
 	}
 	return nil
 }
 
 // keepsScheduledSafe tells whether the same keys control scheduled snapshots after a move of their
-// directory. The leader itself deletes what is in an expired multipart upload.
+// directory. A move into a multipart upload is never safe, because the leader deletes an upload when it expires.
 func (v View) keepsScheduledSafe(from, to dfs.Path) bool {
-	return v.state.level >= dfs.ConvergenceLevel && !slices.Contains(to.Names(), dfs.MultipartDir) && v.state.keys.SameOwners(from, to)
+	if v.state.level < dfs.ConvergenceLevel || slices.Contains(to.Names(), dfs.MultipartDir) {
+		return false
+	}
+	return v.state.keys.SameOwners(from, to)
 }
 
 func (s *tables) hasScheduledSnapshots(dir *tree.Inode) bool {
 	return slices.ContainsFunc(s.tree.Snapshots(dir.ID), func(one *tree.Snapshot) bool { return dfs.IsScheduledSnapshot(one.Name) })
 }
 
-// hasScheduledSnapshotsBelow goes by the schedules where the tree is too large to search. It may
-// then miss the snapshots of a schedule that has ended.
+// hasScheduledSnapshotsBelow tells whether a directory below top has scheduled snapshots. If the tree is too large to
+// search, it looks for a schedule below top instead, and so may miss the snapshots of a schedule that has ended.
 func (s *tables) hasScheduledSnapshotsBelow(top *tree.Inode) bool {
 	if found, complete := s.tree.SearchBelow(top, maxSnapshotSearch, s.hasScheduledSnapshots); complete {
 		return found

@@ -8,20 +8,22 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// SnapshotSizes is what only snapshots hold, in stored bytes without redundancy. A chunk counts once: for
-// the newest snapshot that shows it, and for the nearest remaining directory above its file. So the size of
-// a snapshot is what deleting it frees once the older ones, and those for undo, are gone.
+// SnapshotSizes is the space that only snapshots hold, in stored bytes without redundancy. Each chunk counts for one
+// snapshot: the newest that shows it. So the size of a snapshot is what deleting it frees once the older snapshots are
+// gone. Each chunk also counts for the nearest remaining directory above its file.
+//
+// Undo snapshots are those that the cluster takes of the root by itself, and deletes when it needs their space. The
+// size of any other snapshot assumes that they are gone.
 type SnapshotSizes struct {
-	// Yielding is the bytes on each DataNode that only undo snapshots hold, or deleted ones until Purge.
-	// It includes their share of parity.
-	// The cluster takes undo snapshots of the root by itself, and deletes them when it needs their space.
+	// Yielding is the bytes on each DataNode that the cluster can free by itself, with their share of parity: those
+	// that only undo snapshots hold, and those of deleted snapshots that Purge has yet to release.
 	Yielding map[NodeNum]int64
 
 	Total int64 // without the bytes in Yielding
 	Work  int   // files and chunks that were looked at
 
-	bySnapshot  map[uint64]int64
-	byDirectory map[uint64]int64 // with all below it
+	bySnapshot  map[uint64]int64 // by the snapshot's ID
+	byDirectory map[uint64]int64 // by inode; includes everything below the directory
 }
 
 // HasPast tells whether snapshots show anything that the present lacks.
@@ -31,15 +33,16 @@ func (s *State) HasPast() bool { return s.tree.PastLen() > 0 }
 // copy (Machine.Freeze) that nobody else uses.
 func (s *State) SnapshotSizes() *SnapshotSizes {
 	sizes := &SnapshotSizes{Yielding: make(map[NodeNum]int64), bySnapshot: make(map[uint64]int64), byDirectory: make(map[uint64]int64)}
-	directlyIn := make(map[uint64]int64)
+	directlyIn := make(map[uint64]int64) // like byDirectory, but without subdirectories
 	sizes.Work = s.rehearse(func(last *tree.Snapshot, dir uint64, id dfs.ChunkID, size int64) {
-		if last != nil { // last is the newest snapshot that shows the chunk; nil if that was deleted
+		if last != nil {
 			sizes.bySnapshot[last.ID()] += size
 		}
 		if last != nil && !last.Undo {
 			directlyIn[dir] += size
 			return
 		}
+		// Only an undo snapshot or a deleted snapshot holds the chunk.
 		for _, num := range s.Holders(id) {
 			sizes.Yielding[num] += size
 		}
@@ -55,7 +58,9 @@ func (s *State) SnapshotSizes() *SnapshotSizes {
 }
 
 // rehearse simulates deleting all snapshots (tree.Tree.RehearseDeletion), and calls freed with each chunk that
-// would lose its last reference. It returns how many files and chunks it has looked at.
+// would lose its last reference. There, last is the newest snapshot that shows the chunk, or nil if that snapshot is
+// deleted already, and dir is the nearest remaining directory above its file. It returns how many files and chunks
+// it has looked at.
 func (s *State) rehearse(freed func(last *tree.Snapshot, dir uint64, id dfs.ChunkID, size int64)) (work int) {
 	released := make(map[dfs.ChunkID]uint32) // of chunks with several references
 	s.tree.RehearseDeletion(func(last *tree.Snapshot, dir uint64, chunks []dfs.ChunkID) {
@@ -63,7 +68,8 @@ func (s *State) rehearse(freed func(last *tree.Snapshot, dir uint64, id dfs.Chun
 		for _, id := range chunks {
 			c, _ := s.store.Chunks.Get(id)
 			if c.Refs > 1 {
-				if released[id]++; released[id] < c.Refs {
+				released[id]++
+				if released[id] < c.Refs {
 					continue
 				}
 			}
@@ -97,17 +103,19 @@ func (v View) SnapshotBytes(path dfs.Path, sizes *SnapshotSizes) (int64, []Sized
 	return sizes.byDirectory[dir.ID], v.snapshotsOf(dir.ID, path.String(), sizes), nil
 }
 
-// AllSnapshots calls fn with each directory at or below top that has snapshots and an inode above after, until
-// it returns false. It gives those that the caller may see, which may be none. At the root, an admin also
-// gets the directories in the trash, with a label for a path.
+// AllSnapshots calls fn with each directory that has snapshots and an inode above after, until fn returns false. It
+// passes the snapshots that the caller may see, and none for a directory outside top. A directory in the trash has a
+// label in place of its path; only an admin gets its snapshots, and only if top is the root.
 func (v View) AllSnapshots(top dfs.Path, after uint64, sizes *SnapshotSizes, fn func(inode uint64, path string, all []SizedSnapshot) bool) {
 	v.state.tree.DirectoriesWithSnapshots(after, func(dir uint64, label string) bool {
 		if label == "" {
 			label = "/"
 		}
-		path, err := dfs.ParsePath(label)
-		// Outside top, or below a directory that is closed to the caller.
-		if !anyWithin([]string{label}, top) && !top.IsRoot() || err == nil && !v.Sees(top, path) {
+		withinTop := top.IsRoot() || anyWithin([]string{label}, top)
+		if !withinTop {
+			return fn(dir, label, nil)
+		}
+		if path, err := dfs.ParsePath(label); err == nil && !v.Sees(top, path) { // a closed directory hides it
 			return fn(dir, label, nil)
 		}
 		return fn(dir, label, v.snapshotsOf(dir, label, sizes))
@@ -118,25 +126,26 @@ func (v View) AllSnapshots(top dfs.Path, after uint64, sizes *SnapshotSizes, fn 
 // order in which SnapshotSizes simulates their deletion.
 func (v View) snapshotsOf(dir uint64, path string, sizes *SnapshotSizes) (all []SizedSnapshot) {
 	snapshotDir, err := dfs.ParsePath(strings.TrimSuffix(path, "/") + "/" + dfs.SnapshotDir)
-	whole := v.Admin() || err == nil && v.May(dfs.RightRead, snapshotDir)
-	seen := make(map[string]bool)
-	if !whole && err == nil {
-		ways, _ := v.Ways(snapshotDir)
-		for _, name := range ways {
-			seen[name] = true
+	hasPath := err == nil // a directory in the trash has only a label
+	readsAll := v.Admin() || (hasPath && v.May(dfs.RightRead, snapshotDir))
+	readsPart := make(map[string]bool) // the names of the snapshots of which the caller may read a part
+	if !readsAll && hasPath {
+		names, _ := v.Ways(snapshotDir)
+		for _, name := range names {
+			readsPart[name] = true
 		}
 	}
 	snapshots := v.state.tree.Snapshots(dir)
-	if err == nil && v.listsUndo(snapshotDir) {
+	if hasPath && v.listsUndo(snapshotDir) {
 		snapshots = append(v.state.tree.UndoSnapshots(), snapshots...)
 	}
 	for _, s := range snapshots {
-		one := SizedSnapshot{Name: s.Name, Taken: time.UnixMilli(s.Taken).UTC()}
-		if whole {
-			one.Holds = new(sizes.bySnapshot[s.ID()])
+		sized := SizedSnapshot{Name: s.Name, Taken: time.UnixMilli(s.Taken).UTC()}
+		if readsAll {
+			sized.Holds = new(sizes.bySnapshot[s.ID()])
 		}
-		if whole || seen[s.Name] {
-			all = append(all, one)
+		if readsAll || readsPart[s.Name] {
+			all = append(all, sized)
 		}
 	}
 	return all

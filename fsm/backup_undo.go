@@ -26,7 +26,7 @@ func (v View) undoRejection(right dfs.Right, path dfs.Path) error {
 // listsUndo tells whether the caller's listing of a directory has the undo snapshots.
 func (v View) listsUndo(dir dfs.Path) bool { return v.Admin() && dir.String() == "/"+dfs.SnapshotDir }
 
-// listWithUndo is List for such a directory.
+// listWithUndo lists the root's dfs.SnapshotDir, and merges the undo snapshots into the page.
 func (v View) listWithUndo(dir dfs.Path, after string, limit int) ([]Entry, bool, error) {
 	entries, more, err := v.state.List(dir, after, limit)
 	for _, s := range v.state.tree.UndoSnapshots() {
@@ -41,8 +41,9 @@ func (v View) listWithUndo(dir dfs.Path, after string, limit int) ([]Entry, bool
 
 // UndoSnapshots returns the names of the undo snapshots, the oldest first, and when the last was taken.
 func (s *State) UndoSnapshots() (names []string, last time.Time) {
-	for _, one := range s.tree.UndoSnapshots() {
-		names, last = append(names, one.Name), time.UnixMilli(one.Taken)
+	for _, undo := range s.tree.UndoSnapshots() {
+		names = append(names, undo.Name)
+		last = time.UnixMilli(undo.Taken)
 	}
 	return names, last
 }
@@ -53,18 +54,20 @@ func (s *State) UndoHoldsAny() bool { return s.HasPast() && len(s.tree.UndoSnaps
 // SweepDue tells whether Purge has yet to release what deleted snapshots have held.
 func (s *State) SweepDue() bool { return s.tree.SweepDue() }
 
-// WithoutUndo returns the state as it would be after giving up undo. Ask a frozen copy of your own.
+// WithoutUndo returns a copy of the state in which the undo snapshots are deleted, and their chunks released. Call it
+// on a frozen copy (Machine.Freeze) that nobody else uses.
 func (s *State) WithoutUndo() *State {
 	c := s.copy()
-	for c.tree.DeleteUndoSnapshots(); c.tree.Purgeable(); {
+	c.tree.DeleteUndoSnapshots()
+	for c.tree.Purgeable() {
 		c.tree.Purge(1 << 16)
 	}
 	return c
 }
 
-// OnlyInUndo returns a function that tells whether a chunk would be garbage without undo. Nobody is alarmed
-// about the loss of such a chunk: deleting a damaged file must end its finding. The first call takes as
-// long as SnapshotSizes.
+// OnlyInUndo returns a function that tells whether a chunk would be garbage without undo. The loss of such a
+// chunk raises no alarm, so that deleting a damaged file ends the alarm about it. The first call of the function takes
+// as long as SnapshotSizes.
 func (s *State) OnlyInUndo() func(dfs.ChunkID) bool {
 	chunks := sync.OnceValue(func() map[dfs.ChunkID]bool {
 		only := make(map[dfs.ChunkID]bool)

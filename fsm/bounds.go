@@ -6,25 +6,37 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Tables that one caller or one DataNode could make grow without storing anything have bounds,
-// each in its package. They hold from level 2 on. What a bound refuses is OverLimit, which no
-// request is remembered for: it may be asked again.
+// A table has a bound if one caller or one DataNode could make it grow without storing any data. Each bound is in the
+// package of its table, and holds from level 2 on. A bound refuses with dfs.OverLimit. That rejection is not
+// remembered under the request ID, so a retry can succeed.
 
 // MayAllocate tells whether Apply would allocate count more chunks to an open upload or, if id is 0, to a new one.
 func (s *State) MayAllocate(id dfs.UploadID, count int) error {
-	own := 0
-	if u, ok := s.store.Open.Uploads.Get(id); ok {
-		own = u.Promised
+	if id == 0 {
+		return s.mayBeginUpload(count)
 	}
-	return s.mayAllocate(id == 0, own, count)
+	promised := 0
+	if u, ok := s.store.Open.Uploads.Get(id); ok {
+		promised = u.Promised
+	}
+	return s.mayExtendUpload(promised, count)
 }
 
-// mayAllocate is upload.Table.MayAllocate, from the level on at which its bounds hold.
-func (s *tables) mayAllocate(begins bool, own, count int) error {
+// mayBeginUpload refuses a new upload with count chunks if that would exceed a bound.
+func (s *tables) mayBeginUpload(count int) error {
 	if !s.bounded() {
 		return nil
 	}
-	return s.store.Open.MayAllocate(begins, own, count)
+	return s.store.Open.MayAllocate(true, 0, count)
+}
+
+// mayExtendUpload refuses count more chunks for an open upload if that would exceed a bound. The upload has promised
+// chunks already: chunks that are allocated, but that no DataNode holds yet.
+func (s *tables) mayExtendUpload(promised, count int) error {
+	if !s.bounded() {
+		return nil
+	}
+	return s.store.Open.MayAllocate(false, promised, count)
 }
 
 // MayReserve tells whether count more chunks may be reserved for small files.

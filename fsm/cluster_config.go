@@ -17,11 +17,12 @@ type configTable struct {
 	values   []dfs.ConfigValue // in order; replaced, never changed
 }
 
-// plainBackups is what an upgrade stores in a cluster that has never compressed its scheduled backups.
-// The default would change their format under the programs that read them.
+// plainBackups turns the compression of scheduled backups off. An upgrade stores it in a cluster that has never
+// compressed them, because the new default would change the format under the programs that read the backups.
 var plainBackups = dfs.ConfigValue{Key: "backup-compress", Value: "false"}
 
-// keptTrash is what an upgrade to level 12 stores in a cluster that has had a trash. Level 13 has no such setting.
+// keptTrash keeps a full quota from purging the trash. An upgrade to level 12 stores it in a cluster that has had a
+// trash. Level 13 has no such setting.
 var keptTrash = dfs.ConfigValue{Key: "trash-purge-on-quota", Value: "false"}
 
 // setUnlessSet adds a value, unless the table has one for its key or is full.
@@ -38,14 +39,14 @@ func (t *configTable) setUnlessSet(v dfs.ConfigValue) {
 func (t *configTable) remove(key string) {
 	rest := slices.DeleteFunc(slices.Clone(t.values), func(v dfs.ConfigValue) bool { return v.Key == key })
 	if len(rest) < len(t.values) {
-		t.values = append([]dfs.ConfigValue(nil), rest...)
+		t.values = append([]dfs.ConfigValue(nil), rest...) // nil if none is left, as in a table read from a snapshot
 		t.revision++
 	}
 }
 
 // SetConfig replaces all settings of the cluster.
 type SetConfig struct {
-	Revision uint64 // of the settings that these were made from
+	Revision uint64 // of the settings that the caller has read; the command fails if they have changed since
 	Values   []dfs.ConfigValue
 }
 
@@ -74,7 +75,7 @@ func (c *SetConfig) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
-// checkConfigValue refuses a value that cannot follow others in the table.
+// checkConfigValue validates v as the next value of the table, after the sorted values in before.
 func checkConfigValue(before []dfs.ConfigValue, v dfs.ConfigValue) error {
 	if len(before) >= dfs.MaxConfigValues {
 		return dfs.Errorf(dfs.TooLarge, "a cluster stores at most %d values of settings", dfs.MaxConfigValues)
@@ -95,6 +96,8 @@ func (s *State) Config() (values []dfs.ConfigValue, revision uint64) {
 	return s.config.values, s.config.revision
 }
 
+// The remaining functions write and read the table in Raft snapshots.
+
 func (t *configTable) codeHeader(x *document.Coder) {
 	document.SomeNumber(x, "config_revision", &t.revision, math.MaxUint64)
 }
@@ -110,11 +113,12 @@ func (t *configTable) code(x *document.Coder) {
 			}
 		}
 	}
-	document.Records(x, "config", all, codeConfigValue, func(v *dfs.ConfigValue) error {
+	addRead := func(v *dfs.ConfigValue) error {
 		err := checkConfigValue(t.values, *v)
 		t.values = append(t.values, *v)
 		return err
-	})
+	}
+	document.Records(x, "config", all, codeConfigValue, addRead) // writes all, or reads into addRead
 }
 
 func codeConfigValue(v *dfs.ConfigValue, x *document.Coder) {

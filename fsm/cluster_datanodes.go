@@ -47,7 +47,8 @@ func (c *Heartbeats) apply(tx *transaction) (Result, error) {
 		num := c.Reports[i].Node
 		// A report may come in several parts. Only the last part decides whether an inventory is needed.
 		result.NeedInventory = slices.DeleteFunc(result.NeedInventory, func(n NodeNum) bool { return n == num })
-		if tx.store.TakeReport(tx.now(), &c.Reports[i]) {
+		needsInventory := tx.store.TakeReport(tx.now(), &c.Reports[i])
+		if needsInventory {
 			result.NeedInventory = append(result.NeedInventory, num)
 		}
 	}
@@ -112,7 +113,7 @@ func (c *ForgetNode) apply(tx *transaction) (Result, error) {
 }
 
 // SweepNode removes what refers to a forgotten DataNode. It looks at the next
-// Limit chunks, and removes the row when nothing is left.
+// Limit chunks, and removes the node's record when nothing is left. Result.More says that work remains.
 type SweepNode struct {
 	Node  NodeNum
 	Limit int
@@ -144,7 +145,8 @@ func (c *SettleNode) apply(tx *transaction) (Result, error) {
 }
 
 // DropLost releases chunks of a lost history (see State.Renew), which DataNodes have kept until now. They are then
-// deleted like other orphans. It takes at most Limit chunks, with IDs above After and up to Through.
+// deleted like other orphans. It takes at most Limit chunks, with IDs above After and up to Through. Result.More says
+// that some remain. The next DropLost then continues after Result.First, which here is the last chunk looked at.
 type DropLost struct {
 	After   dfs.ChunkID
 	Through dfs.ChunkID
@@ -159,5 +161,5 @@ func (c *DropLost) code(x *codec.Coder) {
 
 func (c *DropLost) apply(tx *transaction) (Result, error) {
 	last, more, err := tx.store.DropLost(c.After, c.Through, c.Limit)
-	return Result{First: last, More: more}, err // here First is the last chunk that was looked at
+	return Result{First: last, More: more}, err
 }

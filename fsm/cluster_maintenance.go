@@ -5,12 +5,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// SetMaintenance says for how long a DataNode is expected back when it is down. Seconds count from
-// the time of the entry; 0 ends the maintenance, and the wait for a restart too.
+// SetMaintenance says for how long a DataNode is expected back when it is down. There are two such periods: an
+// operator's maintenance, and the wait for a restart. A restart leaves the maintenance as it is.
 type SetMaintenance struct {
 	Node    NodeNum
-	Seconds int64
-	Restart bool // the node is stopping: this ends with its next start, and leaves an operator's maintenance as it is
+	Seconds int64 // from the time of the entry; 0 ends the maintenance, and the wait for a restart too
+	Restart bool  // the node announces that it is stopping; the wait ends with its next start
 }
 
 func (c *SetMaintenance) code(x *codec.Coder) {

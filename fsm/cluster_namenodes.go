@@ -6,8 +6,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// SetMember takes note of a NameNode: where it is, and which meta-dir it runs
-// from. An empty Instance stays open for the member's first announcement.
+// SetMember records a NameNode: its addresses, and the Instance, which identifies its metadata directory. An empty
+// Instance is filled in when the member first announces itself.
 type SetMember struct {
 	ID       dfs.NodeID
 	Instance string
@@ -80,8 +80,8 @@ func (p *MemberProgress) code(x *codec.Coder) {
 	x.Uint(&p.Index)
 }
 
-// NoteProgress records what members have made durable, so that one which
-// comes back with less is known to have lost its memory. It never goes down.
+// NoteProgress records what members have made durable, so that a member which comes back with less is known to
+// have lost data. The recorded progress never decreases.
 type NoteProgress struct {
 	Members []MemberProgress
 }
@@ -117,11 +117,11 @@ func (c *RemoveMember) tailLevel() uint64 {
 }
 
 func (c *RemoveMember) apply(tx *transaction) (Result, error) {
-	if err := tx.mayAddMember(c.ID); err != nil { // a removal leaves a row too, even for an unknown ID
+	if err := tx.mayAddMember(c.ID); err != nil { // a removal is recorded in the roster, even for an unknown ID
 		return Result{}, err
 	}
 	if c.Replaced != nil {
-		tx.members.Replace(c.ID)
+		tx.members.Replace(c.ID) // removes it too, but its server may get a vote again
 	} else {
 		tx.members.Remove(c.ID)
 	}

@@ -47,7 +47,8 @@ func (*MarkServers) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
-// EncryptTraffic has DataNodes serve chunks only over TLS. It is only replayed: see settleTraffic.
+// EncryptTraffic has DataNodes serve chunks only over TLS. It occurs only in old logs: from level 13 on, settleTraffic
+// decides.
 type EncryptTraffic struct{}
 
 func (*EncryptTraffic) code(*codec.Coder) {}
@@ -59,8 +60,8 @@ func (*EncryptTraffic) apply(tx *transaction) (Result, error) {
 // plainTraffic is the setting with which a cluster of servers does without TLS for chunks.
 var plainTraffic = dfs.ConfigValue{Key: "encrypt-traffic", Value: "false"}
 
-// settleTraffic keeps the policy, which DataNodes follow, at the setting encrypt-traffic. Each command
-// that changes a condition calls it.
+// settleTraffic updates the security policy, which DataNodes follow, so that it agrees with the setting
+// encrypt-traffic. Every command that changes an input of this decision must call it.
 func (s *tables) settleTraffic() {
 	if s.level < dfs.Level012 {
 		return
@@ -71,10 +72,11 @@ func (s *tables) settleTraffic() {
 	}
 }
 
-// CanEncryptTraffic tells whether the setting encrypt-traffic counts. A cluster that is still open
-// may have DataNodes without a certificate.
+// CanEncryptTraffic tells whether the setting encrypt-traffic has an effect. It has if traffic is encrypted already,
+// or if the cluster is run by 'dfs server' and requires credentials. A cluster that does not require them may have
+// DataNodes without a certificate.
 func (s *tables) CanEncryptTraffic() bool {
-	return s.store.Nodes.Servers && s.policy.Required || s.policy.Encrypted
+	return s.policy.Encrypted || (s.store.Nodes.Servers && s.policy.Required)
 }
 
 // EncryptsTraffic tells whether chunks travel only over TLS.

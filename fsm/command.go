@@ -159,16 +159,16 @@ type kind struct {
 	foreseen bool           // it says something about NameNodes that counts before it is committed; see Foresight
 }
 
-// of is the kind of the commands of type T.
+// of returns the kind of the commands of type T, which need a feature level. P is *T, which has the methods.
 func of[T any, P interface {
 	*T
 	Command
 }](level uint64) kind {
-	_, foreseen := any(P(nil)).(foreseen)
+	_, isForeseen := any(P(nil)).(foreseen)
 	return kind{
 		level:    level,
 		create:   func() Command { return P(new(T)) },
-		foreseen: foreseen,
+		foreseen: isForeseen,
 	}
 }
 
@@ -183,5 +183,5 @@ var numbers = func() map[reflect.Type]number {
 	return all
 }()
 
-// numberOf returns 0, which no command has, for one that is missing in kinds.
+// numberOf returns the number of a command, or 0 if kinds lacks its type.
 func numberOf(c Command) number { return numbers[reflect.TypeOf(c)] }

@@ -19,10 +19,11 @@ const MaxMoves = 4096
 // CompressedCompactionLevel is the level from which the chunk of a Compact may be compressed.
 const CompressedCompactionLevel uint64 = dfs.CompressedCompactionLevel
 
-// Compact has a file read some of its bytes from a new chunk of a pool, which is the ranges of Moves
-// one after the other; a range without a chunk is zeros. Only what still is as Moves say is
-// replaced, so a Compact neither undoes a Write nor fails because of one. Without a chunk, it turns
-// an extent map that is whole chunks into a plain list.
+// Compact merges ranges of a file into a new chunk of a pool. The chunk has the bytes of the Moves one after the other,
+// with zeros for a hole. A range that a Write has changed since it was copied stays as it is, so a Compact neither
+// undoes a Write nor fails because of one.
+//
+// A Compact without a chunk only turns an extent map that consists of whole chunks into a plain list.
 type Compact struct {
 	Inode uint64
 	Moves []dfs.Extent // the file's ranges, in order, each with the place that it is read from now
@@ -37,11 +38,13 @@ func (c *Compact) code(x *codec.Coder) {
 		x.ChunkID(&e.Chunk)
 		skip, length := int(e.Skip), int(e.Length)
 		codec.UpTo(x, &skip, dfs.MaxChunkSize)
-		if codec.UpTo(x, &length, dfs.MaxChunkSize); x.Reads() {
+		codec.UpTo(x, &length, dfs.MaxChunkSize)
+		if x.Reads() {
 			e.Skip, e.Length = int32(skip), int32(length)
 		}
 	})
-	if x.UploadID(&c.Pool); c.Pool != 0 {
+	x.UploadID(&c.Pool)
+	if c.Pool != 0 {
 		c.Chunk.Code(x)
 	}
 }
@@ -54,27 +57,32 @@ func (c *Compact) apply(tx *transaction) (Result, error) {
 	if err := c.check(tx, old); err != nil {
 		return Result{}, err
 	}
-	e, skip := tree.Edit(old, func(id dfs.ChunkID) int32 {
-		if c.Pool != 0 && id == c.Chunk.ID {
+	hasChunk := c.Pool != 0
+	chunkSizes := func(id dfs.ChunkID) int32 {
+		if hasChunk && id == c.Chunk.ID { // the new chunk is not committed yet
 			return int32(tx.store.Length(&c.Chunk))
 		}
 		return tx.chunkSize(id)
-	}), int32(0)
+	}
+	e := tree.Edit(old, chunkSizes)
+	var offsetInChunk int32
 	for _, move := range c.Moves {
-		e.Relocate(move, c.Chunk.ID, skip)
-		skip += move.Length
+		e.Relocate(move, c.Chunk.ID, offsetInChunk)
+		offsetInChunk += move.Length
 	}
 	file := *old
-	e.Into(&file, c.Pool == 0)
+	e.Into(&file, !hasChunk) // without a chunk, always try to make a plain list
 	if err := cmp.Or(checkExtentCount("the file", old, file.ChunkCount()), tx.tree.CheckChange(old, &file)); err != nil {
 		return Result{}, err
 	}
 	// Validation ends here, and the changes begin.
 	var sealed []dfs.ChunkID
-	if c.Pool != 0 {
+	if hasChunk {
 		sealed = tx.store.Put(tx.now(), c.Pool, &c.Chunk)
 	}
-	if tx.level == dfs.RestoreLevel { // only so that all members at this level have the same state
+	// Only at this one level does the state record which chunks compaction has replaced; the next level drops those
+	// records. They are still made so that every version replays such an entry to the same state.
+	if tx.level == dfs.RestoreLevel {
 		for _, move := range c.Moves {
 			tx.store.RecordReplaced(tx.now(), move.Chunk)
 		}
@@ -92,35 +100,43 @@ func (c *Compact) check(tx *transaction, file *tree.Inode) error {
 		if move.Length < 1 || move.Offset < end || move.Offset > tree.MaxFileSize {
 			return dfs.Errorf(dfs.Invalid, "the ranges of a compaction must be in order, and not be empty")
 		}
-		size, end = size+int64(move.Length), move.End()
+		size += int64(move.Length)
+		end = move.End()
 	}
-	switch {
-	case c.Pool == 0 && size == 0: // no chunk and no moves: only make the list plain
+	if c.Pool == 0 && size == 0 { // no chunk and no moves: only make the list plain
 		return nil
-	// The chunk's content must be as long as the moves. Its stored size may differ only from the level on at which it
-	// may be compressed.
-	case c.Pool == 0 || size != c.Chunk.Size && tx.level < CompressedCompactionLevel || size != tx.store.Length(&c.Chunk) || len(c.Moves) > MaxMoves:
+	}
+	if !c.chunkFits(tx, size) || len(c.Moves) > MaxMoves {
 		return dfs.Errorf(dfs.Invalid, "a compaction needs a chunk as long as its ranges, of which it has at most %d", MaxMoves)
 	}
 	return tx.checkReserved(c.Pool, &c.Chunk, file)
+}
+
+// chunkFits tells whether there is a chunk, and its content is size bytes long.
+func (c *Compact) chunkFits(tx *transaction, size int64) bool {
+	if c.Pool == 0 || tx.store.Length(&c.Chunk) != size {
+		return false
+	}
+	compressed := c.Chunk.Size != size
+	return !compressed || tx.level >= CompressedCompactionLevel
 }
 
 // MaxPlainCopies is how many plain copies there can be. Each is a lease, and most leases must remain for other
 // uses.
 const MaxPlainCopies = lease.Max / 4
 
-// Flatten adds chunks to the plain copy of a layout, and renews its lease. If there is none, it
-// begins one. Position is how many chunks the copy must have. The Result has the token.
+// Flatten adds chunks to the plain copy of a layout, and renews the lease that keeps the copy. If the layout has no
+// plain copy, Flatten begins one. Result.ID is the token of the lease.
 type Flatten struct {
 	Layout      uint64
 	Replication int
 	ChunkSize   int64
-	Seconds     int // the duration of the lease
-	Position    int
+	Seconds     int         // the duration of the lease
+	Position    int         // how many chunks the copy must have already
 	Parts       []PlainPart // the chunks to add, in order
 }
 
-// PlainPart is a new chunk of a pool or, without one, a chunk that a file has.
+// PlainPart is a new chunk of a pool or, if Pool is 0, an existing chunk that the copy shares with a file.
 type PlainPart struct {
 	Pool  dfs.UploadID
 	Chunk StoredChunk // without a pool, only its ID counts
@@ -158,12 +174,15 @@ func (c *Flatten) apply(tx *transaction) (Result, error) {
 	var size int64
 	for i := range c.Parts {
 		p := &c.Parts[i]
+		// The copy needs a reference to the chunk: an additional one, or that of the pool.
 		if p.Pool == 0 {
 			tx.store.Chunks.Retain([]dfs.ChunkID{p.Chunk.ID})
 		} else {
-			tx.store.HandOver(tx.store.Put(tx.now(), p.Pool, &p.Chunk))
+			sealed := tx.store.Put(tx.now(), p.Pool, &p.Chunk)
+			tx.store.HandOver(sealed)
 		}
-		ids, size = append(ids, p.Chunk.ID), size+int64(tx.chunkSize(p.Chunk.ID))
+		ids = append(ids, p.Chunk.ID)
+		size += int64(tx.chunkSize(p.Chunk.ID))
 	}
 	if len(ids) > 0 {
 		tx.tree.ExtendPlainCopy(plain, ids, size)
@@ -175,9 +194,12 @@ func (c *Flatten) check(tx *transaction, plain *tree.Inode) error {
 	if err := cmp.Or(dfs.CheckReplication(c.Replication), dfs.CheckChunkSize(c.ChunkSize)); err != nil {
 		return err
 	}
-	plain = cmp.Or(plain, &tree.Inode{Replication: uint8(c.Replication), ChunkSize: int32(c.ChunkSize)})
+	if plain == nil { // check against the empty copy that would be begun
+		plain = &tree.Inode{Replication: uint8(c.Replication), ChunkSize: int32(c.ChunkSize)}
+	}
+	layoutIssued := c.Layout != 0 && c.Layout < tx.tree.NextID
 	switch {
-	case c.Layout == 0 || c.Layout >= tx.tree.NextID || c.Position+len(c.Parts) > dfs.MaxChunksPerFile:
+	case !layoutIssued || c.Position+len(c.Parts) > dfs.MaxChunksPerFile:
 		return dfs.Errorf(dfs.Invalid, "there can be no plain copy of version %d with %d chunks", c.Layout, c.Position+len(c.Parts))
 	case c.Position != plain.ChunkCount():
 		return dfs.Errorf(dfs.Conflict, "the plain copy of version %d has %d chunks, not %d", c.Layout, plain.ChunkCount(), c.Position)
@@ -185,10 +207,12 @@ func (c *Flatten) check(tx *transaction, plain *tree.Inode) error {
 	named := make(map[dfs.ChunkID]bool, len(c.Parts))
 	for i := range c.Parts {
 		p := &c.Parts[i]
-		if named[p.Chunk.ID] || p.Pool == 0 && !tx.store.Committed(p.Chunk.ID) {
+		gone := p.Pool == 0 && !tx.store.Committed(p.Chunk.ID)
+		if named[p.Chunk.ID] || gone {
 			return dfs.Errorf(dfs.Conflict, "chunk %s is named twice, or in no file any more", p.Chunk.ID)
 		}
-		if named[p.Chunk.ID] = true; p.Pool != 0 {
+		named[p.Chunk.ID] = true
+		if p.Pool != 0 {
 			if err := tx.checkReserved(p.Pool, &p.Chunk, plain); err != nil {
 				return err
 			}
@@ -261,8 +285,9 @@ func (s *State) Fragments(inode uint64) (extents []dfs.Extent) {
 	return extents
 }
 
-// SurplusRefs returns what to subtract from the Refs of the chunks of a file that AllFragmented has
-// named. A chunk is shared if more remain than the file has extents in it.
+// SurplusRefs returns, for the chunks of a file that AllFragmented has named, the references that are due only to how
+// the tree stores the file's extents. A chunk is shared with other files if its Refs, less this surplus, exceed the
+// number of the file's extents in that chunk.
 func (s *State) SurplusRefs(inode uint64) map[dfs.ChunkID]int {
 	if n := s.tree.Fragmented(inode); n != nil {
 		return s.tree.SurplusRefs(n)

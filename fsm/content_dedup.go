@@ -15,8 +15,8 @@ import (
 // Deduplication lets an upload reuse a stored chunk that has the same SHA-256 digest. It works within a scope, a
 // directory with dedup on. The upload claims the chunk by naming a witness: a file in the scope that has it.
 
-// RecordContents says what DataNodes have found in chunks that are not committed yet. Chunks that are
-// gone, or whose content is settled, are passed over.
+// RecordContents records what DataNodes have found in chunks that are not committed yet, such as their digests. It
+// skips chunks that are gone, or whose content is known already.
 type RecordContents struct{ Chunks []storage.Examined }
 
 func (c *RecordContents) code(x *codec.Coder) { codec.List(x, &c.Chunks, (*storage.Examined).Code) }
@@ -34,8 +34,8 @@ type Witness struct {
 	Name   string
 }
 
-// ClaimChunk has an upload hold a chunk with a digest, so that its commit can name the chunk. The
-// witness holds a reference, so garbage is never revived.
+// ClaimChunk gives an upload a reference to an existing chunk with a digest, so that its commit can name the chunk. The
+// witness must still have the chunk, so a chunk that has become garbage is never revived.
 type ClaimChunk struct {
 	Upload   dfs.UploadID
 	Chunk    dfs.ChunkID
@@ -55,11 +55,14 @@ func (c *ClaimChunk) code(x *codec.Coder) {
 
 func (c *ClaimChunk) permit(v View) error {
 	_, err := v.ScopeOf(c.Upload)
-	if err != nil || !v.guarded() {
+	if err != nil {
 		return err
 	}
+	if !v.guarded() {
+		return nil
+	}
 	witness := below(v.state.pathOfDirectory(c.Witness.Parent), c.Witness.Name)
-	if !witness.IsZero() && v.authorizeOpen(witness) != nil { // a match would tell what is in there
+	if !witness.IsZero() && v.authorizeOpen(witness) != nil { // a match would reveal the content of a closed file
 		return dfs.Errorf(dfs.Forbidden, "key %s may not read the file that has the chunk", v.Key())
 	}
 	return nil
@@ -91,9 +94,8 @@ const maxSharers = 1 << 30
 // checkClaim refuses a claim unless the witness is a file in the upload's scope and has the chunk at that position,
 // and the chunk has the digest and suits the upload.
 func (s *tables) checkClaim(c *ClaimChunk, u *upload.Upload) error {
-	witness := s.tree.Child(c.Witness.Parent, c.Witness.Name)
-	scope, scoped := s.scopeOf(u)
-	if own, _ := s.ScopeIn(c.Witness.Parent); !scoped || own != scope.ID || witness == nil || witness.Directory || c.Chunk == 0 || witness.ChunkAt(c.Position) != c.Chunk {
+	witness := s.findWitness(c, u)
+	if witness == nil {
 		return dfs.Errorf(dfs.NotFound, "no file in the upload's deduplicated directory is known to have chunk %s", c.Chunk)
 	}
 	known, _ := s.store.Chunks.Get(c.Chunk)
@@ -108,7 +110,24 @@ func (s *tables) checkClaim(c *ClaimChunk, u *upload.Upload) error {
 	return nil
 }
 
-// Scope is a directory with dedup on. Files share chunks only within one.
+// findWitness returns the witness of a claim, or nil unless it is a file in the upload's scope that has the chunk.
+func (s *tables) findWitness(c *ClaimChunk, u *upload.Upload) *tree.Inode {
+	scope, scoped := s.scopeOf(u)
+	own, _ := s.ScopeIn(c.Witness.Parent) // the witness's own scope
+	if !scoped || own != scope.ID {
+		return nil
+	}
+	witness := s.tree.Child(c.Witness.Parent, c.Witness.Name)
+	if witness == nil || witness.Directory {
+		return nil
+	}
+	if c.Chunk == 0 || witness.ChunkAt(c.Position) != c.Chunk {
+		return nil
+	}
+	return witness
+}
+
+// Scope is a directory with dedup on. Files share chunks only within one scope.
 type Scope struct {
 	ID   uint64
 	Path dfs.Path
@@ -116,13 +135,14 @@ type Scope struct {
 
 // ScopeAt returns the scope in which a file at a path lies, or would lie.
 func (s *tables) ScopeAt(path dfs.Path) (scope Scope, ok bool) {
-	depth := 0
-	s.Policies(path, func(at int, own dfs.StoragePolicy) {
-		if _, set := own[dfs.SettingDedup]; set {
-			depth, ok = at, own.Dedup()
+	// The lowest directory that sets dedup, to on or off, decides.
+	depth, enabled := 0, false
+	s.Policies(path, func(policyDepth int, policy dfs.StoragePolicy) {
+		if _, set := policy[dfs.SettingDedup]; set {
+			depth, enabled = policyDepth, policy.Dedup()
 		}
 	})
-	if !ok {
+	if !enabled {
 		return Scope{}, false
 	}
 	scope.Path = path
@@ -136,19 +156,21 @@ func (s *tables) ScopeAt(path dfs.Path) (scope Scope, ok bool) {
 	return Scope{dir.ID, scope.Path}, true
 }
 
-// ScopeIn returns the ID of the scope of the files in a directory. One in the trash has none.
+// ScopeIn returns the ID of the scope of the files in a directory. A directory in the trash has no scope.
 func (s *tables) ScopeIn(directory uint64) (scope uint64, ok bool) {
-	// The nearest directory that sets dedup decides. The climb goes on, to see that it ends at the root.
-	settled := false
-	for dir, there := s.tree.DirectoryByID(directory); there; dir, there = s.tree.DirectoryByID(dir.Parent) {
-		own := s.ownPolicy(dir)
-		if _, set := own[dfs.SettingDedup]; set && !settled {
-			if settled, scope = true, dir.ID; !own.Dedup() {
-				break
+	// The nearest directory that sets dedup decides. The climb then goes on, because only a directory outside the
+	// trash leads up to the root.
+	found := false
+	for dir, exists := s.tree.DirectoryByID(directory); exists; dir, exists = s.tree.DirectoryByID(dir.Parent) {
+		policy := s.ownPolicy(dir)
+		if _, set := policy[dfs.SettingDedup]; set && !found {
+			if !policy.Dedup() {
+				return 0, false
 			}
+			scope, found = dir.ID, true
 		}
 		if dir.ID == tree.Root {
-			return scope, settled
+			return scope, found
 		}
 	}
 	return 0, false
@@ -176,7 +198,7 @@ func (s *tables) scopeOf(u *upload.Upload) (Scope, bool) {
 }
 
 // ScopeOf returns the scope of an upload of the caller, or the zero Scope. It fails with Forbidden
-// unless the caller may read all of the scope: a match would tell what is in there.
+// unless the caller may read all of the scope: a match would reveal the content of its files.
 func (v View) ScopeOf(id dfs.UploadID) (Scope, error) {
 	u, err := v.ownUpload(id)
 	if err != nil {
@@ -192,8 +214,8 @@ func (v View) ScopeOf(id dfs.UploadID) (Scope, error) {
 	return scope, nil
 }
 
-// AuthorizeScope refuses a caller who gets no matches in a scope.
-// Only a grant counts, since a policy may allow some keys and not others; and no policy may deny a part.
+// AuthorizeScope refuses a caller who may not read everything in a scope, and so must get no matches there. The caller
+// needs a grant, because a policy may allow only some of the objects. Also, no policy may deny reading any part.
 func (v View) AuthorizeScope(scope Scope) error {
 	if !v.Rights.May(dfs.RightRead, scope.Path) {
 		return dfs.Errorf(dfs.Forbidden, "key %s has no grant to read %s", v.Key(), scope.Path)
@@ -234,18 +256,21 @@ func (s *State) WitnessAt(path dfs.Path) (file Witness, scope uint64, ok bool) {
 	return Witness{n.Parent, n.Name}, scope, ok
 }
 
-// WalkScope calls fn with each file of a scope, until fn returns false. Ask a frozen state.
+// WalkScope calls fn with each file of a scope, breadth first, until fn returns false. Call it on a frozen copy
+// (Machine.Freeze).
 func (s *State) WalkScope(scope uint64, fn func(Witness) bool) {
 	more := true
-	for dirs := []uint64{scope}; more && len(dirs) > 0; dirs = dirs[1:] {
-		s.tree.Children(dirs[0], "", func(n *tree.Inode) bool {
+	for queue := []uint64{scope}; more && len(queue) > 0; queue = queue[1:] {
+		s.tree.Children(queue[0], "", func(n *tree.Inode) bool {
 			if !n.Directory {
 				more = fn(Witness{n.Parent, n.Name})
-				// A directory with its own setting is outside this scope.
-			} else if _, own := s.ownPolicy(n)[dfs.SettingDedup]; !own {
-				dirs = append(dirs, n.ID)
+				return more
 			}
-			return more
+			// A directory with its own setting is outside this scope.
+			if _, set := s.ownPolicy(n)[dfs.SettingDedup]; !set {
+				queue = append(queue, n.ID)
+			}
+			return true
 		})
 	}
 }

@@ -18,15 +18,17 @@ import (
 // maxEditWork bounds how many extents may come and go in one Write.
 const maxEditWork = 3 * dfs.MaxExtents
 
-// Write edits a file in place, also one that is deleted and pinned. Its edits take effect in their order and all at
-// once. Its payload, the new bytes, is one chunk of a pool, or the chunks of an upload, which it ends as a final
-// Commit would; or nothing. Result.Size is the new size, and Result.ID the new version. Result.More here means that
-// the file's version was not Base: somebody else had changed it.
+// Write edits a file in place, even a deleted file that is still pinned. Its edits take effect in their order, and
+// atomically. The payload is the new bytes: one chunk of a pool, the chunks of an upload, or nothing. A Write ends that
+// upload, as a final Commit would.
+//
+// Result.Size is the new size, and Result.ID the new version. Result.More here means that the file's version was not
+// Base: somebody else had changed the file.
 type Write struct {
 	Target
 	Session    uint64         // unless 0, a lease that the caller must still hold
 	Base       uint64         // the version that the writer last saw; compared for Result.More
-	Writer     uint64         // see tree.Tree.SetWriter
+	Writer     uint64         // identifies the open file, so that all its edits make one S3 version; 0 for none
 	If         dfs.Condition  // the version and the locks that the write requires
 	Attributes dfs.Attributes // are set in the same step
 	Source     *Target        // the file that a cloning edit reads; nil without one
@@ -49,6 +51,7 @@ type Late struct {
 	Named   bool   // the file must not be deleted
 }
 
+// checkLate enforces c.Late on the file old. The path is zero if the file is deleted.
 func (c *Write) checkLate(tx *transaction, old *tree.Inode, path dfs.Path) error {
 	switch {
 	case c.Late == nil || tx.clock < c.Late.From:
@@ -77,7 +80,8 @@ func (c *Write) code(x *codec.Coder) {
 	x.UploadID(&c.Upload)
 	codec.UpTo(x, &c.Position, dfs.MaxChunksPerFile)
 	codec.List(x, &c.Chunks, (*StoredChunk).Code)
-	if codeUnfinished(x, &c.Unfinished); c.Unfinished != nil {
+	codeUnfinished(x, &c.Unfinished)
+	if c.Unfinished != nil {
 		codec.Tail(x, dfs.Level012, &c.Late, func(x *codec.Coder, l *Late) {
 			x.Int(&l.From)
 			x.Uint(&l.Version)
@@ -107,7 +111,7 @@ func (c *Write) permit(v View) error {
 	return err
 }
 
-// chunkSize is a tree.ChunkSizes.
+// chunkSize returns the length of the content of a committed chunk. It serves as a tree.ChunkSizes.
 func (s *tables) chunkSize(id dfs.ChunkID) int32 {
 	c, _ := s.store.Chunks.Get(id)
 	return c.Length()
@@ -116,12 +120,12 @@ func (s *tables) chunkSize(id dfs.ChunkID) int32 {
 // editing is the working state of a Write while it is validated.
 type editing struct {
 	*tree.Editor
-	file    tree.Inode // what it will be
-	path    dfs.Path
+	file    tree.Inode      // the new record; it begins as a copy of the old record
+	path    dfs.Path        // of the file now or, if it is deleted, as the Write names it
 	upload  *upload.Upload  // nil unless the payload comes from one
 	payload []dfs.Extent    // the payload's chunks, laid end to end from offset 0
 	source  *tree.Inode     // the file that Write.Source names
-	sizes   tree.ChunkSizes // also of the chunks that are not sealed yet
+	sizes   tree.ChunkSizes // the lengths of all chunks, including the payload's, which are not committed yet
 }
 
 func (c *Write) grows() bool { return true }
@@ -134,15 +138,10 @@ func (c *Write) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	w := &editing{file: *old, path: cmp.Or(path, c.Path)}
-	if err := cmp.Or(old.CheckFile(w.path), tx.checkSession(c.Session), tx.checkRevoked(c.Session, old.ID), tx.checkCondition(&c.If, old, w.path, false)); err != nil {
+	if err := c.checkConditions(tx, old, path); err != nil {
 		return Result{}, err
 	}
-	// A delayed write must not undo what others have done meanwhile.
-	if err := cmp.Or(c.checkLate(tx, old, path), tx.checkLateClose(c, old, path)); err != nil {
-		return Result{}, err
-	}
-	// These two checks also fill in w.
-	if err := cmp.Or(c.checkPayload(tx, w), c.checkSource(tx, w)); err != nil {
+	if err := cmp.Or(c.preparePayload(tx, w), c.prepareSource(tx, w)); err != nil {
 		return Result{}, err
 	}
 	w.Editor = tree.Edit(old, w.sizes)
@@ -153,18 +152,26 @@ func (c *Write) apply(tx *transaction) (Result, error) {
 	if err == nil {
 		attributes, err = tx.ownChanged(old, w.path.String(), attributes, c.Attributes, nil)
 	}
+	if err != nil {
+		return Result{}, err
+	}
 	w.Into(&w.file, false)
 	w.file.MTime = tx.timeOfWrite(c, old, path)
 	w.file.SetAttributes(attributes)
 	tx.tree.SetWriter(&w.file, c.Writer)
-	if err := cmp.Or(err, checkExtentCount(w.path.String(), old, w.file.ChunkCount()), tx.tree.CheckRewrite(old, &w.file), tx.checkUnlinked(old, &w.file, path)); err != nil {
+	err = cmp.Or(
+		checkExtentCount(w.path.String(), old, w.file.ChunkCount()),
+		tx.tree.CheckRewrite(old, &w.file),
+		tx.checkUnlinked(old, &w.file, path),
+	)
+	if err != nil {
 		return Result{}, err
 	}
 	// Validation ends here: so far only the copy w.file has changed.
 	if w.file.MTime != tx.clock {
 		tx.stampInodesWith(w.file.MTime) // the write is backdated, and so is its ctime
 	}
-	c.seal(tx, w.upload, func() { tx.tree.Rewrite(w.Editor, &w.file) })
+	c.commitPayload(tx, w.upload, func() { tx.tree.Rewrite(w.Editor, &w.file) })
 	tx.emitChange(event.Modify, &w.file, path)
 	tx.overtakePins(old.ID, c.Session) // keep older writes of other sessions from overwriting this one
 	if c.Unfinished == nil {
@@ -176,7 +183,23 @@ func (c *Write) apply(tx *transaction) (Result, error) {
 	return Result{Size: w.file.Size, ID: w.file.Version(), More: c.Base != old.Version()}, nil
 }
 
-// present finds a record that is in no snapshot, and its path; that is zero if it is deleted.
+// checkConditions refuses the Write unless old is a file, the session may still write, and the caller's conditions
+// hold. The path is zero if the file is deleted.
+func (c *Write) checkConditions(tx *transaction, old *tree.Inode, path dfs.Path) error {
+	pathOrNamed := cmp.Or(path, c.Path)
+	return cmp.Or(
+		old.CheckFile(pathOrNamed),
+		tx.checkSession(c.Session),
+		tx.checkRevoked(c.Session, old.ID),
+		tx.checkCondition(&c.If, old, pathOrNamed, false),
+		// A delayed write must not undo what others have done meanwhile.
+		c.checkLate(tx, old, path),
+		tx.checkLateClose(c, old, path),
+	)
+}
+
+// present returns the record of a target, and its path, which is zero if the target is deleted. It refuses a target in
+// a snapshot.
 func (tx *transaction) present(t Target) (*tree.Inode, dfs.Path, error) {
 	found, path, err := tx.tree.Find(t.Path, t.Inode)
 	if err == nil && found.InSnapshot() {
@@ -185,9 +208,12 @@ func (tx *transaction) present(t Target) (*tree.Inode, dfs.Path, error) {
 	return found.Inode, path, err
 }
 
-// checkSession fences a writer whose session, and with it its locks, has ended.
+// checkSession refuses a writer whose session, and with it its locks, has ended. The token 0 stands for no session.
 func (tx *transaction) checkSession(token uint64) error {
-	if l, ok := tx.leases.Get(token); token != 0 && (!ok || l.Key != tx.acting.Key()) {
+	if token == 0 {
+		return nil
+	}
+	if l, ok := tx.leases.Get(token); !ok || l.Key != tx.acting.Key() {
 		return lease.Gone(token)
 	}
 	return nil
@@ -202,9 +228,10 @@ func checkExtentCount(path string, old *tree.Inode, count int) error {
 	return nil
 }
 
-// checkPayload makes sure that the chunks can become part of the file, and lays them out.
-func (c *Write) checkPayload(tx *transaction, w *editing) (err error) {
-	var earlier []dfs.ChunkID
+// preparePayload makes sure that the chunks of the payload can become part of the file. It sets w.upload, w.payload
+// and w.sizes.
+func (c *Write) preparePayload(tx *transaction, w *editing) (err error) {
+	var earlier []dfs.ChunkID // the chunks of the upload that earlier commits have named
 	switch {
 	case c.Pool != 0 && c.Upload == 0 && len(c.Chunks) == 1:
 		err = tx.checkReserved(c.Pool, &c.Chunks[0], &w.file)
@@ -221,38 +248,43 @@ func (c *Write) checkPayload(tx *transaction, w *editing) (err error) {
 	case c.Pool != 0 || len(c.Chunks) > 0: // any other mix, except no payload at all
 		err = dfs.Errorf(dfs.Invalid, "a write brings one chunk of a pool, or the chunks of an upload, or none")
 	}
-	var last dfs.Extent
+	if err != nil {
+		return err
+	}
+	var end int64 // of the payload so far
 	add := func(id dfs.ChunkID, size int32) {
-		last = dfs.Extent{Offset: last.End(), Chunk: id, Length: size}
-		w.payload = append(w.payload, last)
+		w.payload = append(w.payload, dfs.Extent{Offset: end, Chunk: id, Length: size})
+		end += int64(size)
 	}
 	for _, id := range earlier {
 		add(id, tx.chunkSize(id))
 	}
-	fresh := make(map[dfs.ChunkID]int32, len(c.Chunks))
+	newSizes := make(map[dfs.ChunkID]int32, len(c.Chunks)) // the state learns them only at the commit
 	for _, stored := range c.Chunks {
-		fresh[stored.ID] = int32(tx.store.Length(&stored))
-		add(stored.ID, fresh[stored.ID])
+		newSizes[stored.ID] = int32(tx.store.Length(&stored))
+		add(stored.ID, newSizes[stored.ID])
 	}
-	w.sizes = func(id dfs.ChunkID) int32 { return cmp.Or(fresh[id], tx.chunkSize(id)) }
-	return err
+	w.sizes = func(id dfs.ChunkID) int32 { return cmp.Or(newSizes[id], tx.chunkSize(id)) }
+	return nil
 }
 
 // checkReserved makes sure that a chunk of a pool can become part of a file.
 func (tx *transaction) checkReserved(pool dfs.UploadID, stored *StoredChunk, file *tree.Inode) error {
-	known, ok := tx.store.Chunks.Get(stored.ID)
-	if !ok || known.Upload != pool || !tx.store.Open.PoolOpen(pool) {
+	if !tx.isReserved(pool, stored.ID) {
 		return dfs.Errorf(dfs.Conflict, "chunk %s is not reserved any more: a file has it, or the reservation has expired; send its bytes again", stored.ID)
 	}
-	// The leader has checked the replication that the writer named, which may not be the file's.
-	if needed := dfs.MinReplicas(int(file.Replication)); tx.store.Nodes.Servers && tx.store.Nodes.ByID.Len() > 1 && len(stored.Nodes) < needed {
+	// In a cluster of servers, CheckStored accepts a single replica, and leaves the count to the leader. But the leader
+	// has checked the replication that the writer named, which may not be the file's.
+	severalServers := tx.store.Nodes.Servers && tx.store.Nodes.ByID.Len() > 1
+	needed := dfs.MinReplicas(int(file.Replication))
+	if severalServers && len(stored.Nodes) < needed {
 		return dfs.Errorf(dfs.Invalid, "chunk %s is stored on %d DataNodes; replication %d needs at least %d", stored.ID, len(stored.Nodes), file.Replication, needed)
 	}
 	return tx.store.CheckStored(stored, int(file.Replication), int64(file.ChunkSize))
 }
 
-// checkSource finds and validates the source of a clone, and stores it in w.
-func (c *Write) checkSource(tx *transaction, w *editing) error {
+// prepareSource finds and validates the source of a clone, and sets w.source.
+func (c *Write) prepareSource(tx *transaction, w *editing) error {
 	if c.Source == nil {
 		return nil
 	}
@@ -266,7 +298,8 @@ func (c *Write) checkSource(tx *transaction, w *editing) error {
 	if dfs.MinReplicas(int(found.Replication)) < dfs.MinReplicas(int(w.file.Replication)) {
 		return dfs.Errorf(dfs.Conflict, "%s has fewer replicas than %s needs; copy its bytes", c.Source.Path, w.path)
 	}
-	w.source, w.file.ChunkSize = found.Inode, max(w.file.ChunkSize, found.ChunkSize)
+	w.source = found.Inode
+	w.file.ChunkSize = max(w.file.ChunkSize, found.ChunkSize)
 	return nil
 }
 
@@ -275,7 +308,8 @@ func (w *editing) edit(edits []dfs.Edit) error {
 	if len(edits) > dfs.MaxEdits {
 		return dfs.Errorf(dfs.TooLarge, "a write has at most %d edits, not %d", dfs.MaxEdits, len(edits))
 	}
-	maxSize, clones := dfs.MaxChunksPerFile*int64(w.file.ChunkSize), 0
+	maxSize := dfs.MaxChunksPerFile * int64(w.file.ChunkSize)
+	clones := 0
 	for i, e := range edits {
 		if e.Op == dfs.OpAppend {
 			e.Offset = w.Size()
@@ -291,7 +325,8 @@ func (w *editing) edit(edits []dfs.Edit) error {
 		case dfs.OpPut, dfs.OpAppend:
 			err = w.put(e)
 		case dfs.OpClone:
-			if clones++; clones > 1 || w.source == nil {
+			clones++
+			if clones > 1 || w.source == nil {
 				return dfs.Errorf(dfs.Invalid, "a write can clone one range, and must name its source")
 			}
 			err = w.clone(e)
@@ -312,15 +347,17 @@ func (w *editing) edit(edits []dfs.Edit) error {
 	return nil
 }
 
-// lay copies the part of extent x that lies in the source range of edit e to its target offset in the file. It
-// returns false once x is beyond that range.
-func (w *editing) lay(x dfs.Extent, e dfs.Edit) (more bool) {
-	if more = e.Length > 0 && x.Offset < e.From+e.Length; more {
-		x = x.Clip(e.From, e.From+e.Length)
-		x.Offset += e.Offset - e.From
-		w.Put(x)
+// copyExtent copies the part of the extent x that lies in the source range of the edit e to its target offset in the
+// file. It returns false once x is beyond that range.
+func (w *editing) copyExtent(x dfs.Extent, e dfs.Edit) (more bool) {
+	sourceEnd := e.From + e.Length
+	if e.Length <= 0 || x.Offset >= sourceEnd {
+		return false
 	}
-	return more
+	x = x.Clip(e.From, sourceEnd)
+	x.Offset += e.Offset - e.From
+	w.Put(x)
+	return true
 }
 
 // put places e.Length bytes of the payload, from e.From on, at e.Offset in the file.
@@ -330,28 +367,30 @@ func (w *editing) put(e dfs.Edit) error {
 	}
 	// Find the first extent that ends beyond e.From.
 	i, _ := slices.BinarySearchFunc(w.payload, e.From+1, func(x dfs.Extent, end int64) int { return cmp.Compare(x.End(), end) })
-	for i < len(w.payload) && w.lay(w.payload[i], e) {
+	for i < len(w.payload) && w.copyExtent(w.payload[i], e) {
 		i++
 	}
 	return nil
 }
 
-// clone reads the source as it was before the write, so the ranges may overlap.
+// clone places e.Length bytes of the source file, from e.From on, at e.Offset in the file. It reads the source as it
+// was before the write, so a file can be its own source, and the ranges may overlap.
 func (w *editing) clone(e dfs.Edit) error {
 	if e.From > w.source.Size-e.Length {
 		return dfs.Errorf(dfs.Conflict, "the source has no %d bytes from byte %d on; look at it, then try again", e.Length, e.From)
 	}
 	if e.Length > 0 {
+		// Make the target range a hole first, because the holes of the source have no extents to copy.
 		w.Punch(e.Offset, e.Offset+e.Length)
 		w.Resize(max(w.Size(), e.Offset+e.Length))
-		w.source.Extents(e.From, w.sizes, func(x dfs.Extent) bool { return w.lay(x, e) })
+		w.source.Extents(e.From, w.sizes, func(x dfs.Extent) bool { return w.copyExtent(x, e) })
 	}
 	return nil
 }
 
-// seal commits the chunks of the payload, and holds a reference to each while use runs. The function use takes
-// references to the chunks that the file needs; seal then releases its own.
-func (c *Write) seal(tx *transaction, u *upload.Upload, use func()) {
+// commitPayload commits the chunks of the payload, and ends the upload u, if there is one. It holds a reference to each
+// chunk while rewrite runs, which takes the file's own references. A chunk that no edit has used then becomes garbage.
+func (c *Write) commitPayload(tx *transaction, u *upload.Upload, rewrite func()) {
 	var sealed []dfs.ChunkID
 	if c.Pool != 0 {
 		sealed = tx.store.Put(tx.now(), c.Pool, &c.Chunks[0])
@@ -359,7 +398,7 @@ func (c *Write) seal(tx *transaction, u *upload.Upload, use func()) {
 		u = tx.store.Commit(tx.now(), c.Upload, u, c.Position, c.Chunks, true)
 		sealed = u.Sealed
 	}
-	use()
+	rewrite()
 	tx.store.HandOver(sealed) // they no longer count as chunks of an open upload
 	if u != nil {
 		tx.store.Finish(tx.now(), c.Upload, u)
@@ -367,8 +406,8 @@ func (c *Write) seal(tx *transaction, u *upload.Upload, use func()) {
 	tx.store.Release(tx.now(), sealed)
 }
 
-// appendChunks is the end of an upload that appends: file is old with all but the new content. It
-// takes over the references of the chunks.
+// appendChunks finishes an upload that appends to the file old. The record file is the new one, still without the
+// sealed chunks. It takes its own references to them, and the upload's references are released.
 func (tx *transaction) appendChunks(old, file *tree.Inode, sealed []dfs.ChunkID) {
 	e := tree.Edit(old, tx.chunkSize)
 	for _, id := range sealed {
@@ -379,8 +418,8 @@ func (tx *transaction) appendChunks(old, file *tree.Inode, sealed []dfs.ChunkID)
 	tx.store.Release(tx.now(), sealed)
 }
 
-// emitChange tells of a change of n, which was made at path, under each of its names. The path is
-// zero for a file that is deleted.
+// emitChange emits an event for each name of n, which was changed through path. The path is zero for a file that is
+// deleted.
 func (tx *transaction) emitChange(kind event.Type, n *tree.Inode, path dfs.Path) {
 	if !path.IsZero() {
 		tx.blindPins(n.ID, path) // hide the change from sessions that may not read this path
@@ -389,7 +428,7 @@ func (tx *transaction) emitChange(kind event.Type, n *tree.Inode, path dfs.Path)
 	tx.emitLinks(kind, n, path)
 }
 
-// emitLinks tells of a change of n under its names other than path.
+// emitLinks emits an event for each hard link of n other than path.
 func (tx *transaction) emitLinks(kind event.Type, n *tree.Inode, path dfs.Path) {
 	if !n.Linked() {
 		return

@@ -27,19 +27,19 @@ func (c *ReserveChunks) apply(tx *transaction) (Result, error) {
 	return Result{Upload: id, First: first, Count: c.Count}, nil
 }
 
-// PutFile makes the missing parents of Path and the whole file, of one chunk of
-// a pool, or of none when Pool is 0. Base is the inode that stood at Path when
-// the chunk was handed out, 0 for none; something else there is a Conflict. An
-// empty file has no such moment, and takes the place of whatever stands there.
+// PutFile writes a small file in one step, and makes its missing parents. The content is one chunk of a pool or, if
+// Pool is 0, empty.
 type PutFile struct {
 	Path        dfs.Path
 	Replication int
 	ChunkSize   int64
 	Overwrite   bool
 	Pool        dfs.UploadID
-	Base        uint64          // the version that the file replaces, 0 for none; unused for an empty file
-	Chunk       StoredChunk     // unused for an empty file
-	Conditions  *dfs.Conditions // from level 4 on: in place of Base
+	// Base is the version that was at Path when the chunk was handed out, or 0 for none. Any other version there is a
+	// Conflict. An empty file has no chunk, and so no such check.
+	Base       uint64
+	Chunk      StoredChunk     // unused for an empty file
+	Conditions *dfs.Conditions // from level 4 on: in place of Base
 }
 
 func (c *PutFile) code(x *codec.Coder) {
@@ -47,7 +47,8 @@ func (c *PutFile) code(x *codec.Coder) {
 	x.Small(&c.Replication)
 	x.Int(&c.ChunkSize)
 	x.Bool(&c.Overwrite)
-	if x.UploadID(&c.Pool); c.Pool != 0 {
+	x.UploadID(&c.Pool)
+	if c.Pool != 0 {
 		x.Uint(&c.Base)
 		c.Chunk.Code(x)
 	}
@@ -64,10 +65,10 @@ func (c *PutFile) grows() bool { return true }
 
 func (c *PutFile) settleACL(tx *transaction) error { return tx.settleWrite(c.Path, c.Conditions) }
 
-// A small file is an upload that begins and ends in one step.
 func (c *PutFile) apply(tx *transaction) (Result, error) { return c.put(tx, false) }
 
-// put is apply. OwnReplication says that the user has chosen the replication, so storage policies leave it alone.
+// put applies the command. If ownReplication is set, the user has chosen the replication, and storage policies will
+// not change it.
 func (c *PutFile) put(tx *transaction, ownReplication bool) (Result, error) {
 	if err := checkFile(c.Path, c.Replication, c.ChunkSize); err != nil {
 		return Result{}, err
@@ -76,14 +77,15 @@ func (c *PutFile) put(tx *transaction, ownReplication bool) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	made := payload{replication: c.Replication, chunkSize: c.ChunkSize}
+	content := payload{replication: c.Replication, chunkSize: c.ChunkSize}
 	if c.Pool != 0 {
 		if err := c.checkChunk(tx, d.Old.Version()); err != nil {
 			return Result{}, err
 		}
-		made.size, made.chunks = tx.store.Length(&c.Chunk), 1
+		content.size = tx.store.Length(&c.Chunk)
+		content.chunks = 1
 	}
-	if err := tx.draft(&d, made); err != nil { // build the file's record, and check the quotas
+	if err := tx.draft(&d, content); err != nil { // build the file's record, and check the quotas
 		return Result{}, err
 	}
 	// Validation ends here, and the changes begin.
@@ -95,14 +97,19 @@ func (c *PutFile) put(tx *transaction, ownReplication bool) (Result, error) {
 	return tx.publish(&d, sealed), nil
 }
 
-// checkChunk makes sure that the chunk can become the file. Base is the version now at the path, or 0 for none.
-func (c *PutFile) checkChunk(tx *transaction, base uint64) error {
-	known, ok := tx.store.Chunks.Get(c.Chunk.ID)
-	if _, open := tx.store.Open.Pools.Get(c.Pool); !open || !ok || known.Upload != c.Pool {
+// checkChunk makes sure that the chunk can become the file. The version at the path now is current, or 0 for none.
+func (c *PutFile) checkChunk(tx *transaction, current uint64) error {
+	if !tx.isReserved(c.Pool, c.Chunk.ID) {
 		return dfs.Errorf(dfs.Conflict, "chunk %s is not reserved any more: a file has it, or the reservation has expired; upload the file again", c.Chunk.ID)
 	}
-	if base != c.Base && c.Conditions == nil {
+	if c.Conditions == nil && current != c.Base {
 		return dfs.Errorf(dfs.Conflict, "%s was changed by someone else during the upload; look at it, then upload again", c.Path)
 	}
 	return tx.store.CheckStored(&c.Chunk, c.Replication, c.ChunkSize)
+}
+
+// isReserved tells whether a chunk still belongs to a pool, and that pool is open.
+func (tx *transaction) isReserved(pool dfs.UploadID, id dfs.ChunkID) bool {
+	known, ok := tx.store.Chunks.Get(id)
+	return ok && known.Upload == pool && tx.store.Open.PoolOpen(pool)
 }

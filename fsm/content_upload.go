@@ -42,7 +42,8 @@ func (c *BeginUpload) settleACL(tx *transaction) error { return tx.settleWrite(c
 
 func (c *BeginUpload) apply(tx *transaction) (Result, error) { return c.begin(tx, false) }
 
-// begin is apply. OwnReplication says that the user has chosen the replication, so storage policies leave it alone.
+// begin applies the command. If ownReplication is set, the user has chosen the replication, and storage policies will
+// not change it.
 func (c *BeginUpload) begin(tx *transaction, ownReplication bool) (Result, error) {
 	if err := checkFile(c.Path, c.Replication, c.ChunkSize); err != nil {
 		return Result{}, err
@@ -54,20 +55,25 @@ func (c *BeginUpload) begin(tx *transaction, ownReplication bool) (Result, error
 	if err != nil {
 		return Result{}, err
 	}
-	// A stream asks for its first chunks before it knows whether it needs them.
-	// So the first few chunks do not count towards the least size that the quota must allow.
-	least := int64(max(0, len(c.Targets)-upload.FewestPromised)) * c.ChunkSize
-	if err := cmp.Or(tx.draft(&d, payload{least, 0, c.Replication, c.ChunkSize}), tx.mayAllocate(true, 0, len(c.Targets))); err != nil {
+	// Refuse an upload at once if even its least possible size exceeds a quota. The first few chunks do not count,
+	// because a stream asks for them before it knows whether it needs them.
+	leastSize := int64(max(0, len(c.Targets)-upload.FewestPromised)) * c.ChunkSize
+	if err := tx.draft(&d, payload{size: leastSize, replication: c.Replication, chunkSize: c.ChunkSize}); err != nil {
+		return Result{}, err
+	}
+	if err := tx.mayBeginUpload(len(c.Targets)); err != nil {
 		return Result{}, err
 	}
 	u := &upload.Upload{
-		Name: strings.Clone(c.Path.Name()), Overwrite: c.Overwrite, Replication: c.Replication, ChunkSize: c.ChunkSize, Touched: tx.clock, Key: tx.acting.Key(),
-		OwnReplication: ownReplication,
+		Name: strings.Clone(c.Path.Name()), Overwrite: c.Overwrite, Touched: tx.clock, Key: tx.acting.Key(),
+		Replication: c.Replication, OwnReplication: ownReplication, ChunkSize: c.ChunkSize,
 	}
 	if c.Conditions != nil { // a late upload only remembers its path; any other makes its parents now
-		u.Late, u.Object = c.Path, orZero(c.Conditions.Object).Key
+		u.Late = c.Path
+		u.Object = orZero(c.Conditions.Object).Key
 	} else {
-		u.Parent, u.Base = tx.makeParents(d.Location, c.Path.Parent(), false), d.Old.Version()
+		u.Parent = tx.makeParents(d.Location, c.Path.Parent(), false)
+		u.Base = d.Old.Version() // 0 if d.Old is nil
 	}
 	id, first := tx.store.Begin(u, c.Targets)
 	return Result{Upload: id, First: first, Count: len(c.Targets)}, nil
@@ -84,8 +90,8 @@ func checkFile(path dfs.Path, replication int, chunkSize int64) error {
 	return dfs.CheckChunkSize(chunkSize)
 }
 
-// AddChunks adds a chunk to an upload for each list of targets, and is a sign
-// of life of the upload also when there is none.
+// AddChunks adds a chunk to an upload for each list of targets. It also keeps the upload from expiring, even if
+// Targets is empty.
 type AddChunks struct {
 	Upload  dfs.UploadID
 	Targets [][]NodeNum
@@ -108,8 +114,7 @@ func (c *AddChunks) apply(tx *transaction) (Result, error) {
 	if err := tx.store.CheckTargets(c.Targets, len(u.Allocated)); err != nil {
 		return Result{}, err
 	}
-	// Promised is the upload's chunks that no DataNode holds yet. mayGoOn checks the quota.
-	if err := cmp.Or(tx.mayAllocate(false, u.Promised, len(c.Targets)), tx.mayGoOn(u)); err != nil {
+	if err := cmp.Or(tx.mayExtendUpload(u.Promised, len(c.Targets)), tx.checkSizeSoFar(u)); err != nil {
 		return Result{}, err
 	}
 	first := tx.store.Extend(tx.now(), c.Upload, u, c.Targets)
@@ -165,14 +170,14 @@ func (c *Commit) apply(tx *transaction) (Result, error) {
 		}
 	}
 	// Validation ends here, and the changes begin.
-	changed := tx.store.Commit(tx.now(), c.Upload, u, c.Position, c.Chunks, c.Final)
+	committed := tx.store.Commit(tx.now(), c.Upload, u, c.Position, c.Chunks, c.Final)
 	if !c.Final {
 		return Result{}, nil
 	}
 	d.chooseReplication(u.OwnReplication)
-	result := tx.publish(&d, changed.Sealed)
+	result := tx.publish(&d, committed.Sealed)
 	result.Upload = c.Upload
-	tx.store.Finish(tx.now(), c.Upload, changed)
+	tx.store.Finish(tx.now(), c.Upload, committed)
 	return result, nil
 }
 
@@ -187,10 +192,13 @@ func (tx *transaction) checkLocation(u *upload.Upload) error {
 		return dfs.Errorf(dfs.Conflict, "the directory in which the upload of %q began was moved to where no path would lead to the file; move it back, then upload again", u.Name)
 	}
 	current := tx.tree.Child(u.Parent, u.Name)
+	nameReserved := tx.tree.Reserved && u.Name == dfs.SnapshotDir
 	switch {
-	case current == nil && tx.tree.Reserved && u.Name == dfs.SnapshotDir:
+	case current == nil && nameReserved:
 		return dfs.Errorf(dfs.Invalid, "since the cluster was upgraded, nothing new can be called %s; choose another name", u.Name)
-	case current == nil && u.Base == 0, current != nil && current.Version() == u.Base: // the name is as the upload found it
+	case current == nil && u.Base == 0: // the name is still free
+		return nil
+	case current != nil && current.Version() == u.Base: // the file to replace is unchanged
 		return nil
 	case current != nil && !u.Overwrite:
 		return dfs.Errorf(dfs.Exists, "%s/%s was created by someone else meanwhile", dir, u.Name)

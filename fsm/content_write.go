@@ -18,16 +18,16 @@ import (
 type destination struct {
 	tree.Location
 	dfs.Conditions
-	path       string      // below level 2 it can be longer than a dfs.Path
+	path       string      // not a dfs.Path, because below level 2 it can exceed the limits of that type
 	inPlace    bool        // the existing file Old gets the content, and keeps its inode
 	unfinished bool        // the file is still being saved; see Unfinished
 	consumed   *tree.Inode // the directory that is deleted in the same step, or nil; see findConsumed
-	file       *tree.Inode // from draft, without the new chunks
-	slot       tree.Slot   // of a write by key
-	source     *tree.Inode // the version whose content it gets, or nil
+	file       *tree.Inode // the new record, which draft builds; publish adds the new chunks
+	slot       tree.Slot   // the place of the object, for a write by S3 key
+	source     *tree.Inode // an old version whose content the file gets, in place of a payload; or nil
 }
 
-// payload is what an upload brings.
+// payload describes the content that an upload brings.
 type payload struct {
 	size        int64
 	chunks      int
@@ -35,10 +35,10 @@ type payload struct {
 	chunkSize   int64
 }
 
-// orZero returns the zero value for a tail that is missing.
-func orZero[T any](tail *T) (value T) {
-	if tail != nil {
-		value = *tail
+// orZero returns *p, or the zero value if p is nil.
+func orZero[T any](p *T) (value T) {
+	if p != nil {
+		value = *p
 	}
 	return value
 }
@@ -48,17 +48,21 @@ func (tx *transaction) destination(path dfs.Path, overwrite bool, conditions *df
 	if orZero(conditions).Object != nil {
 		return tx.objectDestination(path, overwrite, conditions)
 	}
-	if d.Conditions = orZero(conditions); d.Inode != 0 {
+	d.Conditions = orZero(conditions)
+	if d.Inode != 0 { // the file is named by its inode, so find the path that it has now
 		if _, path, err = tx.tree.Changeable(path, d.Inode); err != nil {
 			return d, err
 		}
 	}
 	edits := d.Append || d.Inode != 0
 	d.Location, err = tx.tree.LocationOf(path, overwrite || edits)
-	if d.path, d.inPlace = path.String(), edits && d.Old != nil; d.inPlace {
+	d.path = path.String()
+	d.inPlace = edits && d.Old != nil
+	if d.inPlace {
 		err = d.Old.CheckFile(path)
 	}
-	if err = cmp.Or(err, checkAnchor(path, d.Anchor, len(d.Missing)), tx.checkCondition(&d.If, d.Old, path, false)); err != nil {
+	err = cmp.Or(err, checkAnchor(path, d.Anchor, len(d.Missing)), tx.checkCondition(&d.If, d.Old, path, false))
+	if err != nil {
 		return d, err
 	}
 	err = tx.findConsumed(&d, path)
@@ -94,37 +98,39 @@ func (tx *transaction) destinationOf(u *upload.Upload, conditions *dfs.Condition
 	if !u.Late.IsZero() {
 		return tx.destination(u.Late, u.Overwrite, conditionsOf(u, conditions))
 	}
-	dir, _ := tx.tree.PathOf(u.Parent) // checkLocation looks
+	dir, _ := tx.tree.PathOf(u.Parent) // checkLocation refuses a directory that is gone
 	return destination{Location: tx.tree.LocationIn(u.Parent, u.Name), path: dir + "/" + u.Name}, tx.checkLocation(u)
 }
 
 // destination validates a final commit, whose chunks were checked before, and prepares its file.
 func (c *Commit) destination(tx *transaction, u *upload.Upload) (d destination, err error) {
-	if u.Late.IsZero() != (c.Conditions == nil) {
+	begunWithConditions := !u.Late.IsZero()
+	if begunWithConditions != (c.Conditions != nil) {
 		return d, dfs.Errorf(dfs.Invalid, "upload %s must be committed with terms if it was begun with terms, and only then", c.Upload)
 	}
-	if orZero(orZero(c.Conditions).Object).Key != u.Object {
+	object := orZero(c.Conditions).Object
+	if orZero(object).Key != u.Object {
 		return d, dfs.Errorf(dfs.Invalid, "upload %s must be committed with the key that it was begun with", c.Upload)
 	}
 	d, err = tx.destinationOf(u, c.Conditions)
 	if err != nil {
 		return d, err
 	}
-	made := payload{0, c.Position + len(c.Chunks), u.Replication, u.ChunkSize}
+	content := payload{chunks: c.Position + len(c.Chunks), replication: u.Replication, chunkSize: u.ChunkSize}
 	for i := range c.Chunks {
-		made.size += tx.store.Length(&c.Chunks[i])
+		content.size += tx.store.Length(&c.Chunks[i])
 	}
-	if c.Position > 0 {
-		made.size += u.Size
+	if c.Position > 0 { // earlier commands have sealed or adopted the first chunks
+		content.size += u.Size
 		err = tx.checkRepeats(&d, u)
 	}
-	return d, cmp.Or(err, tx.draft(&d, made))
+	return d, cmp.Or(err, tx.draft(&d, content))
 }
 
 // checkRepeats refuses a file that would have adopted one chunk twice, because readers take that as a sign of a
 // NameNode that lies. A chunk with a digest may repeat: see setContent.
 func (tx *transaction) checkRepeats(d *destination, u *upload.Upload) error {
-	if u.Late.IsZero() {
+	if u.Late.IsZero() { // only a late upload can adopt chunks
 		return nil
 	}
 	all := slices.Clone(u.Sealed)
@@ -147,10 +153,11 @@ func repeats(ids []dfs.ChunkID) bool {
 	return len(slices.Compact(ids)) < len(ids)
 }
 
-// setContent gives a file whole chunks. If one of them repeats, it gets an extent map, of which
-// clients before 0.6.0 are shown a plain copy.
+// setContent makes whole chunks the content of a file. Deduplication can make a chunk repeat, which a plain list of
+// chunks must not have. The file then gets an extent map, and clients before 0.6.0 are shown a plain copy of it.
 func (tx *transaction) setContent(file *tree.Inode, ids []dfs.ChunkID) {
-	if len(ids) < 2 || tx.level < PolicyLevel || !repeats(slices.Clone(ids)) {
+	mayRepeat := len(ids) >= 2 && tx.level >= PolicyLevel
+	if !mayRepeat || !repeats(slices.Clone(ids)) {
 		file.SetChunks(ids)
 		return
 	}
@@ -161,12 +168,12 @@ func (tx *transaction) setContent(file *tree.Inode, ids []dfs.ChunkID) {
 	e.Into(file, false)
 }
 
-// draft makes d.file, and refuses what breaks a limit or a quota.
-func (tx *transaction) draft(d *destination, c payload) error {
-	file := &tree.Inode{Replication: uint8(c.replication)}
+// draft builds d.file, the record that the content will have, and refuses it if it breaks a limit or a quota.
+func (tx *transaction) draft(d *destination, content payload) error {
+	file := &tree.Inode{Replication: uint8(content.replication)}
 	if d.inPlace {
 		*file = *d.Old
-		if c.size > 0 && dfs.MinReplicas(c.replication) < dfs.MinReplicas(int(file.Replication)) {
+		if content.size > 0 && dfs.MinReplicas(content.replication) < dfs.MinReplicas(int(file.Replication)) {
 			return dfs.Errorf(dfs.Conflict, "%s has replication %d; write to it with the same", d.path, file.Replication)
 		}
 		if !d.Append {
@@ -174,10 +181,10 @@ func (tx *transaction) draft(d *destination, c payload) error {
 			file.SetChunks(nil)
 		}
 	}
-	if err := tx.checkLength(d, file, c); err != nil {
+	if err := tx.checkLength(d, file, content); err != nil {
 		return err
 	}
-	if d.source != nil && c.chunks > 0 {
+	if d.source != nil && content.chunks > 0 {
 		return dfs.Errorf(dfs.Invalid, "a write with a source brings no content")
 	}
 	attributes, err := file.Attributes().Change(d.Attributes, tx.outdatedAttributes(file))
@@ -187,13 +194,15 @@ func (tx *transaction) draft(d *destination, c payload) error {
 	if err != nil {
 		return err
 	}
-	if d.source != nil {
+	if d.source != nil { // the size and the chunks are those of the source alone
 		*file = d.source.Likeness()
-		c = payload{}
+		content = payload{}
 	}
 	file.SetAttributes(attributes)
-	file.MTime, file.Size, file.ChunkSize = tx.clock, file.Size+c.size, max(file.ChunkSize, int32(c.chunkSize))
-	d.file = file
+	file.MTime = tx.clock
+	file.Size += content.size
+	file.ChunkSize = max(file.ChunkSize, int32(content.chunkSize))
+	d.file = file // ownFile reads it
 	owned, err := tx.ownFile(d, attributes)
 	if err != nil {
 		return err
@@ -204,50 +213,57 @@ func (tx *transaction) draft(d *destination, c payload) error {
 	return cmp.Or(tx.checkDisplaced(d.Location, file, d.path), tx.tree.CheckSpace(d.Location, file, d.consumed), tx.checkPart(d))
 }
 
-// extends tells whether the content goes behind that of a file, as extents.
-func (tx *transaction) extends(d *destination) bool {
+// appendsExtents tells whether the content is appended to an existing file as extents. Below ExtentsLevel, an append
+// lengthens the file's list of chunks instead.
+func (tx *transaction) appendsExtents(d *destination) bool {
 	return d.inPlace && d.Append && tx.level >= ExtentsLevel
 }
 
-// checkLength refuses a payload that would make a file too long.
-func (tx *transaction) checkLength(d *destination, file *tree.Inode, c payload) error {
-	count, maxSize := file.ChunkCount()+c.chunks, dfs.MaxChunksPerFile*max(int64(file.ChunkSize), c.chunkSize)
-	switch {
-	case !tx.extends(d) && count > dfs.MaxChunksPerFile:
-		return dfs.Errorf(dfs.TooLarge, "%s would have more than %d chunks, as each append adds one at least; begin another file", d.path, dfs.MaxChunksPerFile)
-	case !tx.extends(d):
+// checkLength refuses content that would make a file too long. A list of chunks is limited by its count, and a file
+// with extents by its size and by the count of its extents.
+func (tx *transaction) checkLength(d *destination, file *tree.Inode, content payload) error {
+	count := file.ChunkCount() + content.chunks
+	if !tx.appendsExtents(d) {
+		if count > dfs.MaxChunksPerFile {
+			return dfs.Errorf(dfs.TooLarge, "%s would have more than %d chunks, as each append adds one at least; begin another file", d.path, dfs.MaxChunksPerFile)
+		}
 		return nil
-	case file.Size+c.size > maxSize:
+	}
+	maxSize := dfs.MaxChunksPerFile * max(int64(file.ChunkSize), content.chunkSize)
+	if file.Size+content.size > maxSize {
 		return dfs.Errorf(dfs.TooLarge, "%s can have %d bytes at most; begin another file", d.path, maxSize)
 	}
 	return checkExtentCount(d.path, d.Old, count)
 }
 
-// mayGoOn stops an upload early that is already too large for a quota. Its size is only estimated: chunks may have
-// been stored twice, so only half of them count. The commit checks the exact size.
-func (tx *transaction) mayGoOn(u *upload.Upload) error {
+// checkSizeSoFar stops an open upload early if it is already too large for a quota. It uses a low estimate of the size.
+// The commit checks the exact size.
+func (tx *transaction) checkSizeSoFar(u *upload.Upload) error {
 	replacing := *u
-	replacing.Overwrite = true // the commit may append
+	replacing.Overwrite = true // an existing file is no obstacle yet, because the commit may append to it
 	d, err := tx.destinationOf(&replacing, nil)
 	if err != nil {
 		return nil // the commit will report it, or brings other conditions
 	}
 	// Count the chunks that some DataNode holds, less a few that a stream may have asked for in advance.
-	stored := int64(max(0, len(u.Allocated)-u.Promised-upload.FewestPromised) / 2)
-	if u.Dedup { // its chunks may be small, so each counts as a sixteenth of the chunk size
-		stored /= 16
+	stored := max(0, len(u.Allocated)-u.Promised-upload.FewestPromised)
+	fullChunks := int64(stored / 2) // each piece of the content may have been stored twice
+	if u.Dedup {                    // its chunks may be small, so each counts as a sixteenth of the chunk size
+		fullChunks /= 16
 	}
-	return tx.draft(&d, payload{stored * u.ChunkSize, 0, u.Replication, u.ChunkSize})
+	return tx.draft(&d, payload{size: fullChunks * u.ChunkSize, replication: u.Replication, chunkSize: u.ChunkSize})
 }
 
-// publish makes the file of a sealed upload appear. The file takes over the upload's references.
+// publish installs d.file with the sealed chunks as its content, and emits the events. The file takes over the
+// upload's references to the chunks.
 func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 	path, _ := dfs.ParsePath(d.path) // only for events; at the levels that have events, it always parses
 	if d.makesDirectory() {
 		return tx.publishDirectory(d, path)
 	}
 	file := d.file
-	if tx.store.HandOver(sealed); !tx.extends(d) && d.source == nil {
+	tx.store.HandOver(sealed)
+	if !tx.appendsExtents(d) && d.source == nil { // else replaceContent or insertFile gives the file its content
 		tx.setContent(file, slices.Concat(file.Chunks(), sealed))
 	}
 	if d.inPlace {
@@ -255,21 +271,10 @@ func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 		tx.overtakePins(file.ID, 0) // keep older writes of any session from overwriting this one
 		tx.replaceContent(d, sealed)
 	} else {
-		// An object that comes back with permissions also gets its former parents back.
-		if d.Object != nil && len(d.Missing) > 0 && d.Attributes.HasPermissions() && tx.tree.Latest(&d.slot) != nil {
-			d.Location = tx.tree.ParentsOfVersion(d.Location, file)
-		}
-		tx.clearSlot(&d.slot)
-		tx.emitParents(path.Parent(), len(d.Missing))
-		how := tree.Supersession{Now: tx.clock, Implicit: d.Implicit, Lock: orZero(d.Object).Lock}
-		if d.source != nil {
-			file = tx.tree.Revive(d.Location, file, how)
-		} else {
-			tx.tree.Supersede(d.Location, file, how)
-		}
+		file = tx.insertFile(d, path)
 	}
 	if d.unfinished {
-		tx.emitContent(path, d.Old)
+		tx.emitContent(path, d.Old) // no S3 event yet
 	} else {
 		tx.emitFile(path, d.Old)
 	}
@@ -287,14 +292,34 @@ func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 	return result
 }
 
-// replaceContent is publish for a file that keeps its inode.
+// insertFile puts d.file at path as a new inode, in the place of the old file, if there is one. It makes the missing
+// parents, and returns the record that is now in the tree.
+func (tx *transaction) insertFile(d *destination, path dfs.Path) *tree.Inode {
+	// If a deleted object of a versioned bucket is written again with permissions, its missing parents also get their
+	// former permissions back.
+	objectLacksParents := d.Object != nil && len(d.Missing) > 0
+	if objectLacksParents && d.Attributes.HasPermissions() && tx.tree.Latest(&d.slot) != nil {
+		d.Location = tx.tree.ParentsOfVersion(d.Location, d.file)
+	}
+	tx.clearSlot(&d.slot)
+	tx.emitParents(path.Parent(), len(d.Missing))
+	how := tree.Supersession{Now: tx.clock, Implicit: d.Implicit, Lock: orZero(d.Object).Lock}
+	if d.source != nil {
+		return tx.tree.Revive(d.Location, d.file, how) // with the chunks of the source
+	}
+	tx.tree.Supersede(d.Location, d.file, how)
+	return d.file
+}
+
+// replaceContent installs d.file as the new record of an existing file, which keeps its inode.
 func (tx *transaction) replaceContent(d *destination, sealed []dfs.ChunkID) {
-	if tx.extends(d) {
+	if tx.appendsExtents(d) {
 		tx.appendChunks(d.Old, d.file, sealed)
 		return
 	}
 	d.file.SetVersion(tx.tree.NewID())
-	if tx.tree.Modify(d.Old, d.file); !d.Append {
+	tx.tree.Modify(d.Old, d.file)
+	if !d.Append {
 		tx.tree.DiscardContent(d.Old)
 	}
 }
@@ -302,14 +327,14 @@ func (tx *transaction) replaceContent(d *destination, sealed []dfs.ChunkID) {
 // MaxAdopt is how many chunks one Adopt may name.
 const MaxAdopt = 8192
 
-// Adopt makes Count chunks of a file, from number From on, the chunks of a late upload from
-// Position on, as a Commit does with new ones. No byte moves.
+// Adopt lets a late upload reuse a run of chunks of an existing file, so that no byte has to move. The chunks become
+// part of the upload as if a Commit had named them.
 type Adopt struct {
 	Upload      dfs.UploadID
-	Position    int
+	Position    int // where the run goes among the chunks of the upload
 	Source      Target
 	Version     uint64 // the layout that the source must have
-	From, Count int
+	From, Count int    // the number of the run's first chunk in the source, and the run's length
 }
 
 func (c *Adopt) code(x *codec.Coder) {
@@ -334,6 +359,7 @@ func (c *Adopt) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	source, _, err := tx.tree.Find(c.Source.Path, c.Source.Inode)
+	// The source may also be a noncurrent version of an object, which no path leads to.
 	if version, _, _ := tx.tree.Noncurrent(c.Source.Inode); version != nil {
 		source, err = tree.Present(version), nil
 	}
@@ -344,7 +370,12 @@ func (c *Adopt) apply(tx *transaction) (Result, error) {
 	if !plain {
 		return Result{}, dfs.Errorf(dfs.Conflict, "%s has an extent map, so its chunks have no numbers; look at it, then try again", c.Source.Path)
 	}
-	if err := cmp.Or(source.CheckFile(c.Source.Path), c.check(u, source.Inode, len(chunks)), u.CheckPosition(c.Upload, c.Position, c.Count)); err != nil {
+	err = cmp.Or(
+		source.CheckFile(c.Source.Path),
+		c.check(u, source.Inode, len(chunks)),
+		u.CheckPosition(c.Upload, c.Position, c.Count),
+	)
+	if err != nil {
 		return Result{}, err
 	}
 	tx.store.Adopt(tx.now(), c.Upload, u, c.Position, chunks[c.From:c.From+c.Count])

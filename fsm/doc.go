@@ -66,6 +66,14 @@
 //   - A pin keeps an open file readable after it is deleted. It belongs to a session, which is a lease.
 //   - Something is private if it has an owner and its mode excludes others. It is closed to a caller
 //     whom that mode shuts out (access_private.go).
+//   - A bucket is a directory that S3 addresses. It may have an owner and settings, and lie inside another.
+//
+// # Idioms
+//
+//   - cmp.Or(a, b, c) of errors runs all the checks, and returns the first error.
+//   - A comparison with a level keeps the old behaviour for the entries that were written below it.
+//   - In a method code, x is a codec.Coder: the same calls write the fields or read them.
+//   - A variable q is an access.Request: one S3 action on one resource, to be authorized.
 //
 // # Files
 //

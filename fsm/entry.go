@@ -38,8 +38,8 @@ func Encode(command Command, request dfs.RequestID, stamp time.Time) []byte {
 	return EncodeRequest(command, RequestInfo{ID: request}, stamp)
 }
 
-// EncodeRequest is Encode for a request that may have a digest, which only a state of
-// level 2 can take, and a key, which only one of level 3 has.
+// EncodeRequest is Encode with all details of the request. Its digest needs a state of level 2, and its caller a state
+// of level 3.
 func EncodeRequest(command Command, request RequestInfo, stamp time.Time) []byte {
 	h := envelope.Head{Number: numberOf(command), Stamp: stamp.UnixMilli(), Request: request.ID, Digest: request.Digest, Caller: request.By}
 	x := h.Begin()
@@ -56,7 +56,7 @@ func decodeEntries(data []byte) ([]entry, error) {
 	return decodeSome(data, func(number) bool { return true })
 }
 
-// decodeSome is decodeEntries, of the commands that are wanted only.
+// decodeSome is decodeEntries, but skips the commands whose number wanted rejects.
 func decodeSome(data []byte, wanted func(number) bool) ([]entry, error) {
 	if !envelope.IsGroup(data) {
 		if !isWanted(data, wanted) {
@@ -99,7 +99,7 @@ func isWanted(data []byte, wanted func(number) bool) bool {
 
 func decodeEntry(data []byte) (entry, error) {
 	var e entry
-	x, err := e.Open(data)
+	x, err := e.Open(data) // reads the head into e, and leaves x at the command's body
 	if err != nil {
 		return entry{}, err
 	}
@@ -111,6 +111,7 @@ func decodeEntry(data []byte) (entry, error) {
 	if !x.Done() {
 		return entry{}, envelope.ErrMalformed
 	}
+	// A level that this version does not know counts as undecodable, so that the machine halts before it gets there.
 	if raise, ok := e.command.(*RaiseLevel); ok {
 		if err := checkLevel(raise.Level, raise.Needs); err != nil {
 			return entry{}, err
@@ -119,8 +120,8 @@ func decodeEntry(data []byte) (entry, error) {
 	return e, nil
 }
 
-// Check tells whether an entry from Encode can be decoded. A log that holds one
-// which cannot stops every NameNode, so nobody proposes it before it was checked.
+// Check refuses an entry from Encode that cannot be decoded. In the log, such an entry would stop every NameNode, so
+// each entry is checked before it is proposed.
 func Check(data []byte) error {
 	if _, err := decodeEntry(data); err != nil {
 		return dfs.Errorf(dfs.Invalid, "the change cannot be written into the log: %w", err)

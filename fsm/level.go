@@ -10,10 +10,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// A level says what may stand in the log and in snapshots. The state has one,
-// and it only rises: by RaiseLevel, which the leader proposes when every member
-// of the group can read what belongs to the next. Until then nobody writes it,
-// and each member can go back to its earlier version. Levels below dfs.FloorLevel are only replayed.
+// A feature level says what may be in the log and in snapshots. The state's level only rises, by RaiseLevel, which the
+// leader proposes once every NameNode can read the formats of the new level. Until then nobody writes those formats, so
+// each NameNode can still go back to its earlier version. Levels below dfs.FloorLevel are only replayed.
 //
 //	1  what the first release writes
 //	2  the commands that kinds gives it; entries that say what was asked;
@@ -81,7 +80,8 @@ func levelOf(n number, command Command) uint64 {
 	return kinds[n].level
 }
 
-// levelOfTail returns the level that a command needs if it has conditions, or an anchor among them.
+// levelOfTail returns the level that the tail of a command needs, given whether the command has conditions, and
+// whether they have an anchor (dfs.Conditions.Anchor).
 func levelOfTail(conditions, anchor bool) uint64 {
 	switch {
 	case anchor:
@@ -93,12 +93,15 @@ func levelOfTail(conditions, anchor bool) uint64 {
 }
 
 func levelOfConditions(conditions *dfs.Conditions) uint64 {
-	if object := orZero(conditions).Object; object != nil && object.Source != 0 {
+	switch {
+	case conditions == nil:
+		return MinLevel
+	case conditions.Object == nil:
+		return levelOfTail(true, conditions.Anchor != 0)
+	case conditions.Object.Source != 0:
 		return dfs.Level012
-	} else if object != nil {
-		return ObjectsLevel
 	}
-	return levelOfTail(conditions != nil, orZero(conditions).Anchor != 0)
+	return ObjectsLevel
 }
 
 // RequestDigestLevel is the level from which entries may say what was asked.
@@ -136,7 +139,7 @@ func checkLevel(level uint64, needs string) error {
 		level, needs, dfs.Version, MaxLevel, envelope.ErrUnknown)
 }
 
-// Newer tells whether an error is that a later version has written what was read.
+// Newer tells whether err says that an entry or a snapshot was written by a later version than this one.
 func Newer(err error) bool {
 	return errors.Is(err, snapshot.ErrNewer) || errors.Is(err, envelope.ErrUnknown)
 }
@@ -164,20 +167,23 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 	if level <= s.level {
 		return
 	}
-	// These three say which one-time migrations an earlier level has made already: the measuring of the tree, the
-	// ages of garbage, and the marks of backups.
-	measured, dated := s.bounded(), s.level >= dfs.HoldLevel
-	marked := s.level >= dfs.ConvergenceLevel
-	// Where a level changes a default, an existing cluster stores the old value as a setting (cluster_config.go).
-	if level >= dfs.Level011 && s.level >= dfs.ConfigLevel && s.level < dfs.MendingLevel {
-		s.config.setUnlessSet(plainBackups)
+	from := s.level
+	crosses := func(l uint64) bool { return from < l && l <= level }
+	measured := s.bounded() // the tree is measured when the bounds begin to hold
+
+	// Where a level changes a default, an existing cluster stores the old value as a setting (cluster_config.go). A new
+	// cluster comes straight from MinLevel, and gets the new defaults.
+	if crosses(dfs.Level011) {
+		if from >= dfs.ConfigLevel && from < dfs.MendingLevel {
+			s.config.setUnlessSet(plainBackups)
+		}
+		if from >= NamespaceLevel {
+			s.config.setUnlessSet(noSelfService)
+			s.config.setUnlessSet(keptTrash)
+		}
 	}
-	if level >= dfs.Level011 && s.level >= NamespaceLevel && s.level < dfs.Level011 { // a new cluster skips those levels
-		s.config.setUnlessSet(noSelfService)
-		s.config.setUnlessSet(keptTrash)
-	}
-	if level >= dfs.Level012 && s.level < dfs.Level012 {
-		s.config.remove(keptTrash.Key)
+	if crosses(dfs.Level012) {
+		s.config.remove(keptTrash.Key) // level 13 has no such setting, even if it was stored just above
 		s.departures.Since = s.clock
 		s.keys.GrantAllUsers(s.buckets.Open > 0) // existing keys keep their access to private files
 	}
@@ -187,33 +193,34 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 	if s.bounded() && !measured {
 		s.tree.Measure()
 	}
-	if s.level >= dfs.HoldLevel && !dated {
+	if crosses(dfs.HoldLevel) {
 		s.store.ForgetReplaced()
 		s.store.RestartGarbageAges(s.now())
 	}
-	if s.level >= dfs.ConvergenceLevel && !marked {
+	if crosses(dfs.ConvergenceLevel) {
 		s.store.MarkBackups(s.now())
 	}
 }
 
 // configureTree tells the tree, the keys and the leases which of their rules hold at the level.
 func (s *tables) configureTree() {
+	s.tree.Reserved = s.level >= NamespaceLevel // the name dfs.SnapshotDir is reserved
+	s.tree.StripsCopies = s.level >= GrantsLevel
+	s.tree.KeepsCTime = s.level >= GrantsLevel
+	s.tree.KeepsOrigins = s.level >= dfs.OriginsLevel
+	s.tree.DatesObjects = s.level >= dfs.Level012
+	s.tree.KeepsParents = s.level >= dfs.Level012
+	s.leases.ExemptsDelegations = s.level >= dfs.Level011
 	if s.level >= dfs.SharingLevel {
 		s.tree.SharePages()
 	}
 	if s.level >= dfs.OwningPagesLevel {
 		s.tree.UseOwningPages()
 	}
-	s.tree.Reserved, s.tree.StripsCopies = s.level >= NamespaceLevel, s.level >= GrantsLevel
-	s.tree.KeepsOrigins = s.level >= dfs.OriginsLevel
-	s.tree.DatesObjects = s.level >= dfs.Level012
 	if s.level >= dfs.WorkloadsLevel {
 		s.keys.UseTokenRights()
 	}
-	s.tree.KeepsParents = s.level >= dfs.Level012
 	if s.level >= dfs.Level012 {
 		s.tree.FreeTrash()
 	}
-	s.tree.KeepsCTime = s.level >= GrantsLevel
-	s.leases.ExemptsDelegations = s.level >= dfs.Level011
 }

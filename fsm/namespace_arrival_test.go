@@ -128,7 +128,7 @@ func TestABucketIsNotChangedAsAnObject(t *testing.T) {
 		}
 		folder, prune := ObjectRef{Bucket: p("/s3"), Key: "b/"}, &DeleteConditions{Prune: true}
 		r.must(r.putWith("/s3", "b/", dfs.AttrETag, "x"))
-		for name, action := range attributeActions[true] {
+		for name, action := range directoryActions {
 			r.must(r.set("/s3/b", name, "[]"))
 			deny(action[len("s3:"):])
 			for _, c := range []Command{
