@@ -88,7 +88,12 @@ func isSpare(ctx context.Context, c *admin.Client, name string) bool {
 		return false // the removal will meet the same error, and report it
 	}
 	server := serverNamed(&status, name)
-	return server != nil && server.NameNode == nil && server.Report.NameNode == "" && server.Report.Voters > 0
+	if server == nil {
+		return false
+	}
+	hasNameNode := server.NameNode != nil || server.Report.NameNode != "" // in the Raft group, or by its own report
+	wantsVote := server.Report.Voters > 0
+	return !hasNameNode && wantsVote
 }
 
 func isMember(group admin.Group, id string) bool {
@@ -134,15 +139,15 @@ func awaitLeader(ctx context.Context, run *subcommand.Run, c *admin.Client) (adm
 	return awaitGroup(ctx, run, c, func(admin.Group) bool { return true }, "there is no leader")
 }
 
-// changeMember runs change, which adds or removes a NameNode, and waits until wanted accepts the Raft group. It
-// then prints done, followed by the ID of the leader. On a timeout, otherwise is the error message.
-func changeMember(ctx context.Context, run *subcommand.Run, c *admin.Client, id string, change func() error, wanted func(admin.Group) bool, done, otherwise string) error {
+// changeMember runs change, which adds or removes the NameNode id, and waits until the Raft group satisfies ready.
+// It then prints the text done, followed by the ID of the leader. After --timeout it fails with timeoutMessage.
+func changeMember(ctx context.Context, run *subcommand.Run, c *admin.Client, id string, change func() error, ready func(admin.Group) bool, done, timeoutMessage string) error {
 	var group admin.Group
 	changed, err := run.Changes(addressState(ctx, c, id), func() (err error) {
 		if err := change(); err != nil {
 			return err
 		}
-		group, err = awaitGroup(ctx, run, c, wanted, otherwise)
+		group, err = awaitGroup(ctx, run, c, ready, timeoutMessage)
 		return err
 	})
 	if err != nil {
@@ -155,8 +160,8 @@ func changeMember(ctx context.Context, run *subcommand.Run, c *admin.Client, id 
 }
 
 // printLeaderWhen waits like awaitGroup, and then prints the ID of the leader.
-func printLeaderWhen(ctx context.Context, run *subcommand.Run, c *admin.Client, wanted func(admin.Group) bool, otherwise string) error {
-	group, err := awaitGroup(ctx, run, c, wanted, otherwise)
+func printLeaderWhen(ctx context.Context, run *subcommand.Run, c *admin.Client, ready func(admin.Group) bool, timeoutMessage string) error {
+	group, err := awaitGroup(ctx, run, c, ready, timeoutMessage)
 	if err != nil {
 		return err
 	}
@@ -166,22 +171,22 @@ func printLeaderWhen(ctx context.Context, run *subcommand.Run, c *admin.Client, 
 	return run.Say("%s", group.Leader.ID)
 }
 
-// awaitGroup polls until the leader itself describes a Raft group that wanted accepts. After --timeout it fails
-// with the message otherwise.
-func awaitGroup(ctx context.Context, run *subcommand.Run, c *admin.Client, wanted func(admin.Group) bool, otherwise string) (admin.Group, error) {
+// awaitGroup polls until the leader itself describes a Raft group that satisfies ready. After --timeout it fails
+// with timeoutMessage.
+func awaitGroup(ctx context.Context, run *subcommand.Run, c *admin.Client, ready func(admin.Group) bool, timeoutMessage string) (admin.Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, run.Timeout)
 	defer cancel()
 	for {
 		group, _, err := c.Members(ctx)
-		if err == nil && group.Leader != nil && group.Leader.ID == group.NodeID && wanted(group) {
+		if err == nil && group.Leads() && ready(group) {
 			return group, nil
 		}
 		select {
 		case <-ctx.Done():
 			if err != nil {
-				return group, dfs.Errorf(dfs.CodeOf(err), "%s: %w", otherwise, err)
+				return group, dfs.Errorf(dfs.CodeOf(err), "%s: %w", timeoutMessage, err)
 			}
-			return group, dfs.Errorf(dfs.Timeout, "%s", otherwise)
+			return group, dfs.Errorf(dfs.Timeout, "%s", timeoutMessage)
 		case <-time.After(pollInterval):
 		}
 	}

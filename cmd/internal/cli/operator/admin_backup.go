@@ -89,19 +89,20 @@ that requires encryption at rest gives a plain backup only to an encrypted direc
 	return command
 }
 
-// backupKey returns the key that encrypts the backup at path, or nil for a plain backup. A restore recognizes an
-// encrypted backup by the suffix of its name, so the key and the suffix must go together, unless path is "-".
+// backupKey loads the key that encrypts the backup at path, or returns nil for a plain backup. file is the value of
+// --master-key. A restore recognizes an encrypted backup by the suffix of its name, so a key requires that suffix
+// (unless path is "-"), and the suffix requires a key.
 func backupKey(file, path string) (*agekey.Key, error) {
-	named := strings.HasSuffix(path, backup.EncryptedSuffix)
-	if named {
+	hasSuffix := strings.HasSuffix(path, backup.EncryptedSuffix)
+	if hasSuffix {
 		file = cmp.Or(file, arguments.EnvOr(arguments.MasterKeyVariable, ""))
 	}
 	switch {
-	case file == "" && named:
+	case file == "" && hasSuffix:
 		return nil, arguments.Errorf("a backup whose name ends in %s is encrypted; give --master-key FILE", backup.EncryptedSuffix)
 	case file == "": // a plain backup
 		return nil, nil
-	case !named && path != "-":
+	case !hasSuffix && path != "-":
 		return nil, arguments.Errorf("the name of an encrypted backup ends in %s", backup.EncryptedSuffix)
 	}
 	keyring := encryption.NewKeyring(file)
@@ -113,8 +114,14 @@ func backupKey(file, path string) (*agekey.Key, error) {
 // directory. A plain backup there would expose the names of all files.
 func refusePlain(ctx context.Context, c *admin.Client, path string) error {
 	group, err := c.Leader(ctx)
-	if err != nil || !group.EncryptionRequired || path != "-" && encryption.Protects(filepath.Dir(path)) {
+	if err != nil {
 		return err
+	}
+	if !group.EncryptionRequired {
+		return nil
+	}
+	if path != "-" && encryption.Protects(filepath.Dir(path)) {
+		return nil
 	}
 	return dfs.Errorf(dfs.Invalid, "this cluster requires encryption at rest, and the backup would have all its names in plain; give --master-key and a name that ends in %s, or --unencrypted", backup.EncryptedSuffix)
 }
@@ -138,14 +145,14 @@ func takeBackup(ctx context.Context, run *subcommand.Run, fetch func(read func(i
 	if key != nil {
 		take = backup.Encrypting(take, key)
 	}
-	if number, open := client.Descriptor(path); path == "-" || open && number == syscall.Stdout { // also /dev/stdout
+	if isStdout(path) {
 		if err := take(run.Stdout); err != nil {
 			return err
 		}
 		run.Notice(fmt.Sprintf("index %d, %d files, %d chunks, %d bytes", row.Index, row.Files, row.Chunks, row.Bytes))
 		return nil
 	}
-	if err := checkBackupFile(path); err != nil {
+	if err := checkOutputFile(path); err != nil {
 		return err
 	}
 	if err := client.WriteLocal(ctx, path, 0o600, take); err != nil { // private: it names all files
@@ -155,6 +162,12 @@ func takeBackup(ctx context.Context, run *subcommand.Run, fetch func(read func(i
 		return run.PrintJSON(row)
 	}
 	return run.Say("%s: index %d, %d files, %d chunks, %d bytes", path, row.Index, row.Files, row.Chunks, row.Bytes)
+}
+
+// isStdout tells whether a FILE argument means standard output: it is "-", or a name like /dev/stdout.
+func isStdout(path string) bool {
+	descriptor, isDescriptor := client.Descriptor(path)
+	return path == "-" || (isDescriptor && descriptor == syscall.Stdout)
 }
 
 // countingWriter counts what was written, and keeps the first error.
@@ -173,8 +186,8 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// checkBackupFile refuses a path that exists and is not a regular file.
-func checkBackupFile(path string) error {
+// checkOutputFile refuses a path that exists and is not a regular file.
+func checkOutputFile(path string) error {
 	info, err := os.Stat(path)
 	switch {
 	case err == nil && info.IsDir():

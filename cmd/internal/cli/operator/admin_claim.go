@@ -30,7 +30,7 @@ import (
 
 const (
 	defaultTurn = 10 * time.Minute // as long as repair waits after a graceful stop
-	// rivalTimeout is how long a claim waits for rivals to remove their marks. One that has the turn never does.
+	// rivalTimeout is how long a claim waits for rivals to remove their marks. A rival that has won keeps its mark.
 	rivalTimeout = 10 * time.Second
 )
 
@@ -44,6 +44,7 @@ func (v *stopVerdict) markedOthers(status *health.Status) (others []health.DataN
 	return others
 }
 
+// describeMark says why a DataNode is marked, and until when.
 func describeMark(n health.DataNode) string {
 	if n.Restarting {
 		return fmt.Sprintf("%s has the turn until it is back, or until %s", n.ID, display.Time(n.MaintenanceUntil))
@@ -80,8 +81,8 @@ func (v *stopVerdict) checkClaimable(status *health.Status) error {
 	return nil
 }
 
-// claim tries to get the turn, after the check of step 1 has passed on the status checked. If it fails, it adds
-// the reasons to the verdict and removes the marks that it has set.
+// claim tries to get the turn for period, and sets ClaimedUntil if it succeeds. Otherwise it adds the reasons to the
+// verdict and removes the marks that it has set. checked is the status on which step 1 has passed.
 func (v *stopVerdict) claim(ctx context.Context, run *subcommand.Run, c *admin.Client, checked *health.Status, period time.Duration) error {
 	if err := v.checkClaimable(checked); err != nil {
 		return err
@@ -91,10 +92,12 @@ func (v *stopVerdict) claim(ctx context.Context, run *subcommand.Run, c *admin.C
 		v.ClaimedUntil = until
 		return nil
 	}
+	// Remove the marks even after Ctrl-C, because they would hold up the other servers.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rivalTimeout)
 	defer cancel()
 	for _, n := range checked.DataNodes {
-		if !slices.Contains(v.DataNodes, n.ID) || !n.MaintenanceUntil.IsZero() { // an earlier claim or a maintenance stays
+		markedBefore := !n.MaintenanceUntil.IsZero() // by an earlier claim or a maintenance; that mark must stay
+		if !slices.Contains(v.DataNodes, n.ID) || markedBefore {
 			continue
 		}
 		if err := c.EndMaintenance(ctx, n.ID); err != nil {
@@ -115,7 +118,7 @@ func (v *stopVerdict) contend(ctx context.Context, c *admin.Client, period time.
 			return until, err
 		}
 	}
-	last := v.DataNodes[len(v.DataNodes)-1] // was marked last, so its mark implies the others
+	last := v.DataNodes[len(v.DataNodes)-1] // a status that has the last mark of this claim has all its marks
 	hasMark := func(n health.DataNode) bool {
 		return n.ID == last && !until.IsZero() && !n.MaintenanceUntil.Before(until)
 	}
@@ -124,19 +127,18 @@ func (v *stopVerdict) contend(ctx context.Context, c *admin.Client, period time.
 		if err != nil {
 			return until, err
 		}
-		// The status includes this claim's mark.
-		current := status.Leader != "" && slices.ContainsFunc(status.DataNodes, hasMark)
-		others := v.markedOthers(&status)
-		// A rival's name sorts first.
-		outranked := slices.ContainsFunc(others, func(n health.DataNode) bool { return n.ID < v.DataNodes[0] })
-		late := time.Since(began) > rivalTimeout
+		confirmed := status.Leader != "" && slices.ContainsFunc(status.DataNodes, hasMark)
+		rivals := v.markedOthers(&status)
+		rivalSortsFirst := slices.ContainsFunc(rivals, func(n health.DataNode) bool { return n.ID < v.DataNodes[0] })
+		timedOut := time.Since(began) > rivalTimeout
+		rivalHasTurn := timedOut && len(rivals) > 0 // else the rival would have removed its mark by now
 		switch {
-		case current && len(others) == 0: // the turn is won: step 5
+		case confirmed && len(rivals) == 0: // the turn is won: step 5
 			return until, v.check(ctx, c, &status)
-		case outranked, late && len(others) > 0: // a rival comes first, or has kept its mark and so has the turn
-			v.refuse(describeRivals(others))
+		case rivalSortsFirst || rivalHasTurn:
+			v.refuse(describeRivals(rivals))
 			return until, nil
-		case late:
+		case timedOut:
 			v.refuse("no leader has confirmed the claim")
 			return until, nil
 		}

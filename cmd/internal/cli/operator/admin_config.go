@@ -60,13 +60,14 @@ stand in its config file.`,
 	}
 }
 
-// inEffect describes the value of a setting that applies now. There may be several: each server may have its own,
-// and during the grace period after a change, the earlier value still applies to data that was stored before.
+// inEffect describes the value of a setting that applies now. Several values may apply at once: each server may have
+// its own, and during the grace period after a change, the earlier value still applies to data that was stored before.
 func inEffect(s *health.Setting) string {
 	value := s.Value
 	if s.PerServer && s.Differs {
-		own := health.Setting{Local: s.Local} // only the values in the config files
-		value = own.Difference() + "; else " + cmp.Or(s.Cluster, s.Default)
+		// Without the cluster's value, Difference lists only those of the config files, like "eu on a and b".
+		filesOnly := health.Setting{Local: s.Local}
+		value = filesOnly.Difference() + "; else " + cmp.Or(s.Cluster, s.Default)
 	}
 	if s.Earlier != "" {
 		return s.Earlier + " until " + display.Time(s.SparedUntil) + ", then " + value
@@ -82,7 +83,10 @@ func configGet(run *subcommand.Run) *cobra.Command {
 		Args:    configArguments(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			config, err := c.Config(ctx)
-			s, err := settingIn(config, args[0], err)
+			if err != nil {
+				return err
+			}
+			s, err := settingIn(config, args[0])
 			if err != nil {
 				return err
 			}
@@ -142,7 +146,7 @@ func yesFlag(command *cobra.Command) *bool {
 	return command.Flags().BoolP("yes", "y", false, "do not ask on a terminal")
 }
 
-// configArguments checks a key, and a value if there are two arguments.
+// configArguments returns a check for exactly count arguments: a known KEY, and if count is 2, a valid VALUE for it.
 func configArguments(count int) cobra.PositionalArgs {
 	return cobra.MatchAll(cobra.ExactArgs(count), func(_ *cobra.Command, args []string) error {
 		key, err := clusterconfig.Lookup(args[0])
@@ -156,11 +160,8 @@ func configArguments(count int) cobra.PositionalArgs {
 	})
 }
 
-// settingIn picks one setting from the response to a config request. It passes on err, the error of that request.
-func settingIn(config admin.ClusterConfig, key string, err error) (*health.Setting, error) {
-	if err != nil {
-		return nil, err
-	}
+// settingIn picks one setting from the cluster's configuration.
+func settingIn(config admin.ClusterConfig, key string) (*health.Setting, error) {
 	i := slices.IndexFunc(config.Settings, func(s health.Setting) bool { return s.Key == key })
 	if i < 0 {
 		return nil, dfs.Errorf(dfs.NotFound, "the leader does not know the setting %s; upgrade it", key)
@@ -169,7 +170,7 @@ func settingIn(config admin.ClusterConfig, key string, err error) (*health.Setti
 }
 
 // noteDifference prints a notice if the cluster and the config files disagree on a setting. The notice includes
-// the command that makes the value wanted apply everywhere.
+// the command that would end the difference by making wanted the value everywhere.
 func noteDifference(run *subcommand.Run, s *health.Setting, wanted string) {
 	if !s.Differs {
 		return

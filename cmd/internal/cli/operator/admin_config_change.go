@@ -41,39 +41,47 @@ func (s *settingChange) apply(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	operator := admin.New(s.client)
-	config, err := operator.Config(ctx)
-	before, err := settingIn(config, s.key, err)
+	adminClient := admin.New(s.client)
+	config, err := adminClient.Config(ctx)
 	if err != nil {
 		return err
 	}
-	asked, err := s.ask(ctx, key, before)
+	before, err := settingIn(config, s.key)
+	if err != nil {
+		return err
+	}
+	asked, err := s.confirm(ctx, key, before)
 	if err != nil {
 		return err
 	}
 	if s.value == "" {
-		config, err = operator.UnsetConfig(ctx, s.key)
+		config, err = adminClient.UnsetConfig(ctx, s.key)
 	} else {
-		config, err = operator.SetConfig(ctx, s.key, s.value, s.override)
+		config, err = adminClient.SetConfig(ctx, s.key, s.value, s.override)
 	}
-	after, err := settingIn(config, s.key, err)
+	if err != nil {
+		return err
+	}
+	after, err := settingIn(config, s.key)
 	if err != nil {
 		return err
 	}
 	result := changedSetting{Setting: after}
-	if !asked {
+	if !asked { // else the question has shown both already
 		result.Meaning = key.Meaning(after.Value)
 		result.Loss = s.loss(ctx, key, before.Value, after.Value)
 	}
+	// --override-files can change Local, the values of the config files, while the cluster's value stays the same.
 	changed := before.Cluster != after.Cluster || !slices.Equal(before.Local, after.Local)
 	return s.print(result, changed)
 }
 
-// ask lets a person confirm a change that deletes or cuts off something. It reports whether it has asked, in which
-// case the meaning and the loss have been printed already. It assumes that no config file keeps the present value
-// in force.
-func (s *settingChange) ask(ctx context.Context, key *clusterconfig.Key, before *health.Setting) (asked bool, err error) {
-	if s.yes || !s.run.Interactive() || s.value == "" && before.Cluster == "" { // the last case unsets what is not set
+// confirm asks a person whether to make a change that deletes or cuts off something, and fails if the answer is no.
+// The question shows the meaning and the loss of the new value, which for unset is the default. It does not take the
+// values of the config files into account.
+func (s *settingChange) confirm(ctx context.Context, key *clusterconfig.Key, before *health.Setting) (asked bool, err error) {
+	alreadyUnset := s.value == "" && before.Cluster == ""
+	if s.yes || !s.run.Interactive() || alreadyUnset {
 		return false, nil
 	}
 	value := key.Default
@@ -86,12 +94,14 @@ func (s *settingChange) ask(ctx context.Context, key *clusterconfig.Key, before 
 	if loss == "" {
 		return false, nil
 	}
-	if !s.run.Confirm(ctx, []string{key.Meaning(value), "warning: " + loss}, fmt.Sprintf("Change %s from %s to %s?", s.key, before.Value, value)) {
+	question := fmt.Sprintf("Change %s from %s to %s?", s.key, before.Value, value)
+	if !s.run.Confirm(ctx, []string{key.Meaning(value), "warning: " + loss}, question) {
 		return true, dfs.Errorf(dfs.Conflict, "%s stays %s; nothing was changed", s.key, before.Value)
 	}
 	return true, nil
 }
 
+// print shows the value that applies now, followed by notices on what the change does.
 func (s *settingChange) print(result changedSetting, changed bool) error {
 	setting := result.Setting
 	line := setting.Key + " is " + setting.Value
@@ -105,8 +115,11 @@ func (s *settingChange) print(result changedSetting, changed bool) error {
 		}
 	}
 	noteDifference(s.run, setting, wanted)
-	if err := s.run.Show(subcommand.WithChanged(result, changed), "%s", line); err != nil || s.run.JSON {
+	if err := s.run.Show(subcommand.WithChanged(result, changed), "%s", line); err != nil {
 		return err
+	}
+	if s.run.JSON { // the object includes what the notices would say
+		return nil
 	}
 	if result.Meaning != "" {
 		s.run.Notice(result.Meaning)
@@ -151,11 +164,13 @@ func (s *settingChange) loss(ctx context.Context, key *clusterconfig.Key, before
 // countTrash counts the files in the trash that the new expiry deletes when the grace period of the change ends.
 func (s *settingChange) countTrash(ctx context.Context, expiry time.Duration) (amount string, _ error) {
 	var files, size int64
-	for item, err := range s.client.Trash(ctx, "/", true) {
+	const ofAllUsers = true
+	for item, err := range s.client.Trash(ctx, "/", ofAllUsers) {
 		if err != nil {
 			return amount, err
 		}
-		if item.Snapshots == 0 && time.Since(item.Deleted)+clusterconfig.SparePeriod > expiry {
+		ageAfterGrace := time.Since(item.Deleted) + clusterconfig.SparePeriod
+		if item.Snapshots == 0 && ageAfterGrace > expiry { // an item that holds snapshots never expires
 			files += item.Files
 			size += item.Bytes
 			amount = plural(files, "file") + ", " + health.Size(size)
@@ -164,6 +179,7 @@ func (s *settingChange) countTrash(ctx context.Context, expiry time.Duration) (a
 	return amount, nil
 }
 
+// countBuckets counts the buckets in root, the present s3-root, which S3 no longer serves after the change.
 func (s *settingChange) countBuckets(ctx context.Context, root string) (amount string, _ error) {
 	var buckets int64
 	for entry, err := range s.client.List(ctx, root) {

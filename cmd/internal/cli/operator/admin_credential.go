@@ -40,10 +40,11 @@ func keyPolicy(run *subcommand.Run) *cobra.Command {
 				return printPolicy(ctx, run, c, args[0])
 			}
 			text, err := run.ReadDecoded(ctx, args[1], iam.MaxKeyPolicy)
-			if err == nil {
-				err = iam.CheckNewKeyPolicy(text) // an empty file must not remove a deny
-			}
 			if err != nil {
+				return err
+			}
+			// This also refuses an empty file, which would remove the present policy and so lift what that denies.
+			if err := iam.CheckNewKeyPolicy(text); err != nil {
 				return err
 			}
 			if buckets, err = bucketsDir(ctx, c, buckets); err != nil {
@@ -125,7 +126,8 @@ func printCredentials(run *subcommand.Run, all []admin.Credential) error {
 		if !c.Expires.IsZero() {
 			expires = c.Expires.Format(time.RFC3339)
 		}
-		if t.Row(c.ID, c.Key, session, expires); c.Lost {
+		t.Row(c.ID, c.Key, session, expires)
+		if c.Lost {
 			notes = append(notes, c.ID+" does not work since the secret was lost: import it again")
 		}
 	}

@@ -83,7 +83,8 @@ func listDisks(ctx context.Context, run *subcommand.Run, c *admin.Client) error 
 	return run.PrintLines(notes)
 }
 
-// diskState returns the STATE cell of a disk: down, loading, draining, why it takes no chunks, or ok.
+// diskState returns the STATE cell of a disk: "down", "loading", "draining", the reason why it takes no chunks,
+// or "ok".
 func diskState(n *health.DataNode, d health.Disk) string {
 	switch {
 	case n.State == admin.StateDown:
@@ -158,8 +159,11 @@ the command refuses, because this disk may hold the last one; --force removes it
 			var disk admin.Disk
 			changed, err := run.Changes(diskCondition(ctx, c, server, args[1]), func() (err error) {
 				disk, err = remove(ctx, server, args[1], force)
-				if err != nil || noWait && disk.State == admin.DiskDraining {
+				if err != nil {
 					return err
+				}
+				if noWait && disk.State == admin.DiskDraining {
+					return nil
 				}
 				disk, err = awaitRemoved(ctx, run, c, disk, force)
 				return err
@@ -183,34 +187,37 @@ the command refuses, because this disk may hold the last one; --force removes it
 // awaitRemoved polls until the disk is removed, and prints the progress of its drain. It gives up when an obstacle
 // has been reported for --timeout and no chunk has moved in that time.
 func awaitRemoved(ctx context.Context, run *subcommand.Run, c *admin.Client, disk admin.Disk, force bool) (admin.Disk, error) {
-	var told time.Time // when the progress was last printed
-	for lastProgress := time.Now(); disk.State != admin.DiskRemoved; {
+	var lastNotice time.Time
+	lastProgress := time.Now()
+	for disk.State != admin.DiskRemoved {
 		if err := dfs.Sleep(ctx, drainPoll); err != nil {
 			return disk, err
 		}
-		now, err := c.DiskState(ctx, disk.Server, disk.Dir)
-		if err == nil && now.State == admin.DiskFailed { // a failed disk is removed only by a repeated request
-			now, err = c.RemoveDisk(ctx, disk.Server, disk.Dir, force)
+		latest, err := c.DiskState(ctx, disk.Server, disk.Dir)
+		if err == nil && latest.State == admin.DiskFailed { // a failed disk is removed only by a repeated request
+			latest, err = c.RemoveDisk(ctx, disk.Server, disk.Dir, force)
 		}
-		obstacle := now.Problem
+		obstacle := latest.Problem
 		switch {
-		case dfs.CodeOf(err) == dfs.Unavailable: // the server may be restarting
-			now, obstacle = disk, dfs.MessageOf(err)
+		case dfs.CodeOf(err) == dfs.Unavailable: // the server may be restarting: go on with the last known state
+			latest = disk
+			obstacle = dfs.MessageOf(err)
 		case err != nil:
 			return disk, err
-		case now.State == admin.DiskInService:
+		case latest.State == admin.DiskInService:
 			return disk, dfs.Errorf(dfs.Conflict, "the removal of %s was canceled: it is in service again", disk.Dir)
-		case now.State == admin.DiskFailed:
+		case latest.State == admin.DiskFailed:
 			obstacle = "the NameNodes do not know yet which chunks were lost with it"
 		}
-		if obstacle == "" || now.Chunks < disk.Chunks {
+		if obstacle == "" || latest.Chunks < disk.Chunks {
 			lastProgress = time.Now()
 		}
-		if disk = now; time.Since(lastProgress) > run.Timeout {
+		disk = latest
+		if time.Since(lastProgress) > run.Timeout {
 			return disk, dfs.Errorf(dfs.Conflict, "%s is not removed yet: %s; a drain goes on by itself, and this command can be repeated", disk.Dir, obstacle)
 		}
-		if disk.State == admin.DiskDraining && time.Since(told) >= drainNoticeInterval {
-			told = time.Now()
+		if disk.State == admin.DiskDraining && time.Since(lastNotice) >= drainNoticeInterval {
+			lastNotice = time.Now()
 			run.Notice(drainProgress(disk, obstacle))
 		}
 	}
@@ -233,9 +240,13 @@ func awaitListed(ctx context.Context, c *admin.Client, disk admin.Disk) {
 	isListed := func(n health.DataNode) bool {
 		return n.ID == disk.Server && slices.ContainsFunc(n.Disks, func(d health.Disk) bool { return d.Dir == disk.Dir })
 	}
+	wantListed := disk.State != admin.DiskRemoved
 	for {
 		status, err := c.Status(ctx)
-		if err != nil || slices.ContainsFunc(status.DataNodes, isListed) == (disk.State != admin.DiskRemoved) || dfs.Sleep(ctx, pollInterval) != nil {
+		if err != nil || slices.ContainsFunc(status.DataNodes, isListed) == wantListed {
+			return
+		}
+		if dfs.Sleep(ctx, pollInterval) != nil {
 			return
 		}
 	}

@@ -17,7 +17,7 @@ import (
 const (
 	drainPoll           = 500 * time.Millisecond
 	drainNoticeInterval = 2 * time.Second // between two lines on how many chunks are left
-	drainStalled        = 5 * time.Second // without progress, after which fsck is asked for the cause
+	drainStalled        = 5 * time.Second // after this long without progress, fsck is run to find the cause
 )
 
 func adminDrain(run *subcommand.Run) *cobra.Command {
@@ -78,7 +78,8 @@ func adminUndrain(run *subcommand.Run) *cobra.Command {
 	}
 }
 
-// changeService begins or cancels a drain, and tells whether the DataNode was in the other state.
+// changeService calls change, which begins or cancels the drain of a DataNode. The result changed, which is for
+// --json, tells whether that has taken the DataNode out of service or put it back.
 func changeService(ctx context.Context, run *subcommand.Run, c *admin.Client, id string, change func(context.Context, string) (admin.Node, error)) (node admin.Node, changed bool, err error) {
 	inService := dataNodeState(ctx, c, id, func(n health.DataNode) any { return n.Service == admin.InService })
 	changed, err = run.Changes(inService, func() (err error) {
@@ -98,9 +99,9 @@ func printNode(run *subcommand.Run, node admin.Node, changed bool, sentence stri
 // waitDrained prints the progress of a drain. It returns when the DataNode is empty, or when the DataNode is down
 // and its chunks are fully replicated elsewhere.
 func waitDrained(ctx context.Context, run *subcommand.Run, c *admin.Client, id string, changed bool) error {
-	w := &drainWatch{Run: run, client: c, id: id, left: -1}
+	w := &drainWatch{Run: run, client: c, id: id, chunksLeft: notPolled}
 	for {
-		node, done, err := w.look(ctx)
+		node, done, err := w.poll(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return dfs.Errorf(dfs.Timeout, "%s continues to drain; `dfs admin undrain %s` would put it back into service", id, id)
@@ -119,17 +120,20 @@ func waitDrained(ctx context.Context, run *subcommand.Run, c *admin.Client, id s
 // drainWatch follows the drain of one DataNode, and prints its progress or why it has stalled.
 type drainWatch struct {
 	*subcommand.Run
-	client *admin.Client
-	id     string
-	left   int64     // chunks on the DataNode; -1 before the first poll
-	since  time.Time // when left last changed
-	told   time.Time // of the last notice or fsck request
-	reason string    // the cause of a stall that was printed last
+	client       *admin.Client
+	id           string
+	chunksLeft   int64     // on the DataNode at the last poll, or notPolled
+	lastProgress time.Time // when chunksLeft last changed
+	lastReport   time.Time // when a notice was last printed, or fsck was last run
+	stallReason  string    // the cause of a stall that was printed last
 }
 
-// look polls the DataNode once. When there is nothing more to wait for, done is the sentence to print. If the
-// drain has stalled or the DataNode is down, look asks for the cause, at most once per drainNoticeInterval.
-func (w *drainWatch) look(ctx context.Context) (node admin.Node, done string, err error) {
+// notPolled is the value of drainWatch.chunksLeft before the first poll.
+const notPolled = -1
+
+// poll reads the DataNode's state once. At most once per drainNoticeInterval, it also prints the progress, or looks
+// for the cause of a stall. done is "" while the drain goes on, and then the sentence that announces its end.
+func (w *drainWatch) poll(ctx context.Context) (node admin.Node, done string, err error) {
 	nodes, err := w.client.Nodes(ctx)
 	if err != nil {
 		return node, "", err
@@ -146,26 +150,28 @@ func (w *drainWatch) look(ctx context.Context) (node admin.Node, done string, er
 		return node, "", dfs.Errorf(dfs.Conflict, "%s has been put back into service by someone else", w.id)
 	}
 	now := time.Now()
-	moved := node.Chunks != w.left
+	moved := node.Chunks != w.chunksLeft
 	if moved {
-		w.left, w.since = node.Chunks, now
+		w.chunksLeft = node.Chunks
+		w.lastProgress = now
 	}
-	// Progress, and a notice is due.
-	if moved && node.Chunks > 0 && now.Sub(w.told) >= drainNoticeInterval && node.State != admin.StateDown {
-		w.tell(now, fmt.Sprintf("%s left", chunks(node.Chunks)))
+	if now.Sub(w.lastReport) < drainNoticeInterval {
 		return node, "", nil
 	}
-	// Too soon to ask, or not stalled yet.
-	if now.Sub(w.told) < drainNoticeInterval || now.Sub(w.since) < drainStalled && node.State != admin.StateDown {
-		return node, "", nil
+	stalled := now.Sub(w.lastProgress) >= drainStalled
+	switch {
+	case stalled || node.State == admin.StateDown:
+		done, err = w.diagnose(ctx, now, &node)
+		return node, done, err
+	case moved && node.Chunks > 0:
+		w.notify(now, fmt.Sprintf("%s left", chunks(node.Chunks)))
 	}
-	done, err = w.ask(ctx, now, &node)
-	return node, done, err
+	return node, "", nil
 }
 
-// ask runs fsck to find out why no chunks move, and prints the cause if it is new. It sets done if the DataNode is
-// down and no longer needed.
-func (w *drainWatch) ask(ctx context.Context, now time.Time, node *admin.Node) (done string, err error) {
+// diagnose runs fsck to find out why no chunks move, and prints the cause if it is new. It sets done, as poll does,
+// if the DataNode is down and no longer needed.
+func (w *drainWatch) diagnose(ctx context.Context, now time.Time, node *admin.Node) (done string, err error) {
 	report, err := w.client.Fsck(ctx)
 	if err != nil {
 		return "", err
@@ -173,16 +179,16 @@ func (w *drainWatch) ask(ctx context.Context, now time.Time, node *admin.Node) (
 	if node.State == admin.StateDown && !needs(&report, w.id) {
 		return fmt.Sprintf("%s is down, and its chunks are fully re-replicated: it can stay off", w.id), nil
 	}
-	if reason := whyStalled(&report, node); reason != w.reason {
-		w.reason = reason
-		w.tell(now, reason)
+	if reason := whyStalled(&report, node); reason != w.stallReason {
+		w.stallReason = reason
+		w.notify(now, reason)
 	}
-	w.told = now // delays the next fsck, which scans all chunks
+	w.lastReport = now // delays the next fsck, which scans all chunks
 	return "", nil
 }
 
-func (w *drainWatch) tell(now time.Time, text string) {
-	w.told = now
+func (w *drainWatch) notify(now time.Time, text string) {
+	w.lastReport = now
 	w.Notice(fmt.Sprintf("%s: %s", w.id, text))
 }
 
@@ -194,10 +200,11 @@ func needs(report *admin.Report, id string) bool {
 	})
 }
 
-// whyStalled says why a node does not get emptier.
+// whyStalled says why the drain of a DataNode makes no progress, judging by a report of fsck.
 func whyStalled(report *admin.Report, node *admin.Node) string {
 	const abandoned = "; an abandoned upload ends after upload-expiry, by default an hour"
-	stuck, action := int64(0), "" // chunks that no DataNode can take; what is done about the others
+	var stuck int64   // chunks of this DataNode that no other DataNode can take
+	var action string // what the cluster is doing about the first of its chunks that is not stuck
 	for i := range report.Problems {
 		p := &report.Problems[i]
 		if !slices.Contains(p.Live, node.ID) && !slices.Contains(p.Lost, node.ID) {

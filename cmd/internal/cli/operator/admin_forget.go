@@ -40,14 +40,14 @@ If the DataNode is started again anyway, it registers as a new one, with its chu
 		if err != nil {
 			return err
 		}
-		var agreed *int64
-		sentence := fmt.Sprintf("%s is forgotten", id)
 		if lose < 0 {
 			return arguments.Errorf("--%s cannot be %d: give the number of chunks", loseFlag, lose)
 		}
+		var agreed *int64 // nil without --yes-i-lose, which makes Forget stricter than a count of 0 does
 		if command.Flags().Changed(loseFlag) {
 			agreed = &lose
 		}
+		sentence := fmt.Sprintf("%s is forgotten", id)
 		if lose > 0 {
 			sentence += fmt.Sprintf(", and with it %s that no other DataNode had", chunks(lose))
 		}

@@ -40,22 +40,24 @@ func bucketsDir(ctx context.Context, c *admin.Client, flag string) (string, erro
 }
 
 // keyImporter is one run of 'dfs admin key import'. A key is an identity in this cluster, with grants and a
-// policy. A credential is an S3 access key pair that signs requests as a key. The input is either a list of pairs
-// or an archive of MinIO's users. In the latter, each user becomes a key, and User.Own is the user's own access
-// key ID; for pairs, Own is "".
+// policy. A credential is an S3 access key pair that signs requests as a key. "Here" means in this cluster.
+//
+// The input is either a list of pairs or an archive of MinIO's users. Each user of an archive becomes a key. Its
+// credentials are the user's own pair, whose ID is User.Own, and the user's further access keys. For a list of pairs,
+// User.Own is "".
 type keyImporter struct {
-	run     *subcommand.Run
-	grants  []string // --grant: for the keys that are created
-	buckets string   // --buckets, or the cluster's s3-root
-	root    string   // MinIO's root user, if it is known
-	keep    []string // access key IDs that may work although an archive lacks them
-	replace []string // users of MinIO who may replace the secret that their name has here
-	dryRun  bool
-	failed  bool // something needs the admin's attention: exit code 1
+	run      *subcommand.Run
+	grants   []string // --grant: for the keys that are created
+	buckets  string   // --buckets, or the cluster's s3-root
+	rootUser string   // --root-user, or else the result of guessRootUser
+	keep     []string // --keep: access key IDs that may work here although the archive lacks them
+	replace  []string // --replace-secret: users of MinIO whose secret may replace a different one here
+	dryRun   bool
+	failed   bool // something needs the admin's attention: exit code 1
 
 	keys        map[string]admin.Key        // of the cluster, by ID
 	credentials map[string]admin.Credential // likewise
-	listed      map[string]bool             // the access key IDs that the input has
+	inInput     map[string]bool             // the access key IDs that the input has, imported or not
 	stored      map[string]bool             // the keys that this import has created or updated
 }
 
@@ -83,10 +85,15 @@ the archive lacks: MinIO may have removed it. A user whose name has another secr
 		Args:    cobra.MaximumNArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			// "any" is a dummy name: only the grants are checked.
-			if err := cmp.Or(checkKey(append([]string{"any"}, m.grants...)), checkSeparate(m.grants)); err != nil {
+			nameAndGrants := append([]string{"any"}, m.grants...)
+			if err := cmp.Or(checkKey(nameAndGrants), checkSeparate(m.grants)); err != nil {
 				return err
 			}
-			data, err := run.ReadInput(ctx, append(args, "-")[0], keyimport.MaxInput) // FILE, or else standard input
+			file := "-"
+			if len(args) == 1 {
+				file = args[0]
+			}
+			data, err := run.ReadInput(ctx, file, keyimport.MaxInput)
 			if err != nil {
 				return err
 			}
@@ -98,19 +105,20 @@ the archive lacks: MinIO may have removed it. A user whose name has another secr
 	}
 	command.Flags().StringArrayVar(&m.grants, "grant", nil, "a `GRANT` for each key that is created; may be repeated")
 	command.Flags().BoolVar(&m.dryRun, "dry-run", false, "show what would be imported, and change nothing")
-	command.Flags().StringVar(&m.root, "root-user", "", "`NAME` of MinIO's root user; by default the only credential here that owns all buckets")
+	command.Flags().StringVar(&m.rootUser, "root-user", "", "`NAME` of MinIO's root user; by default the only credential here that owns all buckets")
 	command.Flags().StringArrayVar(&m.keep, "keep", nil, "an access key `ID` here that does not come from this MinIO; may be repeated")
 	command.Flags().StringArrayVar(&m.replace, "replace-secret", nil, "a `USER` who has another secret here, and is the same person; may be repeated")
 	bucketsFlag(command, &m.buckets)
 	return command
 }
 
+// importAll imports the users or the pairs in data, and prints a line about each.
 func (m *keyImporter) importAll(ctx context.Context, c *admin.Client, data []byte) error {
 	if err := m.load(ctx, c); err != nil {
 		return err
 	}
-	m.root = cmp.Or(m.root, m.onlyOwner())
-	users, skipped, err := keyimport.Read(data, m.root)
+	m.rootUser = cmp.Or(m.rootUser, m.guessRootUser())
+	users, skipped, err := keyimport.Read(data, m.rootUser)
 	if err != nil {
 		return err
 	}
@@ -150,7 +158,7 @@ func (m *keyImporter) load(ctx context.Context, c *admin.Client) error {
 	}
 	m.keys = make(map[string]admin.Key)
 	m.credentials = make(map[string]admin.Credential)
-	m.listed = make(map[string]bool)
+	m.inInput = make(map[string]bool)
 	m.stored = make(map[string]bool)
 	for _, key := range keys {
 		// Ignore the grant all-users: an upgrade has added it, and by itself it gives access to no path.
@@ -163,24 +171,31 @@ func (m *keyImporter) load(ctx context.Context, c *admin.Client) error {
 	return nil
 }
 
-// works tells whether the cluster has an unexpired credential with this ID whose key is enabled. A disabled key
+// givesAccess tells whether the cluster has an unexpired credential with this ID whose key is enabled. A disabled key
 // counts too if this import has updated it, because the credential works as soon as the admin enables the key.
-func (m *keyImporter) works(id string) bool {
-	c, found := m.credentials[id]
-	expired := !c.Expires.IsZero() && c.Expires.Before(time.Now())
-	return found && !expired && (!m.keys[c.Key].Disabled || m.stored[c.Key])
+func (m *keyImporter) givesAccess(id string) bool {
+	credential, found := m.credentials[id]
+	expired := !credential.Expires.IsZero() && credential.Expires.Before(time.Now())
+	keyCounts := !m.keys[credential.Key].Disabled || m.stored[credential.Key]
+	return found && !expired && keyCounts
 }
 
 // ownsAllBuckets tells whether a credential works here with the rights of MinIO's root user.
 func (m *keyImporter) ownsAllBuckets(id string) bool {
-	return m.works(id) && slices.ContainsFunc(m.keys[m.credentials[id].Key].Grants, func(grant string) bool {
+	key := m.keys[m.credentials[id].Key]
+	return m.givesAccess(id) && slices.ContainsFunc(key.Grants, func(grant string) bool {
 		return grant == "admin" || grant == "own:/" || grant == "own:"+path.Clean(m.buckets)
 	})
 }
 
-// onlyOwner returns the ID of the credential that owns all buckets, or "" unless there is exactly one.
-func (m *keyImporter) onlyOwner() string {
-	owners := slices.DeleteFunc(slices.Collect(maps.Keys(m.credentials)), func(id string) bool { return !m.ownsAllBuckets(id) })
+// guessRootUser returns the ID of the credential that owns all buckets, or "" unless there is exactly one.
+func (m *keyImporter) guessRootUser() string {
+	var owners []string
+	for id := range m.credentials {
+		if m.ownsAllBuckets(id) {
+			owners = append(owners, id)
+		}
+	}
 	if len(owners) != 1 {
 		return ""
 	}
@@ -204,32 +219,36 @@ func (m *keyImporter) report(action, name, reason string, changed bool) error {
 }
 
 // skip reports a user or an access key that is not imported. If MinIO has disabled it and an earlier import has
-// brought it here, skip also disables the user's key or removes the credential. Any other skipped credential that
-// still works here fails the import.
+// brought it here, skip also disables the user's key or removes the credential. If any other skipped credential
+// still gives access here, the command exits 1.
 func (m *keyImporter) skip(ctx context.Context, c *admin.Client, s keyimport.Skipped) (err error) {
-	m.listed[s.Name] = true
-	action, key := "skip", m.credentials[s.Name].Key
-	imported := false                    // the credential here is the one that MinIO has disabled
-	if s.Disabled != 0 && s.Key == key { // disabled at MinIO, and it stands for the same key here
-		if imported, err = hasSecret(ctx, c, s.Name, s.Secret); err != nil {
+	m.inInput[s.Name] = true
+	key := m.credentials[s.Name].Key // "" if there is no such credential here
+	// A credential here is the one that MinIO has disabled only if both its key and its secret match.
+	disabledAtMinIO := s.Disabled != 0
+	importedEarlier := false
+	if disabledAtMinIO && s.Key == key {
+		if importedEarlier, err = hasSecret(ctx, c, s.Name, s.Secret); err != nil {
 			return err
 		}
-		if !imported {
+		if !importedEarlier {
 			s.Reason += ", but has another secret at MinIO"
 		}
 	}
+	action := "skip"
 	switch {
-	case s.Disabled == keyimport.DisabledAccessKey && imported: // a later import can bring it back
+	case s.Disabled == keyimport.DisabledAccessKey && importedEarlier: // a later import can bring it back
 		action = "remove"
 		if !m.dryRun {
 			_, err = c.RemoveCredential(ctx, s.Name)
 		}
-	case !m.works(s.Name): // it gives no access here, so it is only reported
-	case s.Disabled == keyimport.DisabledUser && imported:
+	case !m.givesAccess(s.Name): // harmless, so it is only reported
+	case s.Disabled == keyimport.DisabledUser && importedEarlier:
 		action = "disable"
-		m.keys[key] = admin.Key{ID: key, Disabled: true}
+		m.keys[key] = admin.Key{ID: key, Disabled: true} // so that givesAccess is false for its other credentials
 		if !m.dryRun {
-			_, err = c.DisableKey(ctx, key, false)
+			const waitForDataNodes = false
+			_, err = c.DisableKey(ctx, key, waitForDataNodes)
 		}
 	default: // it still works here, and the admin has to decide
 		s.Fault = true
@@ -238,21 +257,23 @@ func (m *keyImporter) skip(ctx context.Context, c *admin.Client, s keyimport.Ski
 	if err != nil {
 		return err
 	}
-	m.failed = m.failed || s.Fault
+	if s.Fault {
+		m.failed = true
+	}
 	return m.report(action, s.Name, s.Reason, action != "skip")
 }
 
-// reportUnlisted reports each credential that works here but is not in the archive, and fails the import unless
-// that is the root user's or is named by --keep. It removes no credential, because one that MinIO has removed
-// cannot be told from one that came from elsewhere.
+// reportUnlisted reports each credential that gives access here, is not in the archive, and is not named by --keep.
+// Each of them, except the root user's, makes the command exit 1. None is removed, because a credential that MinIO
+// has removed looks the same as one that came from elsewhere.
 func (m *keyImporter) reportUnlisted() error {
 	for _, id := range slices.Sorted(maps.Keys(m.credentials)) {
-		if m.listed[id] || !m.works(id) || slices.Contains(m.keep, id) {
+		if m.inInput[id] || !m.givesAccess(id) || slices.Contains(m.keep, id) {
 			continue
 		}
 		key := m.credentials[id].Key
 		reason := fmt.Sprintf("it is taken for MinIO's root user, whom no archive has, and is a credential of key %s", key)
-		if id != m.root {
+		if id != m.rootUser {
 			m.failed = true
 			reason = fmt.Sprintf("it is not in the archive, and still works here, with the rights of key %s; if MinIO has removed it, run 'dfs admin credential rm', or else give --keep %s", key, dfs.ShellQuote(id))
 		}
@@ -275,10 +296,11 @@ func (m *keyImporter) keyObstacle(user keyimport.User) string {
 			}
 		}
 		return ""
-	// An import makes this key with a policy and no grants.
-	case user.Root && exists && (len(key.Grants) > 0 || !key.Policy):
-		return fmt.Sprintf("the key %s has grants, or was not made by an import; remove that key", user.Key)
 	case user.Root:
+		madeByImport := key.Policy && len(key.Grants) == 0 // as an import leaves the key of the root user
+		if exists && !madeByImport {
+			return fmt.Sprintf("the key %s has grants, or was not made by an import; remove that key", user.Key)
+		}
 		return ""
 	case exists && m.credentials[user.Own].Key != user.Key: // the key of that name is somebody else's
 		return fmt.Sprintf("there is a key %s that was not imported for it; remove that key, or import the user's pair for it first", user.Key)
@@ -286,13 +308,16 @@ func (m *keyImporter) keyObstacle(user keyimport.User) string {
 	return m.credentialObstacle(user, user.Own)
 }
 
-// credentialObstacle says why a credential cannot replace the one with its ID, or "".
+// credentialObstacle says why the user's credential with this ID must not replace the one that has the ID here. It
+// returns "" if it may, or if the ID is new.
 func (m *keyImporter) credentialObstacle(user keyimport.User, id string) string {
 	old, exists := m.credentials[id]
+	isPair := user.Own == "" // so the input has neither a policy nor an expiry for it
+	oldIsRestricted := old.SessionPolicy || !old.Expires.IsZero()
 	switch {
 	case exists && old.Key != user.Key:
 		return fmt.Sprintf("the access key ID %s stands for key %s", id, old.Key)
-	case user.Own == "" && (old.SessionPolicy || !old.Expires.IsZero()):
+	case isPair && oldIsRestricted:
 		return fmt.Sprintf("a pair would take away the policy or the expiry of %s; import the archive again, or remove that credential first", id)
 	}
 	return ""
@@ -307,19 +332,19 @@ func (m *keyImporter) importUser(ctx context.Context, c *admin.Client, user keyi
 			return err
 		}
 	}
-	if obstacle != "" && user.Own == "" {
+	if obstacle != "" && user.Own == "" { // pairs are reported in one line, under the name of their key
 		m.failed = true
 		return m.report("skip", user.Key, obstacle, false)
 	}
 	var importable []admin.SecretCredential
 	for _, credential := range user.Credentials {
-		m.listed[credential.ID] = true
+		m.inInput[credential.ID] = true
 		reason := cmp.Or(obstacle, m.credentialObstacle(user, credential.ID))
 		if reason == "" {
 			importable = append(importable, credential)
 			continue
 		}
-		if credential.ID != user.Own {
+		if credential.ID != user.Own { // a further access key, which may have a policy and an expiry of its own
 			reason += "; " + keyimport.Limits(credential)
 		}
 		if err := m.skip(ctx, c, keyimport.Skipped{Name: credential.ID, Reason: reason, Fault: true}); err != nil {
@@ -333,16 +358,21 @@ func (m *keyImporter) importUser(ctx context.Context, c *admin.Client, user keyi
 	return m.store(ctx, c, user)
 }
 
-// secretObstacle refuses a user of MinIO whose name has another secret here, unless --replace-secret names it; ""
-// means no obstacle. The user may just have changed the password. But it may also be another person, who would
-// lock out the present holder and gain the holder's rights.
+// secretObstacle returns a reason to skip a user of MinIO whose name has another secret here, or else "". Such a
+// user may just have changed the password. But it may also be another person, who would lock out the present holder
+// and gain the holder's rights, so the admin must allow it with --replace-secret.
 func (m *keyImporter) secretObstacle(ctx context.Context, c *admin.Client, user keyimport.User) (string, error) {
 	old, exists := m.credentials[user.Own]
-	if !exists || old.Lost || user.Root || slices.Contains(m.replace, user.Own) {
+	canCompare := exists && !old.Lost && !user.Root // no archive has the root user's own secret
+	if !canCompare || slices.Contains(m.replace, user.Own) {
 		return "", nil
 	}
-	if same, err := hasSecret(ctx, c, user.Own, user.Credentials[0].Secret); same || err != nil {
+	same, err := hasSecret(ctx, c, user.Own, user.Credentials[0].Secret) // the user's own pair comes first
+	if err != nil {
 		return "", err
+	}
+	if same {
+		return "", nil
 	}
 	return fmt.Sprintf("the user %s has another secret at MinIO, and may be somebody else; if it is the same person, give --replace-secret %s", user.Own, dfs.ShellQuote(user.Own)), nil
 }
@@ -355,31 +385,42 @@ func (m *keyImporter) store(ctx context.Context, c *admin.Client, user keyimport
 		grants = nil
 	}
 	changed := false
-	for some := range slices.Chunk(user.Credentials, credentialsAtOnce) {
-		if m.dryRun {
-			break
+	if !m.dryRun {
+		for batch := range slices.Chunk(user.Credentials, credentialsAtOnce) {
+			change, err := c.ImportKey(ctx, admin.KeyImport{
+				ID: user.Key, Create: true, Grants: grants, Buckets: m.buckets, Policy: user.Policy, Credentials: batch,
+			})
+			if err != nil {
+				return err
+			}
+			if !change.Unchanged {
+				changed = true
+			}
 		}
-		change, err := c.ImportKey(ctx, admin.KeyImport{ID: user.Key, Create: true, Grants: grants, Buckets: m.buckets, Policy: user.Policy, Credentials: some})
-		if err != nil {
-			return err
-		}
-		changed = changed || !change.Unchanged
 	}
-	action, ids, hasPolicy := "create", []string{}, user.Policy != nil && *user.Policy != ""
+	return m.reportStored(user, grants, changed)
+}
+
+// reportStored prints the line about a key that store has created or updated. grants are those for a new key.
+func (m *keyImporter) reportStored(user keyimport.User, grants []string, changed bool) error {
+	ids := []string{}
 	for _, credential := range user.Credentials {
 		ids = append(ids, credential.ID)
 	}
 	key, exists := m.keys[user.Key]
+	action := "create"
 	if exists {
 		action = "update"
 	}
+	hasPolicy := user.Policy != nil && *user.Policy != ""
+	exceedsMinIO := user.Own != "" && len(key.Grants) > 0 // the key has grants besides the policy from MinIO
 	note := ""
 	switch {
 	case key.Disabled:
 		note = "; it stays disabled until you run 'dfs admin key enable'"
 	case user.Root:
 		note = "; they are the access keys of " + display.Line(user.Own) + ", who is taken for MinIO's root user"
-	case exists && (len(grants) > 0 || user.Own != "" && len(key.Grants) > 0):
+	case exists && (len(grants) > 0 || exceedsMinIO):
 		note = "; its grants stay as they are"
 	case !exists && !hasPolicy && len(grants) == 0:
 		note = "; it may do nothing until it gets a grant or a policy"

@@ -38,13 +38,15 @@ vote is vacant, the command returns when that is taken.`,
 			if err != nil {
 				return err
 			}
+			nameOnly := len(args) == 1
 			status, err := c.Status(ctx)
-			if len(args) == 1 && err != nil {
+			if nameOnly && err != nil { // with addresses, go on: a leader that gives no status may still add a NameNode
 				return err
 			}
-			// A leader that gives no status may still add a separate NameNode.
-			// KeptOut: it was put out of the Raft group.
-			if server := serverNamed(&status, member.ID); len(args) == 1 || server != nil && server.Report.KeptOut {
+			// A server that was put out of the Raft group rejoins by its name, even if addresses are given.
+			server := serverNamed(&status, member.ID)
+			keptOut := server != nil && server.Report.KeptOut
+			if nameOnly || keptOut {
 				return joinServer(ctx, run, c, member.ID)
 			}
 			return joinNameNode(ctx, run, c, member)
@@ -65,20 +67,23 @@ func parseJoin(args []string) (admin.Address, error) {
 	return admin.Address{ID: id, RaftAddr: raftAddr, URL: url}, err
 }
 
+// joinNameNode adds a NameNode to the Raft group, and waits until it is a voter that the leader can reach.
 func joinNameNode(ctx context.Context, run *subcommand.Run, c *admin.Client, member admin.Address) error {
-	lacking := "" // what the new member lacked when it was last seen
-	votes := func(group admin.Group) bool {
-		lacking = lacks(group, member.ID)
-		return lacking == ""
-	}
+	lacking := "" // why the new member does not work yet, for the error after a timeout
 	join := func() error {
 		err := c.Join(ctx, member)
 		if err == nil {
-			lacking = "there has been no leader since"
+			lacking = "there has been no leader since" // stays only if isWorking is never called
 		}
 		return err
 	}
-	err := changeMember(ctx, run, c, member.ID, join, votes, fmt.Sprintf("%s is a voting member; leader: ", member.ID), fmt.Sprintf("%s was added, but is not a working member yet", member.ID))
+	isWorking := func(group admin.Group) bool {
+		lacking = lacks(group, member.ID)
+		return lacking == ""
+	}
+	done := fmt.Sprintf("%s is a voting member; leader: ", member.ID)
+	timeoutMessage := fmt.Sprintf("%s was added, but is not a working member yet", member.ID)
+	err := changeMember(ctx, run, c, member.ID, join, isWorking, done, timeoutMessage)
 	if lacking != "" && err != nil {
 		return dfs.Errorf(dfs.CodeOf(err), "%w: %s; see `dfs admin members`", err, lacking)
 	}
@@ -91,7 +96,8 @@ func lacks(group admin.Group, id string) string {
 	switch {
 	case i < 0:
 		return "it is no longer in the Raft group"
-	// A member with a known version has been reached. Its problem is then its clock, which does not count here.
+	// The leader learns a member's version by reaching it. So with a version, Problem can only be about the member's
+	// clock, which does not keep it from voting.
 	case group.Members[i].Problem != "" && group.Members[i].Version == "":
 		return group.Members[i].Problem
 	case group.Members[i].Role == admin.RoleNonvoter:
@@ -105,43 +111,50 @@ func lacks(group admin.Group, id string) string {
 func serverNamed(status *health.Status, name string) *health.ServerStatus {
 	servers := status.ServerList()
 	at := slices.IndexFunc(servers, func(s health.ServerStatus) bool { return s.Name == name && s.DataNode != nil })
-	if at < 0 || !status.Servers && servers[at].DataNode.Server == nil {
+	if at < 0 {
+		return nil
+	}
+	isServer := status.Servers || servers[at].DataNode.Server != nil // the cluster consists of servers, or it says so
+	if !isServer {
 		return nil
 	}
 	return &servers[at]
 }
 
 // joinServer lets a server vote again, and waits until it votes or is a spare, which waits for a vacant vote. It
-// repeats the join request, because a leader keeps that only in memory.
+// repeats the join request, because a leader keeps the request only in memory.
 func joinServer(ctx context.Context, run *subcommand.Run, c *admin.Client, name string) error {
-	waiting, cancel := context.WithTimeout(ctx, run.Timeout)
+	waitCtx, cancel := context.WithTimeout(ctx, run.Timeout)
 	defer cancel()
-	changed, result := false, ""
+	changed := false
+	result := "" // what the server has become, as the rest of a sentence
 	for result == "" {
-		status, err := c.Status(waiting)
+		status, err := c.Status(waitCtx)
+		transient := waitCtx.Err() != nil || dfs.Unanswered(err) // the end of waitCtx is reported below
+		if err != nil && !transient {
+			return err
+		}
 		server := serverNamed(&status, name)
 		switch {
-		case err != nil && waiting.Err() == nil && !dfs.Unanswered(err):
-			return err
 		case err != nil || status.Leader == "": // poll again
 		case server == nil:
 			return dfs.Errorf(dfs.NotFound, "there is no server %s; a separate NameNode needs its RAFT_ADDR and HTTP_URL", name)
 		case server.Votes():
 			result = "is a voting member"
-		case server.DataNode.Server == nil: // this leader has not heard of it yet
+		case server.DataNode.Server == nil: // this leader has no report from the server yet: poll again
 		case server.Report.KeptOut: // put out by a removal, a recovery or a restore: let it in again
 			changed = true
-			// The error Invalid means that the server has just become a spare.
-			if err := c.Join(waiting, admin.Address{ID: name}); err != nil && dfs.CodeOf(err) != dfs.Invalid && !dfs.Unanswered(err) {
+			err := c.Join(waitCtx, admin.Address{ID: name})
+			justBecameSpare := dfs.CodeOf(err) == dfs.Invalid
+			if err != nil && !justBecameSpare && !dfs.Unanswered(err) {
 				return err
 			}
 		case server.Report.Voters == 0 && server.NameNode == nil:
 			return takesNoVote(server)
-		// There are enough voters, and it is not invited.
-		case server.NameNode == nil && status.Votes != nil && len(status.NameNodes) >= status.Votes.Wanted && status.Votes.Invited != name:
+		case server.NameNode == nil && !hasVacantVote(&status, name):
 			result = "is a spare, and takes a vote when one is vacant"
 		}
-		if result == "" && dfs.Sleep(waiting, pollInterval) != nil {
+		if result == "" && dfs.Sleep(waitCtx, pollInterval) != nil {
 			return dfs.Errorf(dfs.Timeout, "%s does not vote yet; 'dfs status' says why, and this command can be repeated", name)
 		}
 	}
@@ -152,7 +165,14 @@ func joinServer(ctx context.Context, run *subcommand.Run, c *admin.Client, name 
 	return run.Show(subcommand.WithChanged(group, changed), "%s %s; leader: %s", name, result, group.Leader.ID)
 }
 
-// takesNoVote explains a server that asks for no vote.
+// hasVacantVote tells whether a spare may be about to get a vote: the Raft group is too small, the leader has invited
+// this spare, or the status does not say.
+func hasVacantVote(status *health.Status, spare string) bool {
+	votes := status.Votes
+	return votes == nil || len(status.NameNodes) < votes.Wanted || votes.Invited == spare
+}
+
+// takesNoVote returns the error for a server that runs with --voters 0.
 func takesNoVote(server *health.ServerStatus) error {
 	const undo = "restart it with --voters 3, since it remembers the flag; under systemd, run `dfs server next-start --voters 3 && systemctl restart dfs` there"
 	return dfs.Errorf(dfs.Conflict, "%s takes no vote, because it was started with --voters 0; %s", server.Name, undo)

@@ -56,9 +56,10 @@ automatically.
 
 // listKept prints all retained chunks, a page at a time. It fails if the pages do not advance or do not end.
 func listKept(ctx context.Context, run *subcommand.Run, c *admin.Client) error {
-	whole := admin.Kept{Chunks: []admin.KeptChunk{}} // the totals, and with --json all chunks
-	last, count := "", 0                             // the last chunk ID; they must ascend
-	for cursor := ""; ; cursor = whole.Cursor {
+	all := admin.Kept{Chunks: []admin.KeptChunk{}} // the totals, and with --json all chunks
+	last := ""                                     // the last chunk ID; the IDs must ascend
+	count := 0
+	for cursor := ""; ; cursor = all.Cursor {
 		page, err := c.Kept(ctx, cursor)
 		if err != nil {
 			return err
@@ -69,12 +70,14 @@ func listKept(ctx context.Context, run *subcommand.Run, c *admin.Client) error {
 			}
 			last = k.Chunk
 		}
-		if count += len(page.Chunks); page.Cursor != "" && len(page.Chunks) == 0 || count > maxKeptListed {
+		count += len(page.Chunks)
+		emptyButNotLast := len(page.Chunks) == 0 && page.Cursor != ""
+		if emptyButNotLast || count > maxKeptListed {
 			return dfs.Errorf(dfs.Internal, "the list of retained chunks does not end: %d received", count)
 		}
-		whole.Total, whole.Droppable, whole.Cursor = page.Total, page.Droppable, page.Cursor
+		all.Total, all.Droppable, all.Cursor = page.Total, page.Droppable, page.Cursor
 		if run.JSON {
-			whole.Chunks = append(whole.Chunks, page.Chunks...)
+			all.Chunks = append(all.Chunks, page.Chunks...)
 		} else if err := printKept(run, page.Chunks, cursor == ""); err != nil {
 			return err
 		}
@@ -83,15 +86,15 @@ func listKept(ctx context.Context, run *subcommand.Run, c *admin.Client) error {
 		}
 	}
 	if run.JSON {
-		return run.PrintJSON(whole)
+		return run.PrintJSON(all)
 	}
-	_, err := fmt.Fprintf(run.Stdout, "\n%d chunks are retained, %d of them can be deleted\n", whole.Total, whole.Droppable)
+	_, err := fmt.Fprintf(run.Stdout, "\n%d chunks are retained, %d of them can be deleted\n", all.Total, all.Droppable)
 	return err
 }
 
-func printKept(run *subcommand.Run, chunks []admin.KeptChunk, first bool) error {
+func printKept(run *subcommand.Run, chunks []admin.KeptChunk, firstPage bool) error {
 	t := display.NewTable(run.Stdout)
-	if first {
+	if firstPage {
 		t.Row("CHUNK", "DATANODES")
 	}
 	for _, k := range chunks {

@@ -34,7 +34,13 @@ const grantsHelp = `Grants add up, and apply to everything below their path:
   admin        everything`
 
 func adminKey(run *subcommand.Run) *cobra.Command {
-	return subcommand.Family("key", "Create, list, renew and remove the keys of users", keyNew(run), &cobra.Command{
+	return subcommand.Family("key", "Create, list, renew and remove the keys of users",
+		keyNew(run), keyList(run), keyShow(run), keySet(run), keyRenew(run), keyRemove(run),
+		keyDisable(run), keyEnable(run), keyImport(run), keyPolicy(run))
+}
+
+func keyList(run *subcommand.Run) *cobra.Command {
+	return &cobra.Command{
 		Use:     "ls",
 		Short:   "List the keys",
 		Long:    "List the keys. Those of people who sign in also show a name, an address and the last login.",
@@ -50,7 +56,7 @@ func adminKey(run *subcommand.Run) *cobra.Command {
 			}
 			return printKeys(run, keys...)
 		}),
-	}, keyShow(run), keySet(run), keyRenew(run), keyRemove(run), keyDisable(run), keyEnable(run), keyImport(run), keyPolicy(run))
+	}
 }
 
 func keyShow(run *subcommand.Run) *cobra.Command {
@@ -110,7 +116,8 @@ func printForS3(ctx context.Context, run *subcommand.Run, c *admin.Client, name 
 	return run.PrintLines([]string{"AWS_ACCESS_KEY_ID=" + name, "AWS_SECRET_ACCESS_KEY=" + secret})
 }
 
-// s3Secret returns the secret access key of a key, given its text.
+// s3Secret returns the secret access key for S3 of the key whose text is given. That is the text itself, or if short
+// is set, a secret of 40 characters that is derived from it.
 func s3Secret(text string, short bool) (string, error) {
 	if !short {
 		return text, nil
@@ -125,7 +132,7 @@ func s3Secret(text string, short bool) (string, error) {
 // printKeys prints a table of keys, with only the optional columns that some key needs, and notes below it.
 func printKeys(run *subcommand.Run, keys ...admin.Key) error {
 	var notes []string
-	withPolicy, withAllUsers := 0, 0
+	policyCount, allUsersCount := 0, 0
 	t := display.NewTable(run.Stdout)
 	heads := []any{"KEY", "GRANTS", "ROOT", "MADE BY"}
 	withIDs := slices.ContainsFunc(keys, func(k admin.Key) bool { return k.Unix != nil })
@@ -154,23 +161,23 @@ func printKeys(run *subcommand.Run, keys ...admin.Key) error {
 		}
 		t.Row(cells...)
 		if k.Policy {
-			withPolicy++
+			policyCount++
 		}
 		if slices.Contains(k.Grants, dfs.AllUsers.String()) {
-			withAllUsers++
+			allUsersCount++
 		}
 		if k.Disabled {
 			notes = append(notes, fmt.Sprintf("%s is disabled: dfs admin key enable %[1]s", k.ID))
 		}
-		if k.Lost && k.User == nil { // a user only signs in again
+		if k.Lost && k.User == nil { // the key of a user who signs in needs no renewal, only a new login
 			notes = append(notes, fmt.Sprintf("%s does not work since the secret was lost: dfs admin key renew %[1]s", k.ID))
 		}
 	}
-	if withAllUsers > 0 {
-		notes = append(notes, fmt.Sprintf("keys that read everybody's private files, by all-users: %d; 'dfs admin revoke NAME all-users' ends that", withAllUsers))
+	if allUsersCount > 0 {
+		notes = append(notes, fmt.Sprintf("keys that read everybody's private files, by all-users: %d; 'dfs admin revoke NAME all-users' ends that", allUsersCount))
 	}
-	if withPolicy > 0 {
-		notes = append(notes, fmt.Sprintf("keys that also have a policy: %d; 'dfs admin key policy NAME' shows one", withPolicy))
+	if policyCount > 0 {
+		notes = append(notes, fmt.Sprintf("keys that also have a policy: %d; 'dfs admin key policy NAME' shows one", policyCount))
 	}
 	return cmp.Or(t.Flush(), run.PrintLines(notes))
 }
@@ -214,7 +221,9 @@ func checkKey(args []string) error {
 
 // checkSeparate refuses a list of grants in one argument, which would be read as one odd path.
 func checkSeparate(grants []string) error {
-	if i := slices.IndexFunc(grants, regexp.MustCompile(`[,; ](read|add|write|own|backup|backup-all|buckets):/|,(admin|metrics|all-users|backup-keys)$`).MatchString); i >= 0 {
+	// A separator and the start of a grant with a path, or a comma and a final grant without a path.
+	secondGrant := regexp.MustCompile(`[,; ](read|add|write|own|backup|backup-all|buckets):/|,(admin|metrics|all-users|backup-keys)$`)
+	if i := slices.IndexFunc(grants, secondGrant.MatchString); i >= 0 {
 		return arguments.Errorf("%q looks like several grants: give each one separately", grants[i])
 	}
 	return nil
@@ -234,12 +243,13 @@ func printChange(run *subcommand.Run, change admin.Change, err error, format str
 	}
 	if run.JSON {
 		changed := !change.Unchanged
-		change.Unchanged = false // the field "changed" says it
+		change.Unchanged = false // omits this field from the JSON, which has "changed" instead
 		return run.PrintJSON(subcommand.WithChanged(change, changed))
 	}
 	return run.Say(format, args...)
 }
 
+// nowFlag adds --now to a command that takes access away, and returns the command.
 func nowFlag(command *cobra.Command, now *bool) *cobra.Command {
 	command.Flags().BoolVar(now, "now", false, "wait the few seconds until the DataNodes refuse its chunk access tokens, and name those that are unreachable")
 	return command
@@ -256,11 +266,14 @@ func keyNew(run *subcommand.Run) *cobra.Command {
 		Example: "  dfs admin key new alice --grant write:/home/alice --grant read:/pub > alice.key\n  dfs admin key new carol --uid 2003 --groups 2003,3001 --grant write:/home/carol > carol.key",
 		Args:    cobra.ExactArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-			user, badUser := unix.user()
-			if err := cmp.Or(badUser, checkKey(append(args, key.Grants...)), checkSeparate(key.Grants), run.MakeOutputPrivate()); err != nil {
+			user, userErr := unix.user()
+			nameAndGrants := append(args, key.Grants...)
+			err := cmp.Or(userErr, checkKey(nameAndGrants), checkSeparate(key.Grants), run.MakeOutputPrivate())
+			if err != nil {
 				return err
 			}
-			key.ID, key.Unix = args[0], user
+			key.ID = args[0]
+			key.Unix = user
 			change, err := c.AddKey(ctx, key)
 			if *ifNotExists && dfs.CodeOf(err) == dfs.Exists {
 				change, err = existingKey(ctx, c, key, err)
@@ -320,10 +333,11 @@ func renewAll(ctx context.Context, run *subcommand.Run, c *admin.Client, now boo
 	}
 	keys = slices.DeleteFunc(keys, func(k admin.Key) bool { return k.ID == admin.Anonymous })
 	if i := slices.IndexFunc(keys, func(k admin.Key) bool { return who.Key != nil && k.ID == who.Key.ID }); i >= 0 {
-		keys = slices.Concat(keys[:i], keys[i+1:], keys[i:i+1])
+		keys = slices.Concat(keys[:i], keys[i+1:], keys[i:i+1]) // moves the caller's key to the end
 	}
 	for i, key := range keys {
 		change, err := c.RenewKey(ctx, key.ID, now && i == len(keys)-1) // wait for the DataNodes only once, at the end
+		// The key of a user who signs in has no text to print.
 		if err == nil && key.User != nil {
 			run.Notice("the credentials of user " + key.ID + " are ended")
 			continue

@@ -24,17 +24,17 @@ import (
 // userAccess is all that the holder of a key needs on another machine.
 type userAccess struct {
 	NameNodes []string `json:"namenodes"`
-	Name      string   `json:"access_key_id"`     // of the key
-	Key       string   `json:"-"`                 // its text
-	Secret    string   `json:"secret_access_key"` // the key, unless the short secret is asked for
+	Name      string   `json:"access_key_id"`     // the name of the key
+	Key       string   `json:"-"`                 // the text of the key
+	Secret    string   `json:"secret_access_key"` // the same text, or with --short the short secret
 	Endpoint  string   `json:"endpoint,omitempty"`
 	Region    string   `json:"region"`
 	CA        string   `json:"ca,omitempty"` // PEM; "" unless S3 has a certificate of the cluster
 }
 
+// printEnv prints the script, or its values as JSON, for the key name. endpoint and short are the flags.
 func printEnv(ctx context.Context, run *subcommand.Run, c *admin.Client, name, endpoint string, short bool) error {
-	parsed, err := url.Parse(endpoint)
-	if endpoint != "" && (err != nil || parsed.Host == "" || parsed.Scheme != "http" && parsed.Scheme != "https") {
+	if endpoint != "" && !isHTTPURL(endpoint) {
 		return arguments.Errorf("--endpoint is %.200q and must be a URL, like https://s3.example.com", endpoint)
 	}
 	access, err := findAccess(ctx, c, name)
@@ -58,6 +58,15 @@ func printEnv(ctx context.Context, run *subcommand.Run, c *admin.Client, name, e
 	return err
 }
 
+func isHTTPURL(text string) bool {
+	parsed, err := url.Parse(text)
+	if err != nil || parsed.Host == "" {
+		return false
+	}
+	return parsed.Scheme == "http" || parsed.Scheme == "https"
+}
+
+// findAccess asks the cluster for all fields of a userAccess except Secret.
 func findAccess(ctx context.Context, c *admin.Client, name string) (userAccess, error) {
 	key, err := c.RevealKey(ctx, name)
 	if err != nil {
@@ -72,8 +81,9 @@ func findAccess(ctx context.Context, c *admin.Client, name string) (userAccess, 
 		access.NameNodes = append(access.NameNodes, n.URL)
 	}
 	server, gateway := s3bucket.WorkingGateway(&status)
-	access.Endpoint, access.Region = gateway.URL, cmp.Or(gateway.Region, access.Region)
-	// No gateway, or the operator's own certificate: no CA is needed.
+	access.Endpoint = gateway.URL
+	access.Region = cmp.Or(gateway.Region, access.Region)
+	// The cluster's CA is not needed if there is no gateway, or if the server has a certificate from the operator.
 	if server == nil || slices.ContainsFunc(server.Certificates, func(c health.Certificate) bool { return !c.Managed }) {
 		return access, nil
 	}
@@ -86,12 +96,17 @@ func findAccess(ctx context.Context, c *admin.Client, name string) (userAccess, 
 // have reported. A new leader learns of the gateways only from the next heartbeats.
 func statusWithGateways(ctx context.Context, c *admin.Client) (health.Status, error) {
 	const pause, timeout = 250 * time.Millisecond, 30 * time.Second
-	// Up, but this leader has no heartbeat of it yet.
+	// A DataNode that is up has no version until this leader has had a heartbeat from it.
 	unheard := func(n health.DataNode) bool { return n.State == admin.StateUp && n.Version == "" }
 	for deadline := time.Now().Add(timeout); time.Now().Before(deadline); {
 		status, err := c.Status(ctx)
-		if server, _ := s3bucket.WorkingGateway(&status); err != nil || server != nil || !status.Servers || !slices.ContainsFunc(status.DataNodes, unheard) {
+		if err != nil {
 			return status, err
+		}
+		server, _ := s3bucket.WorkingGateway(&status)
+		reportsPending := status.Servers && slices.ContainsFunc(status.DataNodes, unheard)
+		if server != nil || !reportsPending {
+			return status, nil
 		}
 		if err := dfs.Sleep(ctx, pause); err != nil {
 			return status, err

@@ -42,7 +42,10 @@ func (f *unixFlags) user() (*admin.UnixUser, error) {
 		}
 		ids = append(ids, uint32(id))
 	}
-	user := dfs.UnixUser{UID: ids[0], Groups: ids[min(1, len(ids)-1):]} // without groups, the user ID is the only group
+	user := dfs.UnixUser{UID: ids[0], Groups: ids[1:]}
+	if len(f.groups) == 0 {
+		user.Groups = []uint32{user.UID}
+	}
 	if err := user.Check(); err != nil {
 		return nil, arguments.Errorf("%s", err)
 	}

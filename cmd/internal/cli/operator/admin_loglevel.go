@@ -26,7 +26,7 @@ type levelRow struct {
 }
 
 func adminLogLevel(run *subcommand.Run) *cobra.Command {
-	var while time.Duration
+	var period time.Duration
 	command := &cobra.Command{
 		Use:   "log-level [LEVEL] [ID...]",
 		Short: "Show or change how much daemons log",
@@ -39,19 +39,24 @@ The exit code is 1 when a daemon does not respond; the others are still changed.
   dfs admin log-level debug --for 10m
   dfs admin log-level info nn1 dn2`,
 	}
-	command.Flags().DurationVar(&while, "for", 0, "revert after this `DURATION`, even if the daemon is unreachable by then")
+	command.Flags().DurationVar(&period, "for", 0, "revert after this `DURATION`, even if the daemon is unreachable by then")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-		ask := c.LogLevel                                          // replaced below if a level is to be set
 		sets := len(args) > 0 && dfs.CheckLogLevel(args[0]) == nil // else all arguments are IDs
-		if command.Flags().Changed("for") && (!sets || while <= 0 || while > dfs.MaxLogLevelTime) {
+		validPeriod := period > 0 && period <= dfs.MaxLogLevelTime
+		if command.Flags().Changed("for") && (!sets || !validPeriod) {
 			return arguments.Errorf("--for needs a LEVEL, and a time above zero and up to %s", dfs.MaxLogLevelTime)
 		}
-		var changed atomic.Bool
+		// request is sent to each daemon, and returns its level. If a LEVEL is given, it sets that first.
+		request := c.LogLevel
+		ids := args
+		var changed atomic.Bool // on any daemon
 		if sets {
 			level := args[0]
-			ask = func(ctx context.Context, d admin.Server) (result admin.LogLevel, err error) {
-				differs, err := run.Changes(func() (any, error) { return c.LogLevel(ctx, d) }, func() (err error) {
-					result, err = c.SetLogLevel(ctx, d, level, while)
+			ids = args[1:]
+			request = func(ctx context.Context, d admin.Server) (result admin.LogLevel, err error) {
+				current := func() (any, error) { return c.LogLevel(ctx, d) }
+				differs, err := run.Changes(current, func() (err error) {
+					result, err = c.SetLogLevel(ctx, d, level, period)
 					return err
 				})
 				if differs {
@@ -59,26 +64,25 @@ The exit code is 1 when a daemon does not respond; the others are still changed.
 				}
 				return result, err
 			}
-			args = args[1:]
 		}
-		daemons, err := daemonsNamed(ctx, c, args)
+		daemons, err := daemonsNamed(ctx, c, ids)
 		if err != nil {
 			return err
 		}
 		rows := make([]levelRow, len(daemons))
-		var asking errgroup.Group
-		asking.SetLimit(16) // daemons at once
+		var requests errgroup.Group
+		requests.SetLimit(16) // daemons at once
 		for i, d := range daemons {
-			asking.Go(func() (err error) {
+			requests.Go(func() (err error) {
 				rows[i].ID = d.ID
-				if rows[i].LogLevel, err = ask(ctx, d); err != nil {
+				if rows[i].LogLevel, err = request(ctx, d); err != nil {
 					rows[i].Problem = err.Error()
 					return subcommand.ErrReported
 				}
 				return nil
 			})
 		}
-		failed := asking.Wait()
+		failed := requests.Wait()
 		if run.JSON {
 			var result any = map[string]any{"daemons": rows}
 			if sets {
@@ -91,7 +95,7 @@ The exit code is 1 when a daemon does not respond; the others are still changed.
 	return command
 }
 
-// daemonsNamed returns all daemons when none is named.
+// daemonsNamed returns the daemons with these IDs, or all daemons if ids is empty.
 func daemonsNamed(ctx context.Context, c *admin.Client, ids []string) ([]admin.Server, error) {
 	daemons, err := c.Servers(ctx)
 	if err != nil || len(ids) == 0 {

@@ -15,22 +15,22 @@ import (
 )
 
 const (
-	maxLag         = 10_000          // log entries that a NameNode may be behind
-	standstill     = 3 * time.Second // a lagging NameNode that applies nothing for this long is stuck
-	standstillPoll = 100 * time.Millisecond
+	maxLag     = 10_000          // log entries that a NameNode may be behind
+	stuckAfter = 3 * time.Second // a lagging NameNode that applies nothing for this long is stuck
+	stuckPoll  = 100 * time.Millisecond
 )
 
-// memberRow is a member and what it says, as JSON.
+// memberRow is a member of the Raft group with its own view of the group, as JSON.
 type memberRow struct {
 	admin.Member
 	Reachable    bool   `json:"reachable"`
 	Error        string `json:"error,omitempty"`
 	Term         uint64 `json:"term,omitempty"`
 	AppliedIndex uint64 `json:"applied_index,omitempty"`
-	Lag          uint64 `json:"lag"`               // log entries that the leader had applied and it had not
-	Follows      string `json:"follows,omitempty"` // whom it takes for the leader
+	Lag          uint64 `json:"lag"`               // log entries that the leader has applied and this member has not
+	Follows      string `json:"follows,omitempty"` // the ID of the leader, according to this member
 
-	stuck bool // it is behind and does not move
+	stuck bool // it lags, and has applied nothing for stuckAfter
 }
 
 // membersReply is an admin.Group with more about each member.
@@ -83,7 +83,7 @@ func askMembers(ctx context.Context, run *subcommand.Run, c *admin.Client) (admi
 	defer cancel()
 	for begun := time.Now(); ; {
 		group, views, err := c.Members(ctx)
-		if err == nil || !dfs.Unanswered(err) {
+		if !dfs.Unanswered(err) { // a success, or an error that a retry would not cure
 			return group, views, err
 		}
 		if ctx.Err() != nil || time.Since(begun) > subcommand.StatusTimeout {
@@ -119,21 +119,21 @@ func describe(group admin.Group, views []admin.MemberView) membersReply {
 	return reply
 }
 
-// findStuck watches the members that lag, and flags those that apply no log entry within standstill.
+// findStuck watches the members that lag, and flags those that apply no log entry within stuckAfter.
 func (r *membersReply) findStuck(ctx context.Context, c *admin.Client) {
-	ctx, cancel := context.WithTimeout(ctx, standstill)
+	ctx, cancel := context.WithTimeout(ctx, stuckAfter)
 	defer cancel()
-	var looking sync.WaitGroup
+	var watchers sync.WaitGroup
 	for i := range r.Members {
 		if row := &r.Members[i]; row.Lag > 0 {
-			looking.Go(func() { row.stuck = !moves(ctx, c, row) })
+			watchers.Go(func() { row.stuck = !advances(ctx, c, row) })
 		}
 	}
-	looking.Wait()
+	watchers.Wait()
 }
 
-// moves tells whether the member applies another log entry before ctx ends.
-func moves(ctx context.Context, c *admin.Client, row *memberRow) bool {
+// advances tells whether the member applies another log entry before ctx ends.
+func advances(ctx context.Context, c *admin.Client, row *memberRow) bool {
 	for {
 		v := c.ViewOf(ctx, row.Member)
 		if v.Err == nil && v.View.AppliedIndex > row.AppliedIndex {
@@ -142,12 +142,13 @@ func moves(ctx context.Context, c *admin.Client, row *memberRow) bool {
 		select {
 		case <-ctx.Done():
 			return false
-		case <-time.After(standstillPoll):
+		case <-time.After(stuckPoll):
 		}
 	}
 }
 
-// evaluate lists the problems, and counts the voters and how many more of them may fail.
+// evaluate lists the problems, and counts the voters and how many more of them may fail. r.Leads() stands for "there
+// is a leader", because the Group comes from the leader whenever that responds.
 func (r *membersReply) evaluate() {
 	if !r.Leads() {
 		r.Problems = append(r.Problems, "There is no leader: an election is under way, or a majority is down.")
@@ -161,11 +162,13 @@ func (r *membersReply) evaluate() {
 			continue
 		}
 		r.Voters++
-		if m.Reachable && (!r.Leads() || m.Follows == r.Leader.ID) {
+		strays := r.Leads() && m.Follows != r.Leader.ID // there is a leader, and this voter does not follow it
+		if m.Reachable && !strays {
 			r.Well++
 		}
 	}
-	r.MayFail = max(-1, r.Well-(r.Voters/2+1)) // healthy voters beyond a majority
+	majority := r.Voters/2 + 1
+	r.MayFail = max(-1, r.Well-majority)
 	r.Agree = len(r.Problems) == 0
 }
 
@@ -213,7 +216,7 @@ func printMembers(run *subcommand.Run, reply membersReply) error {
 	return run.PrintLines(append(reply.Problems, verdict(reply)))
 }
 
-// verdict is the last line: who leads, and whether one more may be lost.
+// verdict returns the last line of the output: who leads, and how many more voters may fail.
 func verdict(reply membersReply) string {
 	leads := ""
 	switch {

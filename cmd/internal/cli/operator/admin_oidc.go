@@ -53,13 +53,16 @@ See docs/sign-in.md.`,
 	f.DurationVar(&p.MaxTTL, "max-ttl", 12*time.Hour, "the longest life of a credential, up to 90 days")
 	f.BoolVar(&p.TrustEmail, "trust-email", false, "let the claim email count without email_verified; only if users cannot choose their address")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) (err error) {
-		if p.Issuer == "" || (p.ClientID == "") == (p.Audience == "") { // exactly one of the two is needed
+		forPeople, forWorkloads := p.ClientID != "", p.Audience != ""
+		if p.Issuer == "" || forPeople == forWorkloads { // both, or neither
 			return arguments.Errorf("give --issuer, and either --client-id for people or --audience for workloads")
 		}
 		if p.MaxTTL <= 0 {
 			return arguments.Errorf("--max-ttl must be above zero, like 12h")
 		}
-		for flag, content := range map[string]*string{"client-secret-file": &p.ClientSecret, "ca-file": &p.CA, "jwks-file": &p.JWKS} {
+		// Read the file that each of these flags names into its field of the provider.
+		fields := map[string]*string{"client-secret-file": &p.ClientSecret, "ca-file": &p.CA, "jwks-file": &p.JWKS}
+		for flag, field := range fields {
 			if !f.Changed(flag) {
 				continue
 			}
@@ -68,14 +71,15 @@ See docs/sign-in.md.`,
 				return arguments.Empty("--" + flag)
 			}
 			read := run.ReadText
-			if content == &p.JWKS {
+			if field == &p.JWKS {
 				read = run.ReadJSON
 			}
-			if *content, err = read(ctx, name, dfs.MaxProviderFile); err != nil {
+			if *field, err = read(ctx, name, dfs.MaxProviderFile); err != nil {
 				return err
 			}
 		}
-		p.Name, p.ClientSecret = args[0], credential.Clean(p.ClientSecret)
+		p.Name = args[0]
+		p.ClientSecret = credential.Clean(p.ClientSecret)
 		change, err := c.SetProvider(ctx, p)
 		return printChange(run, change, err, "provider %s is set", p.Name)
 	})
@@ -89,9 +93,10 @@ func ruleCommand(run *subcommand.Run, command *cobra.Command, change func(ctx co
 	command.Flags().StringVar(&rule.Subject, "subject", "", "a `PATTERN` for the claim sub, in which * stands for any text")
 	command.Args = cobra.MinimumNArgs(2)
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-		if (rule.Group == "") == (rule.Subject == "") {
+		if (rule.Group == "") == (rule.Subject == "") { // both, or neither
 			return arguments.Errorf("give either --group or --subject")
 		}
+		// checkKey serves for the name of a provider too, which begins the names of its users' keys.
 		if err := cmp.Or(checkKey(args), checkSeparate(args[1:])); err != nil {
 			return err
 		}
@@ -101,8 +106,8 @@ func ruleCommand(run *subcommand.Run, command *cobra.Command, change func(ctx co
 	return command
 }
 
-// whom names the group or the subjects of a rule, for a message.
-func whom(rule admin.Rule) string {
+// ruleTarget names the group or the subjects of a rule, for a message.
+func ruleTarget(rule admin.Rule) string {
 	if rule.Group != "" {
 		return "group " + rule.Group
 	}
@@ -122,7 +127,7 @@ from each user's next login.
   dfs admin oidc grant k8s --subject 'system:serviceaccount:logs:*' write:/s3/logs`,
 	}, func(ctx context.Context, c *admin.Client, provider string, rule admin.Rule) error {
 		change, err := observed(run, rulesState(ctx, c, provider), func() (admin.Change, error) { return c.GrantRule(ctx, provider, rule) })
-		return printChange(run, change, err, "%s has %s", whom(rule), strings.Join(rule.Grants, " "))
+		return printChange(run, change, err, "%s has %s", ruleTarget(rule), strings.Join(rule.Grants, " "))
 	})
 }
 
@@ -137,7 +142,7 @@ func oidcRevoke(run *subcommand.Run) *cobra.Command {
 		change, err := revokeHeld(rule.Grants, *ifExists, func(grants []string) (admin.Change, error) {
 			return c.RevokeRule(ctx, provider, admin.Rule{Group: rule.Group, Subject: rule.Subject, Grants: grants})
 		})
-		return printRemoval(run, change, err, *ifExists, "%s has lost %s", whom(rule), strings.Join(rule.Grants, " "))
+		return printRemoval(run, change, err, *ifExists, "%s has lost %s", ruleTarget(rule), strings.Join(rule.Grants, " "))
 	})
 }
 
@@ -167,7 +172,7 @@ func printProviders(run *subcommand.Run, all []admin.Provider) error {
 	for _, p := range all {
 		t.Row(p.Name, p.Issuer, p.ClientID, p.Audience, p.MaxTTL.String())
 		for _, rule := range p.Rules {
-			notes = append(notes, p.Name+": "+whom(rule)+" has "+strings.Join(rule.Grants, " "))
+			notes = append(notes, p.Name+": "+ruleTarget(rule)+" has "+strings.Join(rule.Grants, " "))
 		}
 		if p.TrustEmail {
 			notes = append(notes, p.Name+": addresses count without the claim email_verified")
@@ -214,10 +219,13 @@ func oidcCheck(run *subcommand.Run) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := printCheck(run, check); err != nil || check.Problem == "" {
+			if err := printCheck(run, check); err != nil {
 				return err
 			}
-			if run.JSON {
+			if check.Problem == "" {
+				return nil
+			}
+			if run.JSON { // the object includes the problem
 				return subcommand.ErrReported
 			}
 			return dfs.Errorf(dfs.Forbidden, "%s", check.Problem)

@@ -3,7 +3,6 @@ package operator
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -60,15 +59,19 @@ was damaged or could not be checked.`,
 				return dfs.Errorf(dfs.CodeOf(err), "stopped waiting; the DataNodes continue the scrub and log what they find: %w", err)
 			}
 		}
-		if err := printScrub(run, report); err != nil || report.Clean {
+		if err := printScrub(run, report); err != nil {
 			return err
 		}
-		return subcommand.ErrReported
+		if !report.Clean {
+			return subcommand.ErrReported
+		}
+		return nil
 	})
 	return command
 }
 
-// beginScrub starts the scrub that the argument names. One without a slash is tried as a DataNode, then as a path.
+// beginScrub starts a scrub of the DataNode or the path in args, or of the whole cluster if args is empty. An
+// argument without a slash is tried as a DataNode first.
 func beginScrub(ctx context.Context, c *admin.Client, args []string) (*admin.Scrub, error) {
 	if len(args) == 0 {
 		return c.ScrubNodes(ctx)
@@ -132,14 +135,17 @@ func printScrub(run *subcommand.Run, r admin.ScrubReport) error {
 	return run.Say("NOT clean: %d damaged and quarantined, %d not checked. 'dfs fsck' shows the progress of the repair.", r.Damaged, r.Unchecked)
 }
 
+// stopScrubs stops the requested scrubs on these DataNodes, or if ids is empty, on all that are not down.
 func stopScrubs(ctx context.Context, run *subcommand.Run, c *admin.Client, ids []string) error {
 	if len(ids) == 0 {
 		nodes, err := c.NodesAs(ctx, admin.Stale)
 		if err != nil {
 			return err
 		}
-		for _, n := range slices.DeleteFunc(nodes, func(n admin.Node) bool { return n.State == admin.StateDown }) {
-			ids = append(ids, n.ID)
+		for _, n := range nodes {
+			if n.State != admin.StateDown {
+				ids = append(ids, n.ID)
+			}
 		}
 	}
 	return subcommand.Each(ctx, run, ids, func(id string) error {

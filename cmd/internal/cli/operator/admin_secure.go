@@ -28,12 +28,13 @@ func warnIfOpen(ctx context.Context, c *admin.Client) []string {
 	return nil
 }
 
-// changing returns the RunE of a security command with one argument. It calls change with the argument, and prints
-// done, a format whose %s is that argument.
-func changing(run *subcommand.Run, change func(*admin.Client, context.Context, string) (admin.Change, error), done string) func(*cobra.Command, []string) error {
+// securityChange returns the RunE of a security command with one argument. It calls change with the argument, and
+// prints done, a format whose %s is that argument. The client comes first in change so that a method expression fits.
+func securityChange(run *subcommand.Run, change func(*admin.Client, context.Context, string) (admin.Change, error), done string) func(*cobra.Command, []string) error {
 	return operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-		changed, err := observed(run, securityState(ctx, c), func() (admin.Change, error) { return change(c, ctx, args[0]) })
-		return printChange(run, changed, err, done, args[0])
+		apply := func() (admin.Change, error) { return change(c, ctx, args[0]) }
+		result, err := observed(run, securityState(ctx, c), apply)
+		return printChange(run, result, err, done, args[0])
 	}, subcommand.Unannounced)
 }
 
@@ -48,7 +49,7 @@ replaced. The previous key stops working. 'dfs admin secure status' shows the pe
 key, and the log of the DataNode shows its own.`,
 		Example: "  dfs admin node allow dn1",
 		Args:    cobra.ExactArgs(1),
-		RunE: changing(run, func(c *admin.Client, ctx context.Context, id string) (admin.Change, error) {
+		RunE: securityChange(run, func(c *admin.Client, ctx context.Context, id string) (admin.Change, error) {
 			change, err := c.AllowNode(ctx, id, key)
 			if ifExists && dfs.CodeOf(err) == dfs.NotFound {
 				return change, checkApproved(ctx, c, id, key, err)
@@ -66,18 +67,18 @@ re-replicates its chunks. If its DataNode token was stolen too, rotate the secre
 'dfs admin forget' removes it from the cluster once it is down.`,
 		Example: "  dfs admin node forget dn7",
 		Args:    cobra.ExactArgs(1),
-		RunE:    changing(run, (*admin.Client).RevokeNode, "%s is locked out"),
+		RunE:    securityChange(run, (*admin.Client).RevokeNode, "%s is locked out"),
 	})
 }
 
-// checkApproved returns nil if the DataNode is enrolled with a key whose fingerprint begins with digits, and
-// otherwise the error rejection.
-func checkApproved(ctx context.Context, c *admin.Client, id, digits string, rejection error) error {
+// checkApproved serves --if-exists after AllowNode has found no pending key and returned rejection. It returns nil if
+// the DataNode is already enrolled with a key whose fingerprint begins with prefix, and otherwise rejection.
+func checkApproved(ctx context.Context, c *admin.Client, id, prefix string, rejection error) error {
 	security, err := c.Security(ctx)
 	if err != nil {
 		return err
 	}
-	approved := func(n admin.GuardedNode) bool { return n.ID == id && n.Key != "" && strings.HasPrefix(n.Key, digits) }
+	approved := func(n admin.GuardedNode) bool { return n.ID == id && n.Key != "" && strings.HasPrefix(n.Key, prefix) }
 	if !slices.ContainsFunc(security.DataNodes, approved) {
 		return rejection
 	}
@@ -93,14 +94,14 @@ on every server and every separate NameNode, and send each NameNode SIGHUP. Keys
 separate DataNodes keep working. On servers, 'dfs admin secret rotate' does all steps.`,
 		Example: "  dfs admin secret use 2",
 		Args:    cobra.ExactArgs(1),
-		RunE:    changing(run, (*admin.Client).UseSecret, "secret %s is in use; 'dfs admin secret drop' revokes the previous one"),
+		RunE:    securityChange(run, (*admin.Client).UseSecret, "secret %s is in use; 'dfs admin secret drop' revokes the previous one"),
 	}, &cobra.Command{
 		Use:     "drop NUMBER | FINGERPRINT",
 		Short:   "Revoke a previous secret",
 		Long:    "Revoke a previous secret and all before it, with their DataNode tokens.",
 		Example: "  dfs admin secret drop 1",
 		Args:    cobra.ExactArgs(1),
-		RunE:    changing(run, (*admin.Client).DropSecret, "secret %s is dropped; remove its line from the secret files, take a new backup, and if it was stolen run 'dfs admin key renew --all --now'"),
+		RunE:    securityChange(run, (*admin.Client).DropSecret, "secret %s is dropped; remove its line from the secret files, take a new backup, and if it was stolen run 'dfs admin key renew --all --now'"),
 	})
 }
 
@@ -135,12 +136,8 @@ func adminSecure(run *subcommand.Run) *cobra.Command {
 
 func printSecurity(run *subcommand.Run, security admin.Security) error {
 	short := func(fingerprint string) string { return dfs.Fingerprint(fingerprint).Short() }
-	// The last line; each later assignment overrides it.
-	verdict := "This cluster has no secret, and serves only its own machine."
-	if security.Secret != "" {
-		verdict = "The NameNodes require credentials; 'dfs admin secure require' makes that permanent."
-	}
 	var notes []string
+	anyOpen := false // some NameNode serves everybody
 	t := display.NewTable(run.Stdout)
 	t.Row("ID", "STATE", "SECRETS OR KEY")
 	for _, m := range security.NameNodes {
@@ -156,7 +153,7 @@ func printSecurity(run *subcommand.Run, security admin.Security) error {
 			notes = append(notes, fmt.Sprintf("%s has served clients without credentials in the last ten minutes: %s", m.ID, strings.Join(m.Unchecked, ", ")))
 		}
 		if dfs.Mode(m.Mode).IsOpen() {
-			verdict = openWarning
+			anyOpen = true
 		}
 	}
 	for _, n := range security.DataNodes {
@@ -168,8 +165,16 @@ func printSecurity(run *subcommand.Run, security admin.Security) error {
 	if security.EncryptTraffic {
 		notes = append(notes, "Chunk traffic is encrypted: DataNodes refuse plain HTTP.")
 	}
-	if security.Required {
+	var verdict string
+	switch {
+	case security.Required:
 		verdict = "This cluster is secured, with secret " + short(security.Secret) + "."
+	case anyOpen:
+		verdict = openWarning
+	case security.Secret != "":
+		verdict = "The NameNodes require credentials; 'dfs admin secure require' makes that permanent."
+	default:
+		verdict = "This cluster has no secret, and serves only its own machine."
 	}
 	return cmp.Or(t.Flush(), run.PrintLines(append(notes, verdict)))
 }

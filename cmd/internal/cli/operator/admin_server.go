@@ -71,6 +71,8 @@ Only the leader knows disks, gateways and certificates. The command needs the me
 	}
 }
 
+// describeServer makes the row of a server, with a sentence for each of its problems. The lists in the row are copies,
+// and never nil, so that JSON shows an empty one as [].
 func describeServer(s *health.ServerStatus) serverRow {
 	row := serverRow{
 		Name: s.Name, Address: s.Host, Rack: s.Rack(), Vote: "none", Dir: s.Report.Dir, Disks: []health.Disk{}, Problems: []string{},
@@ -80,7 +82,8 @@ func describeServer(s *health.ServerStatus) serverRow {
 		row.Vote, row.NameNode, row.Version = n.Role, n.ID, n.Version
 	}
 	if n := s.DataNode; n != nil {
-		row.State, row.Disks = n.State, append(row.Disks, n.Disks...)
+		row.State = n.State
+		row.Disks = append(row.Disks, n.Disks...)
 		row.MaintenanceUntil = n.MaintenanceUntil
 		if n.Version != "" {
 			row.Version = n.Version
@@ -145,7 +148,7 @@ func disksCells(disks []health.Disk) (count, free string) {
 	var bytes int64
 	counted := make(map[string]bool) // file systems
 	for _, d := range disks {
-		if d.Reason != "" {
+		if d.Reason != "" { // it takes no chunks
 			continue
 		}
 		writable++
@@ -171,6 +174,7 @@ func gatewaysCell(gateways []health.Gateway) string {
 	return strings.Join(names, ",")
 }
 
+// certificatesCell describes the certificate that expires first.
 func certificatesCell(certificates []health.Certificate) string {
 	if len(certificates) == 0 {
 		return ""

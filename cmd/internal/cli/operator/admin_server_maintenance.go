@@ -44,7 +44,7 @@ server may be stopped at all.`,
 			return err
 		}
 		row := maintenanceRow{Name: string(name)}
-		changed := true // a start moves the end of the maintenance
+		changed := true // without --end, the command always sets a new end time
 		switch {
 		case *end && command.Flags().Changed("for"):
 			return arguments.Errorf("--for and --end cannot be given together")

@@ -45,17 +45,17 @@ If the command is interrupted, run it again. Until the drain has ended,
 		if *lose < 0 {
 			return arguments.Errorf("--%s cannot be %d: give the number of chunks", loseFlag, *lose)
 		}
-		r := removal.Removal{
+		task := removal.Removal{
 			Client: c, Name: string(name), Timeout: run.Timeout,
 			Tell:        func(step string) { run.Notice(string(name) + ": " + step) },
 			WaitDrained: func(ctx context.Context) error { return watchDrain(ctx, run, c, string(name)) },
 		}
 		if command.Flags().Changed(loseFlag) { // else Lose stays nil, which accepts no loss
-			r.Lose = lose
+			task.Lose = lose
 		}
 		var voters []string
-		changed, err := run.Changes(addressState(ctx, c, r.Name), func() (err error) {
-			voters, err = r.Run(ctx)
+		changed, err := run.Changes(addressState(ctx, c, task.Name), func() (err error) {
+			voters, err = task.Run(ctx)
 			if *ifExists && dfs.CodeOf(err) == dfs.NotFound {
 				voters, err = currentVoters(ctx, c)
 			}
@@ -67,7 +67,7 @@ If the command is interrupted, run it again. Until the drain has ended,
 		case err != nil:
 			return err
 		case run.JSON:
-			return run.PrintJSON(subcommand.WithChanged(removedRow{Name: r.Name, Voters: voters}, changed))
+			return run.PrintJSON(subcommand.WithChanged(removedRow{Name: task.Name, Voters: voters}, changed))
 		}
 		return run.Say("%s is removed; disable it and empty its directories, which hold the secret of the cluster. Voters: %s", name, strings.Join(voters, ", "))
 	})
@@ -84,13 +84,16 @@ func currentVoters(ctx context.Context, c *admin.Client) (names []string, _ erro
 	return names, err
 }
 
-// watchDrain tells how a drain goes, until it has ended or its DataNode is down.
+// watchDrain prints the progress of a drain, until the drain has ended or its DataNode is down.
 func watchDrain(ctx context.Context, run *subcommand.Run, c *admin.Client, id string) error {
-	watch := &drainWatch{Run: run, client: c, id: id, left: -1} // -1: not polled yet
+	watch := &drainWatch{Run: run, client: c, id: id, chunksLeft: notPolled}
 	for {
-		node, done, err := watch.look(ctx)
-		if err != nil || done != "" || node.State == admin.StateDown {
+		node, done, err := watch.poll(ctx)
+		if err != nil {
 			return err
+		}
+		if done != "" || node.State == admin.StateDown {
+			return nil
 		}
 		if dfs.Sleep(ctx, drainPoll) != nil {
 			return ctx.Err()

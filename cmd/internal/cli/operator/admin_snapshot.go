@@ -39,7 +39,7 @@ ten seconds for each million files.`,
 			slices.SortStableFunc(group.Members, func(x, y admin.Member) int { return leaderFirst(x) - leaderFirst(y) })
 			var rows []snapshotRow
 			var failure error
-			atLeast := uint64(0)
+			atLeast := uint64(0) // the log index that a member must have applied before its snapshot
 			for _, member := range group.Members {
 				row := snapshotRow{ID: member.ID}
 				row.Index, err = c.Snapshot(ctx, member.URL, atLeast)
@@ -59,6 +59,7 @@ ten seconds for each million files.`,
 	}
 }
 
+// leaderFirst is a sort key that puts the leader first.
 func leaderFirst(m admin.Member) int {
 	if m.Role == admin.RoleLeader {
 		return 0

@@ -28,7 +28,7 @@ type stopVerdict struct {
 	DataNodes []string `json:"datanodes"` // likewise
 	Reasons   []string `json:"reasons"`   // why it is not safe
 	Warnings  []string `json:"warnings"`  // these do not make it unsafe
-	Outage    bool     `json:"outage"`    // waiting cannot help: the cluster has too few machines
+	Outage    bool     `json:"outage"`    // the cluster has too few machines, and that alone makes it unsafe
 
 	ClaimedUntil time.Time `json:"claimed_until,omitzero"` // when the turn ends, unless the daemons restart earlier
 
@@ -73,7 +73,8 @@ The exit code is 0 if that is safe or accepted, 1 if not, and 3 if no NameNode r
 	command.Flags().BoolVar(&claim, "claim", false, "take the turn to stop, so that the claims of other servers fail meanwhile")
 	command.Flags().DurationVar(&period, "for", defaultTurn, "how long the turn lasts if the server does not stop; from 1m to 7d")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-		if command.Flags().Changed("for") && (!claim || period < time.Minute || period > dfs.MaxMaintenance) {
+		validPeriod := period >= time.Minute && period <= dfs.MaxMaintenance
+		if command.Flags().Changed("for") && (!claim || !validPeriod) {
 			return arguments.Errorf("--for needs --claim, and a time from 1m to 7d")
 		}
 		status, err := subcommand.SettledStatus(ctx, c)
@@ -99,38 +100,33 @@ The exit code is 0 if that is safe or accepted, 1 if not, and 3 if no NameNode r
 	return command
 }
 
-// chooseDaemons returns a verdict that so far only names the daemons that are meant.
+// chooseDaemons returns a verdict that so far only lists the daemons that are to stop. They are those with the IDs or
+// hosts in names, or else those of this server's env file, or else those with an address of this machine.
 func chooseDaemons(ctx context.Context, status *health.Status, names []string) (*stopVerdict, error) {
 	v := &stopVerdict{NameNodes: []string{}, DataNodes: []string{}, Reasons: []string{}, Warnings: []string{}}
-	// Adds the matching daemons to v, and tells whether there were any.
-	add := func(meant func(id, host string) bool) (found bool) {
-		for _, n := range status.NameNodes {
-			if meant(n.ID, dfs.HostOf(n.URL)) {
-				v.NameNodes, found = append(v.NameNodes, n.ID), true
-			}
-		}
-		for _, n := range status.DataNodes {
-			if meant(n.ID, dfs.HostOf(n.URL)) {
-				v.DataNodes, found = append(v.DataNodes, n.ID), true
-			}
-		}
-		return found
-	}
-	own := arguments.SplitList(arguments.EnvOr(arguments.ServerIDVariable, "")) // the IDs of this server, from its env file
+	ownIDs := arguments.SplitList(arguments.EnvOr(arguments.ServerIDVariable, ""))
 	switch {
 	case len(names) > 0:
 		for _, name := range names {
 			// Try the name as an ID first: a server's ID is its host name, and other daemons may share that host.
-			if !add(func(id, _ string) bool { return id == name }) && !add(func(_, host string) bool { return strings.EqualFold(host, name) }) {
+			found := v.addDaemons(status, func(id, _ string) bool { return id == name })
+			if !found {
+				found = v.addDaemons(status, func(_, host string) bool { return strings.EqualFold(host, name) })
+			}
+			if !found {
 				return nil, arguments.Errorf("the cluster has no daemon or host %q; 'dfs status' lists them", name)
 			}
 		}
-	case len(own) > 0:
-		if !add(func(id, _ string) bool { return slices.Contains(own, id) }) {
-			return nil, arguments.Errorf("the cluster has no daemon of $%s, %q; name an ID or a host", arguments.ServerIDVariable, own)
+	case len(ownIDs) > 0:
+		found := v.addDaemons(status, func(id, _ string) bool { return slices.Contains(ownIDs, id) })
+		if !found {
+			return nil, arguments.Errorf("the cluster has no daemon of $%s, %q; name an ID or a host", arguments.ServerIDVariable, ownIDs)
 		}
-	case !add(func(_, host string) bool { return isThisMachine(ctx, host) }):
-		return nil, arguments.Errorf("no daemon of the cluster has an address of this machine; name an ID or a host")
+	default:
+		found := v.addDaemons(status, func(_, host string) bool { return isThisMachine(ctx, host) })
+		if !found {
+			return nil, arguments.Errorf("no daemon of the cluster has an address of this machine; name an ID or a host")
+		}
 	}
 	slices.Sort(v.NameNodes)
 	slices.Sort(v.DataNodes)
@@ -138,13 +134,33 @@ func chooseDaemons(ctx context.Context, status *health.Status, names []string) (
 	return v, nil
 }
 
+// addDaemons adds the daemons that match to those that are to stop, and tells whether there were any.
+func (v *stopVerdict) addDaemons(status *health.Status, matches func(id, host string) bool) (found bool) {
+	for _, n := range status.NameNodes {
+		if matches(n.ID, dfs.HostOf(n.URL)) {
+			v.NameNodes = append(v.NameNodes, n.ID)
+			found = true
+		}
+	}
+	for _, n := range status.DataNodes {
+		if matches(n.ID, dfs.HostOf(n.URL)) {
+			v.DataNodes = append(v.DataNodes, n.ID)
+			found = true
+		}
+	}
+	return found
+}
+
 func isThisMachine(ctx context.Context, host string) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // a name that is not known here is of another machine
-	own, _ := net.InterfaceAddrs()                          // without them only loopback is found
+	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // a name that does not resolve counts as another machine
+	own, _ := net.InterfaceAddrs()                          // if this fails, only loopback addresses match
 	return slices.ContainsFunc(ips, func(ip net.IP) bool {
-		return ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool { network, ok := a.(*net.IPNet); return ok && network.IP.Equal(ip) })
+		return ip.IsLoopback() || slices.ContainsFunc(own, func(a net.Addr) bool {
+			network, ok := a.(*net.IPNet)
+			return ok && network.IP.Equal(ip)
+		})
 	})
 }
 
@@ -155,10 +171,16 @@ func (v *stopVerdict) refuse(reason string) {
 }
 
 // passes tells whether the daemons may stop: either that is safe, or --allow-outage accepts the outage.
-func (v *stopVerdict) passes() bool { return len(v.Reasons) == 0 || v.Outage && v.allowOutage }
+func (v *stopVerdict) passes() bool {
+	outageAccepted := v.Outage && v.allowOutage
+	return len(v.Reasons) == 0 || outageAccepted
+}
 
+// who lists the daemons that are to stop, for a message. An ID that a NameNode and a DataNode share appears once.
 func (v *stopVerdict) who() string {
-	return strings.Join(slices.Compact(slices.Sorted(slices.Values(slices.Concat(v.NameNodes, v.DataNodes)))), ", ")
+	ids := slices.Concat(v.NameNodes, v.DataNodes)
+	slices.Sort(ids)
+	return strings.Join(slices.Compact(ids), ", ")
 }
 
 // check recomputes the reasons and warnings from a status. It checks the quorum, the keys of encrypted
@@ -166,11 +188,11 @@ func (v *stopVerdict) who() string {
 func (v *stopVerdict) check(ctx context.Context, c *admin.Client, status *health.Status) error {
 	v.Reasons = []string{}
 	v.Warnings = []string{}
-	obstacle, lasting := status.QuorumWithout(v.NameNodes) // lasting: too few members would remain even if all were healthy
+	obstacle, tooFewMembers := status.QuorumWithout(v.NameNodes)
 	if obstacle != "" {
 		v.Reasons = append(v.Reasons, obstacle)
 	}
-	v.Outage = lasting
+	v.Outage = tooFewMembers
 	if obstacle := status.LockedOutByReboot(v.NameNodes, v.DataNodes); obstacle != "" {
 		v.refuse(obstacle)
 	}
@@ -214,12 +236,13 @@ func belowFloor(status *health.Status) string {
 	}
 	slices.Sort(old)
 	tooOld := fmt.Sprintf("version %s works only with %s or later, and %s", dfs.Version, dfs.FloorVersion, strings.Join(slices.Compact(old), ", "))
-	switch raised := status.Level >= dfs.FloorLevel; {
-	case len(old) > 0 && raised:
+	levelSuffices := status.Level >= dfs.FloorLevel
+	switch {
+	case len(old) > 0 && levelSuffices:
 		return tooOld + ": upgrade and restart those first, without this check"
 	case len(old) > 0:
 		return tooOld + ": take a backup, stop all daemons, and start them with the new version, as docs/runbooks/upgrade.md describes"
-	case !raised && status.Leader != "": // without a leader, the log may not be applied yet
+	case !levelSuffices && status.Leader != "": // without a leader, the level may be stale
 		return fmt.Sprintf("the cluster is at feature level %d, and version %s needs %d: run 'dfs admin upgrade finalize' first", status.Level, dfs.Version, dfs.FloorLevel)
 	}
 	return ""
@@ -231,25 +254,27 @@ func (v *stopVerdict) checkChunks(ctx context.Context, c *admin.Client, status *
 	others := slices.DeleteFunc(slices.Clone(status.DataNodes), func(n health.DataNode) bool {
 		return slices.Contains(v.DataNodes, n.ID) || n.State == admin.StateDown
 	})
-	down, writable := unresponsive(ctx, c, others), 0
+	unreliable := unresponsive(ctx, c, others)
+	writable := 0
 	for _, n := range others {
-		if n.Writable && n.Service == admin.InService && !slices.Contains(down, n.ID) {
+		if n.Writable && n.Service == admin.InService && !slices.Contains(unreliable, n.ID) {
 			writable++
 		}
 	}
 	if writable < dfs.MinReplicas(dfs.DefaultReplication) {
 		v.noteWritesFail(status)
 	}
+	// A DataNode that has not confirmed its replicas since a restore or a recovery counts for writes, not for reads.
 	for _, n := range others {
-		if n.Unreported && !slices.Contains(down, n.ID) { // it has not confirmed its replicas since a restore or a recovery
-			down = append(down, n.ID)
+		if n.Unreported && !slices.Contains(unreliable, n.ID) {
+			unreliable = append(unreliable, n.ID)
 		}
 	}
-	unreadable, err := c.UnreadableWithout(ctx, v.DataNodes, down)
+	unreadable, err := c.UnreadableWithout(ctx, v.DataNodes, unreliable)
 	switch {
 	case dfs.Unanswered(err):
 		return subcommand.NoResponse(err)
-	case unreadable > 0:
+	case unreadable > 0: // unlike refuse, this keeps Outage: an accepted outage includes chunks that cannot be read
 		v.Reasons = append(v.Reasons, chunks(unreadable)+" could not be read from the other DataNodes")
 	}
 	return err
@@ -264,8 +289,9 @@ func (v *stopVerdict) noteWritesFail(status *health.Status) {
 		v.Warnings = append(v.Warnings, text)
 		return
 	}
-	if len(v.Reasons) == 0 {
-		v.Outage = len(status.DataNodes)-len(v.DataNodes) < dfs.MinReplicas(dfs.DefaultReplication)
+	if len(v.Reasons) == 0 { // else an earlier reason has decided Outage
+		remaining := len(status.DataNodes) - len(v.DataNodes)
+		v.Outage = remaining < dfs.MinReplicas(dfs.DefaultReplication)
 	}
 	v.Reasons = append(v.Reasons, text)
 }
@@ -276,20 +302,21 @@ func unresponsive(ctx context.Context, c *admin.Client, nodes []health.DataNode)
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	failures := make([]error, len(nodes))
-	var asking sync.WaitGroup
+	var probes sync.WaitGroup
 	for i, n := range nodes {
-		asking.Go(func() { failures[i] = c.CheckDataNode(ctx, n.URL) })
+		probes.Go(func() { failures[i] = c.CheckDataNode(ctx, n.URL) })
 	}
-	asking.Wait()
+	probes.Wait()
 	for i, n := range nodes {
-		// "reading": it is loading its disks.
-		if failures[i] != nil || n.State == admin.StateSuspect || n.Reason == "reading" {
+		loading := n.Reason == "reading"
+		if failures[i] != nil || n.State == admin.StateSuspect || loading {
 			ids = append(ids, n.ID)
 		}
 	}
 	return ids
 }
 
+// print sets Safe and prints the verdict. It returns ErrReported if the daemons must not stop.
 func (v *stopVerdict) print(run *subcommand.Run) error {
 	v.Safe = len(v.Reasons) == 0
 	for _, warning := range v.Warnings {

@@ -47,7 +47,9 @@ Making one needs the secret too, as on a server; a key with admin is not enough.
 		}
 		// Only the secret can make a token. The env file of a server sets both a key and the secret file, and the
 		// key would take precedence, so choose the secret file here.
-		if file := arguments.EnvOr(arguments.SecretFileVariable, ""); run.SecretFile == "" && run.Cluster == "" && file != "" {
+		file := arguments.EnvOr(arguments.SecretFileVariable, "")
+		chosenByFlag := run.SecretFile != "" || run.Cluster != ""
+		if file != "" && !chosenByFlag {
 			if _, err := credential.ReadSecrets(file); err == nil {
 				run.SecretFile = file
 			}

@@ -33,7 +33,8 @@ func adminUpgrade(run *subcommand.Run) *cobra.Command {
 		Example: "  dfs admin upgrade status",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
-			return showUpgrade(ctx, run, c, false)
+			const finalize = false
+			return showUpgrade(ctx, run, c, finalize)
 		}, subcommand.Unannounced),
 	}, &cobra.Command{
 		Use:     "finalize",
@@ -42,15 +43,18 @@ func adminUpgrade(run *subcommand.Run) *cobra.Command {
 		Example: "  dfs admin upgrade finalize",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
-			return showUpgrade(ctx, run, c, true)
+			const finalize = true
+			return showUpgrade(ctx, run, c, finalize)
 		}, subcommand.Unannounced),
 	})
 	return command
 }
 
+// showUpgrade prints how far the upgrade has come. If finalize is set, it first raises the feature level. It returns
+// ErrReported if the operator has something left to do.
 func showUpgrade(ctx context.Context, run *subcommand.Run, c *admin.Client, finalize bool) error {
 	var changed bool
-	// Gives up early if there is no leader.
+	// WhileLed gives up before --timeout if there is no leader.
 	reply, err := subcommand.WhileLed(ctx, c, func(ctx context.Context) (reply admin.Upgrade, err error) {
 		if !finalize {
 			return c.Upgrade(ctx)
@@ -65,8 +69,8 @@ func showUpgrade(ctx context.Context, run *subcommand.Run, c *admin.Client, fina
 		})
 		return reply, err
 	})
-	switch code := dfs.CodeOf(err); {
-	case code == dfs.UnknownOutcome || err != nil && dfs.Unanswered(err):
+	switch {
+	case dfs.CodeOf(err) == dfs.UnknownOutcome || dfs.Unanswered(err):
 		return subcommand.NoResponse(err)
 	case err != nil:
 		return err
@@ -90,8 +94,13 @@ func showUpgrade(ctx context.Context, run *subcommand.Run, c *admin.Client, fina
 // no higher level, and so reports no obstacle. If another member does support a higher level, obstacle names the
 // members that are still to be upgraded.
 func obstacle(reply admin.Upgrade) string {
-	if reply.Obstacle != "" || !slices.ContainsFunc(reply.Members, func(m admin.Daemon) bool { return m.MaxLevel > reply.Next }) {
+	if reply.Obstacle != "" {
 		return reply.Obstacle
+	}
+	// Next is the highest level that all members support.
+	anyIsNewer := slices.ContainsFunc(reply.Members, func(m admin.Daemon) bool { return m.MaxLevel > reply.Next })
+	if !anyIsNewer {
+		return ""
 	}
 	var obstacles []string
 	for _, m := range reply.Members {
@@ -105,15 +114,16 @@ func obstacle(reply admin.Upgrade) string {
 // upgraded tells whether the operator has nothing left to do: all daemons are upgraded, and the feature level is
 // raised or the leader will raise it by itself.
 func upgraded(reply admin.Upgrade) bool {
-	// FinalizeIn < 0: the leader will not raise the level by itself.
-	if reply.Obstacle != "" || reply.Next > reply.Level && reply.FinalizeIn < 0 {
+	automatic := reply.FinalizeIn >= 0 // the leader will raise the level by itself
+	mustFinalize := reply.Next > reply.Level && !automatic
+	if reply.Obstacle != "" || mustFinalize {
 		return false
 	}
-	return len(earlier(reply)) == 0
+	return len(outdatedDataNodes(reply)) == 0
 }
 
-// earlier returns the DataNodes that are still to be upgraded.
-func earlier(reply admin.Upgrade) (names []string) {
+// outdatedDataNodes returns the DataNodes that have responded and are still to be upgraded.
+func outdatedDataNodes(reply admin.Upgrade) (names []string) {
 	for _, node := range reply.DataNodes {
 		if node.Problem == "" && node.MaxLevel < reply.Next {
 			names = append(names, string(node.ID))
@@ -159,7 +169,7 @@ func upgradeLines(reply admin.Upgrade) []string {
 		left := (time.Duration(reply.FinalizeIn) * time.Millisecond).Round(time.Second)
 		lines = append(lines, fmt.Sprintf("The cluster is at feature level %d and all NameNodes support level %d: you can downgrade for another %s, or until 'dfs admin upgrade finalize'.", reply.Level, reply.Next, left))
 	}
-	for _, id := range earlier(reply) {
+	for _, id := range outdatedDataNodes(reply) {
 		lines = append(lines, fmt.Sprintf("%s runs an earlier version: upgrade it.", id))
 	}
 	return lines

@@ -19,7 +19,12 @@ import (
 const maxTokenFile = 8 << 10 // bytes
 
 func adminWebhook(run *subcommand.Run) *cobra.Command {
-	return subcommand.Family("webhook", "Add, list and remove the targets of S3 notifications", webhookAdd(run), webhookSkip(run), &cobra.Command{
+	return subcommand.Family("webhook", "Add, list and remove the targets of S3 notifications",
+		webhookAdd(run), webhookSkip(run), webhookList(run), webhookRemove(run))
+}
+
+func webhookList(run *subcommand.Run) *cobra.Command {
+	return &cobra.Command{
 		Use:     "ls",
 		Short:   "List the webhooks with their queues",
 		Example: "  dfs admin webhook ls",
@@ -46,7 +51,7 @@ func adminWebhook(run *subcommand.Run) *cobra.Command {
 			}
 			return cmp.Or(t.Flush(), run.PrintLines(notes))
 		}),
-	}, webhookRemove(run))
+	}
 }
 
 func webhookRemove(run *subcommand.Run) *cobra.Command {
@@ -58,7 +63,8 @@ func webhookRemove(run *subcommand.Run) *cobra.Command {
 	}
 	ifExists := subcommand.IfExists(command, "the webhook")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-		return printRemoval(run, admin.Change{}, c.RemoveWebhook(ctx, args[0]), *ifExists, "webhook %s is removed", args[0])
+		err := c.RemoveWebhook(ctx, args[0])
+		return printRemoval(run, admin.Change{}, err, *ifExists, "webhook %s is removed", args[0])
 	})
 	return command
 }
@@ -74,7 +80,8 @@ func webhookSkip(run *subcommand.Run) *cobra.Command {
 			if err != nil {
 				return arguments.Errorf("%q is not the number of an event; see 'dfs admin webhook ls'", args[1])
 			}
-			return printChange(run, admin.Change{}, c.SkipEvent(ctx, args[0], sequence), "event %d of webhook %s is skipped", sequence, args[0])
+			err = c.SkipEvent(ctx, args[0], sequence)
+			return printChange(run, admin.Change{}, err, "event %d of webhook %s is skipped", sequence, args[0])
 		}),
 	}
 }
@@ -105,7 +112,7 @@ Adding a name again changes its URL and token, and keeps its queue.`,
 			}
 			if run.JSON {
 				changed := !added.Unchanged
-				added.Unchanged = false // the field "changed" says it
+				added.Unchanged = false // omits this field from the JSON, which has "changed" instead
 				return run.PrintJSON(subcommand.WithChanged(added, changed))
 			}
 			return run.Say("%s", added.ARN)

@@ -26,7 +26,8 @@ func Tools(run *subcommand.Run, version string) []*cobra.Command {
 	return []*cobra.Command{adminCommand(run), debugCommand(run, version), subcommand.Unlisted(subcommand.SeparateDaemons, secretCommand(run)), encryptionCommand(run), loginCommand(run), logoutCommand(run), whoamiCommand(run)}
 }
 
-// operate is Run.With for a subcommand that needs an admin.Client. It returns the subcommand's RunE.
+// operate returns the RunE of a subcommand that needs an admin.Client: it makes the client, calls f, and closes the
+// client. The functions in change may adjust the client's configuration, as for Run.With.
 func operate(run *subcommand.Run, f func(ctx context.Context, c *admin.Client, args []string) error, change ...func(*client.Config)) func(*cobra.Command, []string) error {
 	return run.With(func(ctx context.Context, c *client.Client, args []string) error { return f(ctx, admin.New(c), args) }, change...)
 }

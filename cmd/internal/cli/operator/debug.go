@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -44,17 +43,20 @@ The exit code is 0 when a bundle was written, and 3 when no NameNode responds.`,
 	return subcommand.Family("debug", "Collect diagnostics", bundle)
 }
 
+// debugBundle writes a bundle to path, and reports what is missing from it.
 func debugBundle(ctx context.Context, run *subcommand.Run, c *admin.Client, path string, options BundleOptions) (err error) {
 	var index BundleIndex
 	write := func(w io.Writer) (err error) {
 		index, err = WriteBundle(ctx, c, w, options)
 		return err
 	}
-	number, open := client.Descriptor(path)
-	piped := path == "-" || open && number == syscall.Stdout
+	piped := isStdout(path) // then nothing but the bundle may go to standard output
 	if piped {
 		err = write(run.Stdout)
-	} else if err = checkBackupFile(path); err == nil {
+	} else {
+		if err := checkOutputFile(path); err != nil {
+			return err
+		}
 		err = client.WriteLocal(ctx, path, 0o600, write)
 	}
 	switch {

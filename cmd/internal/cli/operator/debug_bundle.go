@@ -24,9 +24,9 @@ import (
 // while some daemons do not respond. Start reading at WriteBundle.
 
 const (
-	bundleDir         = "dfs-debug/" // the one directory of the archive
-	bundleParallelism = 16           // daemons; the responses of each lie in memory for a moment
-	bundleTimeout     = 30 * time.Second
+	bundleDir         = "dfs-debug/"     // the one directory of the archive
+	bundleParallelism = 16               // daemons that are asked at once; limited because responses are held in memory
+	bundleTimeout     = 30 * time.Second // for each file, plus the length of the CPU profile
 )
 
 // BundleOptions says what goes into a bundle besides the usual.
@@ -79,16 +79,16 @@ func WriteBundle(ctx context.Context, client *admin.Client, w io.Writer, options
 		Created: time.Now().UTC(), Client: options.Client, Led: group.Leads(), Answered: []string{}, Silent: []string{}, Missing: []BundleGap{},
 	}}
 	daemons, err := client.Servers(ctx)
-	if err != nil {
+	if err != nil { // the NameNodes are still returned if only the DataNodes cannot be listed
 		c.index.Missing = append(c.index.Missing, BundleGap{"datanodes/", err.Error()})
 	}
-	work, working := errgroup.WithContext(ctx)
+	work, workCtx := errgroup.WithContext(ctx)
 	work.SetLimit(bundleParallelism)
 	for _, p := range c.clusterParts(group, views) {
-		work.Go(func() error { return c.collect(working, p) })
+		work.Go(func() error { return c.collect(workCtx, p) })
 	}
 	for _, d := range daemons {
-		work.Go(func() error { return c.collectDaemon(working, d) })
+		work.Go(func() error { return c.collectDaemon(workCtx, d) })
 	}
 	if err := cmp.Or(work.Wait(), ctx.Err()); err != nil {
 		return BundleIndex{}, err
@@ -96,7 +96,8 @@ func WriteBundle(ctx context.Context, client *admin.Client, w io.Writer, options
 	slices.Sort(c.index.Answered)
 	slices.Sort(c.index.Silent)
 	slices.SortFunc(c.index.Missing, func(a, b BundleGap) int { return cmp.Compare(a.Name, b.Name) })
-	if err := c.collect(ctx, bundlePart{"index.json", func(context.Context) ([]byte, error) { return asJSON(c.index, nil) }}); err != nil {
+	indexPart := bundlePart{"index.json", func(context.Context) ([]byte, error) { return asJSON(c.index, nil) }}
+	if err := c.collect(ctx, indexPart); err != nil {
 		return BundleIndex{}, err
 	}
 	return c.index, errors.Join(c.archive.Close(), zipped.Close())
@@ -108,15 +109,16 @@ func (c *bundleCollector) clusterParts(group admin.Group, views []admin.MemberVi
 	if group.Leads() {
 		fresh = admin.Current
 	}
-	own := make(map[string]any) // what each member says of the group
+	viewByID := make(map[string]any) // each member's view of the group, or the error of asking for it
 	for _, v := range views {
-		if own[v.ID] = v.View; v.Err != nil {
-			own[v.ID] = v.Err.Error()
+		viewByID[v.ID] = v.View
+		if v.Err != nil {
+			viewByID[v.ID] = v.Err.Error()
 		}
 	}
 	return []bundlePart{
 		{"members.json", func(context.Context) ([]byte, error) {
-			return asJSON(map[string]any{"group": group, "views": own}, nil)
+			return asJSON(map[string]any{"group": group, "views": viewByID}, nil)
 		}},
 		{"status.json", func(ctx context.Context) ([]byte, error) { return asJSON(c.client.Status(ctx)) }},
 		{"events.json", func(ctx context.Context) ([]byte, error) { return asJSON(c.client.History(ctx, time.Time{})) }},
@@ -128,10 +130,11 @@ func (c *bundleCollector) clusterParts(group admin.Group, views []admin.MemberVi
 // daemonParts returns the files to collect from one daemon. Those that do not need the daemon's state come first,
 // because access to that state may hang.
 func (c *bundleCollector) daemonParts(d admin.Server) []bundlePart {
+	const asText, asPprof = true, false
 	parts := []bundlePart{
 		{"log.txt", func(ctx context.Context) ([]byte, error) { return c.client.RecentLog(ctx, d) }},
-		{"goroutines.txt", func(ctx context.Context) ([]byte, error) { return c.client.Profile(ctx, d, "goroutine", true) }},
-		{"heap.pprof", func(ctx context.Context) ([]byte, error) { return c.client.Profile(ctx, d, "heap", false) }},
+		{"goroutines.txt", func(ctx context.Context) ([]byte, error) { return c.client.Profile(ctx, d, "goroutine", asText) }},
+		{"heap.pprof", func(ctx context.Context) ([]byte, error) { return c.client.Profile(ctx, d, "heap", asPprof) }},
 		{"metrics.txt", func(ctx context.Context) ([]byte, error) { return c.client.MetricsOf(ctx, d) }},
 		{"about.json", func(ctx context.Context) ([]byte, error) { return asJSON(c.client.About(ctx, d)) }},
 	}
@@ -141,6 +144,7 @@ func (c *bundleCollector) daemonParts(d admin.Server) []bundlePart {
 	return parts
 }
 
+// asJSON encodes the result of a request as indented JSON, or passes on the request's error.
 func asJSON[T any](value T, err error) ([]byte, error) {
 	if err != nil {
 		return nil, err
@@ -156,7 +160,8 @@ func (c *bundleCollector) collectDaemon(ctx context.Context, d admin.Server) err
 	if d.DataNode {
 		dir = "datanodes/"
 	}
-	if _, err := dfs.ParseNodeID(d.ID); err != nil || strings.Trim(d.ID, ".") == "" { // it is to be the name of a directory
+	// The ID becomes the name of a directory, so it must not be "." or ".." either.
+	if _, err := dfs.ParseNodeID(d.ID); err != nil || strings.Trim(d.ID, ".") == "" {
 		return c.add(dir+dfs.Printable(d.ID), nil, dfs.Errorf(dfs.Invalid, "its ID cannot be the name of a directory"))
 	}
 	dir += d.ID + "/"
@@ -168,7 +173,8 @@ func (c *bundleCollector) collectDaemon(ctx context.Context, d admin.Server) err
 				return err // an empty bundle would hide that the caller lacks the rights
 			}
 			silent := code == dfs.Unavailable || code == dfs.Timeout
-			if c.note(d.ID, silent); silent {
+			c.recordResponse(d.ID, silent)
+			if silent {
 				return c.add(dir, nil, err)
 			}
 		}
@@ -179,8 +185,8 @@ func (c *bundleCollector) collectDaemon(ctx context.Context, d admin.Server) err
 	return nil
 }
 
-// note records in the index whether a daemon has responded.
-func (c *bundleCollector) note(id string, silent bool) {
+// recordResponse records in the index whether a daemon has responded.
+func (c *bundleCollector) recordResponse(id string, silent bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if silent {

@@ -23,7 +23,7 @@ import (
 // admin encryption' on the cluster. Each directory has an fscrypt key, which is stored encrypted with the master key.
 
 func encryptionCommand(run *subcommand.Run) *cobra.Command {
-	return subcommand.Family("encryption", "Encrypt and unlock the directories of this machine", encryptionKeygen(run), onDirectories(run, &cobra.Command{
+	initCommand := onDirectories(run, &cobra.Command{
 		Use:   "init DIR...",
 		Short: "Encrypt empty directories",
 		Long: `Encrypt empty directories with fscrypt, and leave them unlocked. A missing one is
@@ -31,14 +31,17 @@ created. It needs ext4 with the feature encrypt. If it is interrupted, run it ag
 A copy of each directory's key, encrypted to the master key, goes into dfs-keys beside it.
 A server with --master-key does the same for its new directories.`,
 		Example: "  dfs encryption init /mnt/disk1/dfs --master-key /etc/dfs/master.key",
-	}, (*encryption.Keyring).Encrypt, "%s is encrypted"), onDirectories(run, &cobra.Command{
+	}, (*encryption.Keyring).Encrypt, "%s is encrypted")
+	unlockCommand := onDirectories(run, &cobra.Command{
 		Use:   "unlock DIR...",
 		Short: "Unlock encrypted directories until their disks are unmounted",
 		Long: `Unlock encrypted directories, for all users, until their disks are unmounted.
 A server with --master-key does this itself. Name the directory of a server first: it
 has copies of the keys of its data directories.`,
 		Example: "  dfs encryption unlock /var/lib/dfs /mnt/disk1/dfs --master-key /etc/dfs/master.key",
-	}, unlockDirectory, "%s is unlocked"))
+	}, unlockDirectory, "%s is unlocked")
+	return subcommand.Family("encryption", "Encrypt and unlock the directories of this machine",
+		encryptionKeygen(run), initCommand, unlockCommand)
 }
 
 func encryptionKeygen(run *subcommand.Run) *cobra.Command {
@@ -68,14 +71,14 @@ func encryptionKeygen(run *subcommand.Run) *cobra.Command {
 	return command
 }
 
-// onDirectories adds --master-key and RunE to a command whose arguments are directories. The command calls do for
-// each directory, and prints done, a format whose %s is the directory.
-func onDirectories(run *subcommand.Run, command *cobra.Command, do func(*encryption.Keyring, string) error, done string) *cobra.Command {
-	var flag string
-	command.Flags().StringVar(&flag, "master-key", "", "`FILE` with the master key (default: $"+arguments.MasterKeyVariable+")")
+// onDirectories adds --master-key and RunE to a command whose arguments are directories. For each directory, the
+// command calls action and prints done, a format whose %s is the directory.
+func onDirectories(run *subcommand.Run, command *cobra.Command, action func(*encryption.Keyring, string) error, done string) *cobra.Command {
+	var masterKey string
+	command.Flags().StringVar(&masterKey, "master-key", "", "`FILE` with the master key (default: $"+arguments.MasterKeyVariable+")")
 	command.Args = cobra.MinimumNArgs(1)
 	command.RunE = func(_ *cobra.Command, dirs []string) error {
-		file := cmp.Or(flag, arguments.EnvOr(arguments.MasterKeyVariable, ""))
+		file := cmp.Or(masterKey, arguments.EnvOr(arguments.MasterKeyVariable, ""))
 		if file == "" {
 			return arguments.Errorf("--master-key FILE is required; 'dfs encryption keygen FILE' creates a key")
 		}
@@ -83,15 +86,16 @@ func onDirectories(run *subcommand.Run, command *cobra.Command, do func(*encrypt
 			return arguments.Empty("DIR")
 		}
 		keyring := encryption.NewKeyring(file)
-		if command.Name() == "unlock" { // the directory of a server has copies of the keys of its disks
+		if command.Name() == "unlock" { // the first directory may be a server's, with copies of the others' keys
 			keyring = encryption.NewServerKeyring(file, dirs[0])
 		}
 		if err := keyring.Load(); err != nil {
 			return err
 		}
 		var failed error
-		for _, dir := range dirs { // a failed disk does not keep the others locked
-			changed, err := run.Changes(func() (any, error) { return encryption.StateOf(dir) }, func() error { return do(keyring, dir) })
+		for _, dir := range dirs { // go on after a failure, so that one failed disk does not keep the others locked
+			current := func() (any, error) { return encryption.StateOf(dir) }
+			changed, err := run.Changes(current, func() error { return action(keyring, dir) })
 			if err == nil && keyring.Report(dir).KeyLost() {
 				err = dfs.Errorf(dfs.Invalid, "%s has lost its key, and cannot be unlocked again once its disk is unmounted; copy it now, as docs/encryption.md describes", dir)
 			}
@@ -113,6 +117,7 @@ func onDirectories(run *subcommand.Run, command *cobra.Command, do func(*encrypt
 	return command
 }
 
+// unlockDirectory unlocks dir, and then makes sure that it can be read and is really encrypted.
 func unlockDirectory(keyring *encryption.Keyring, dir string) error {
 	if err := keyring.Unlock(dir); err != nil {
 		return err

@@ -31,15 +31,14 @@ and abandoned uploads) are counted, but are harmless.
   dfs fsck --json | jq .under_replicated`,
 		Args: cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
-			// old says that there was no leader, so the report may be stale.
-			report, old, err := subcommand.AskStatus(ctx, run, c, stale, c.FsckAs)
+			report, noLeader, err := subcommand.AskStatus(ctx, run, c, stale, c.FsckAs)
 			if err != nil {
 				return err
 			}
 			if err := printFsck(run, report); err != nil {
 				return err
 			}
-			if old || !report.Healthy || report.Missing > 0 {
+			if noLeader || !report.Healthy || report.Missing > 0 {
 				return subcommand.ErrReported
 			}
 			return nil
@@ -120,8 +119,11 @@ func printProblems(run *subcommand.Run, report admin.Report) error {
 	for _, p := range report.Problems {
 		t.Row(p.Kind, p.Chunk, p.Wanted, joinIDs(p.Live), joinIDs(p.Lost), strings.Join(p.Files, ","), p.Action)
 	}
-	if err := t.Flush(); err != nil || !report.Truncated {
+	if err := t.Flush(); err != nil {
 		return err
+	}
+	if !report.Truncated {
+		return nil
 	}
 	_, err := fmt.Fprintf(run.Stdout, "There are more; the %d worst are listed.\n", len(report.Problems))
 	return err

@@ -63,7 +63,8 @@ Scripts need no login: they set DFS_KEY_FILE or DFS_KEY, and DFS_NAMENODES.`,
 		if f.Changed("token-file") && flags.tokenFile == "" {
 			return arguments.Empty("--token-file")
 		}
-		if f.Changed("ttl") && (flags.ttl <= 0 || !flags.oidc && flags.tokenFile == "") {
+		signsIn := flags.oidc || flags.tokenFile != ""
+		if f.Changed("ttl") && (flags.ttl <= 0 || !signsIn) {
 			return arguments.Errorf("--ttl must be above zero, and needs --oidc or --token-file")
 		}
 		return flags.logIn(command.Context(), run, arguments.SplitList(args[0]))
@@ -93,7 +94,7 @@ func (f *loginFlags) logIn(ctx context.Context, run *subcommand.Run, urls []stri
 	if err != nil {
 		return err
 	}
-	previous := file.Current
+	previousCluster := file.Current
 	file.Current = cmp.Or(run.Cluster, defaultCluster)
 	replaced := file.Clusters[file.Current]
 	file.Clusters[file.Current] = subcommand.Login{NameNodes: nameNodes, Key: key.Text()}
@@ -109,11 +110,13 @@ func (f *loginFlags) logIn(ctx context.Context, run *subcommand.Run, urls []stri
 		result["expires"] = who.Temporary.Expires.Format(time.RFC3339)
 		until = " until " + display.Time(who.Temporary.Expires)
 	}
+	// DFS_KEY takes precedence over a saved login, and a sign-in with --token-file may have needed it.
 	if _, set := arguments.LookupEnv("DFS_KEY"); set && who.Temporary != nil {
 		run.Notice("later commands use this login only where DFS_KEY is not set, or with --cluster " + file.Current)
 	}
 	if run.JSON {
-		changed := previous != file.Current || replaced.Key != key.Text() || !slices.Equal(replaced.NameNodes, nameNodes)
+		sameLogin := replaced.Key == key.Text() && slices.Equal(replaced.NameNodes, nameNodes)
+		changed := previousCluster != file.Current || !sameLogin
 		return run.PrintJSON(subcommand.WithChanged(result, changed))
 	}
 	return run.Say("logged in to cluster %q as %s%s", file.Current, who.Key.ID, until)
@@ -133,14 +136,17 @@ func (f *loginFlags) obtain(ctx context.Context, run *subcommand.Run, urls []str
 	return readKey(ctx, run)
 }
 
-// readKey reads the first line of standard input that is not blank.
+// readKey parses the first line of standard input that is not blank as a key.
 func readKey(ctx context.Context, run *subcommand.Run) (credential.Key, error) {
 	var line string
 	read := make(chan error, 1)
-	go func() { // ends with the process, if nobody types
+	// A read cannot be canceled, so it runs in a goroutine, which is left behind if ctx ends first.
+	go func() {
+		input := bufio.NewReader(io.LimitReader(run.Stdin, maxKeyInput))
 		var err error
-		for input := bufio.NewReader(io.LimitReader(run.Stdin, maxKeyInput)); line == "" && err == nil; line = credential.Clean(line) {
+		for line == "" && err == nil {
 			line, err = input.ReadString('\n')
+			line = credential.Clean(line)
 		}
 		read <- err
 	}()
@@ -163,8 +169,11 @@ func tryKey(ctx context.Context, run *subcommand.Run, urls []string, key credent
 	}
 	defer c.Close()
 	who, err = admin.New(c).Whoami(ctx, admin.Current)
-	if err != nil || who.Key == nil {
-		return who, nil, cmp.Or(err, dfs.Errorf(dfs.Conflict, "this cluster has no secret, so it uses no keys"))
+	if err != nil {
+		return who, nil, err
+	}
+	if who.Key == nil {
+		return who, nil, dfs.Errorf(dfs.Conflict, "this cluster has no secret, so it uses no keys")
 	}
 	group, err := admin.New(c).Leader(ctx)
 	for _, m := range group.Members {
@@ -197,7 +206,8 @@ func logoutCommand(run *subcommand.Run) *cobra.Command {
 		}
 		if changed {
 			endLogin(command.Context(), run, saved)
-			if delete(file.Clusters, name); file.Current == name {
+			delete(file.Clusters, name)
+			if file.Current == name {
 				file.Current = ""
 			}
 			if err := file.Write(); err != nil {
@@ -214,7 +224,8 @@ func logoutCommand(run *subcommand.Run) *cobra.Command {
 
 func whoamiCommand(run *subcommand.Run) *cobra.Command {
 	var forS3 bool
-	var proof string // the text of the credential in use
+	var credentialText string // the credential in use, as rememberCredential finds it in the client's configuration
+	rememberCredential := func(config *client.Config) { credentialText = config.Credential }
 	command := &cobra.Command{
 		Use:     "whoami",
 		Short:   "Show your identity and grants",
@@ -226,7 +237,7 @@ func whoamiCommand(run *subcommand.Run) *cobra.Command {
 			case err != nil:
 				return err
 			case forS3:
-				return printOwnS3(ctx, run, c, who, proof)
+				return printOwnS3(ctx, run, c, who, credentialText)
 			case run.JSON:
 				return run.PrintJSON(who)
 			case who.Key != nil:
@@ -235,7 +246,7 @@ func whoamiCommand(run *subcommand.Run) *cobra.Command {
 				return run.Say("%s: you have the secret of the cluster, and may do everything", who.Role)
 			}
 			return run.Say("anybody: this cluster asks for no credentials")
-		}, func(config *client.Config) { proof = config.Credential }),
+		}, rememberCredential),
 	}
 	command.Flags().BoolVar(&forS3, "s3", false, "print the three AWS variables of a temporary credential: your login's, or for a key a new one for an hour")
 	return command

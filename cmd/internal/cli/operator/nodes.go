@@ -40,8 +40,7 @@ the exit code while its DataNode has another that works, but 'dfs status' then e
 			if disks {
 				return listDisks(ctx, run, c)
 			}
-			// old says that there was no leader, so the list may be stale.
-			nodes, old, err := subcommand.AskStatus(ctx, run, c, stale, c.NodesAs)
+			nodes, noLeader, err := subcommand.AskStatus(ctx, run, c, stale, c.NodesAs)
 			if err != nil {
 				return err
 			}
@@ -52,9 +51,10 @@ the exit code while its DataNode has another that works, but 'dfs status' then e
 			if run.JSON {
 				err = run.PrintJSON(map[string][]nodeRow{"nodes": rows})
 			} else {
-				err = printNodes(run, nodes, slices.Concat(warnIfOpen(ctx, c), problems, diskLines(rows), subcommand.AdminNote(ctx, c, problems)))
+				notes := slices.Concat(warnIfOpen(ctx, c), problems, diskLines(rows), subcommand.AdminNote(ctx, c, problems))
+				err = printNodes(run, nodes, notes)
 			}
-			if err == nil && (old || len(problems) > 0) {
+			if err == nil && (noLeader || len(problems) > 0) {
 				return subcommand.ErrReported
 			}
 			return err
@@ -66,7 +66,8 @@ the exit code while its DataNode has another that works, but 'dfs status' then e
 	return command
 }
 
-// statusIfAny returns the zero status if there is none: the list of nodes is worth having without it.
+// statusIfAny returns the cluster's status, or the zero status if that cannot be read: the list of DataNodes is
+// worth having without it.
 func statusIfAny(ctx context.Context, c *admin.Client) health.Status {
 	ctx, cancel := context.WithTimeout(ctx, subcommand.StatusTimeout)
 	defer cancel()
@@ -108,7 +109,7 @@ func diskLines(rows []nodeRow) (lines []string) {
 	return lines
 }
 
-func printNodes(run *subcommand.Run, nodes []admin.Node, problems []string) error {
+func printNodes(run *subcommand.Run, nodes []admin.Node, notes []string) error {
 	now := time.Now()
 	t := display.NewTable(run.Stdout)
 	t.Row("ID", "STATE", "WRITABLE", "USED", "FREE", "CAPACITY", "CHUNKS", "HEARTBEAT", "VERSION", "RACK", "URL")
@@ -119,24 +120,24 @@ func printNodes(run *subcommand.Run, nodes []admin.Node, problems []string) erro
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	return run.PrintLines(problems)
+	return run.PrintLines(notes)
 }
 
 // problemsOfNodes returns a sentence for each DataNode that needs attention. If servers is set, the advice names
 // the commands for 'dfs server' instead of those for separate daemons.
 func problemsOfNodes(ctx context.Context, c *admin.Client, nodes []admin.Node, servers bool) []string {
-	forget := "forget it with 'dfs admin forget"
+	advice := "forget it with 'dfs admin forget" // the ID and the closing quote are added below
 	if servers {
-		forget = "remove it with 'dfs admin server remove"
+		advice = "remove it with 'dfs admin server remove"
 	}
 	problems := make([]string, len(nodes))
-	var asking errgroup.Group
-	asking.SetLimit(nodesAtATime)
+	var probes errgroup.Group
+	probes.SetLimit(nodesAtATime)
 	for i, n := range nodes {
 		switch {
 		case n.State == admin.StateDown && n.Service == admin.StateDrained: // drained and shut down on purpose
 		case n.State == admin.StateDown && n.Healed:
-			problems[i] = fmt.Sprintf("%s is down, and its chunks are fully re-replicated: start it again, or %s %s'", n.ID, forget, n.ID)
+			problems[i] = fmt.Sprintf("%s is down, and its chunks are fully re-replicated: start it again, or %s %s'", n.ID, advice, n.ID)
 		case n.State == admin.StateDown:
 			problems[i] = fmt.Sprintf("%s is down, and its chunks are not fully re-replicated yet: start it again, or replace it", n.ID)
 		case n.State == admin.StateSuspect:
@@ -144,7 +145,7 @@ func problemsOfNodes(ctx context.Context, c *admin.Client, nodes []admin.Node, s
 		case n.Problem != "":
 			problems[i] = fmt.Sprintf("%s: %s", n.ID, n.Problem)
 		case !n.Writable && n.URL != "":
-			asking.Go(func() error {
+			probes.Go(func() error {
 				// A DataNode that is merely full passes this check, and needs no attention.
 				if err := c.CheckDataNode(ctx, n.URL); err != nil {
 					problems[i] = fmt.Sprintf("%s rejects writes: %s", n.ID, dfs.MessageOf(err))
@@ -153,7 +154,7 @@ func problemsOfNodes(ctx context.Context, c *admin.Client, nodes []admin.Node, s
 			})
 		}
 	}
-	_ = asking.Wait() // failures are recorded in problems
+	_ = probes.Wait() // failures are recorded in problems
 	return slices.DeleteFunc(problems, func(problem string) bool { return problem == "" })
 }
 
@@ -161,10 +162,11 @@ func problemsOfNodes(ctx context.Context, c *admin.Client, nodes []admin.Node, s
 // state says the same, and "healed" if the DataNode is down and its chunks are fully replicated elsewhere.
 func stateAndService(n admin.Node) string {
 	text := n.State
-	if n.Service != "" && n.Service != admin.InService && n.State != n.Service {
+	outOfService := n.Service != "" && n.Service != admin.InService // draining or drained
+	if outOfService && n.State != n.Service {
 		text += "," + n.Service
 	}
-	if n.Healed && n.Service != admin.StateDrained {
+	if n.Healed && n.Service != admin.StateDrained { // "drained" says as much already
 		text += "," + admin.StateHealed
 	}
 	return text

@@ -36,25 +36,26 @@ func printRemoval(run *subcommand.Run, change admin.Change, err error, ifExists 
 	return printChange(run, change, err, format, args...)
 }
 
-// revokeHeld revokes grants in one step. The cluster refuses that if one of them is not held; with
-// ifExists, those that are held are then revoked one by one. The error is dfs.NotFound if none is.
+// revokeHeld revokes grants in one request, which the cluster refuses with dfs.NotFound if one of them is not held.
+// With ifExists, it then revokes them one by one, and returns that error only if none of them was held.
 func revokeHeld(grants []string, ifExists bool, revoke func(grants []string) (admin.Change, error)) (admin.Change, error) {
-	change, result := revoke(grants) // result stays NotFound until one grant is revoked
-	if !ifExists || dfs.CodeOf(result) != dfs.NotFound || len(grants) == 1 {
-		return change, result
+	change, overallErr := revoke(grants)
+	someMayBeHeld := dfs.CodeOf(overallErr) == dfs.NotFound && len(grants) != 1
+	if !ifExists || !someMayBeHeld {
+		return change, overallErr
 	}
 	for _, grant := range grants {
-		one, err := revoke([]string{grant})
+		single, err := revoke([]string{grant})
 		if dfs.CodeOf(err) == dfs.NotFound {
 			continue
 		}
 		if err != nil {
-			return one, err
+			return single, err
 		}
-		change = one
-		result = nil
+		change = single
+		overallErr = nil
 	}
-	return change, result
+	return change, overallErr
 }
 
 func findKey(ctx context.Context, c *admin.Client, name string) (admin.Key, error) {
@@ -76,13 +77,12 @@ func keyState(ctx context.Context, c *admin.Client, name string) state {
 	}
 }
 
-// existingKey serves 'key new --if-not-exists' after AddKey has failed with the error cause. If the existing key
-// matches wanted, it returns the key as AddKey would have. Otherwise its error names the differences. Grants and a
-// root are compared only if wanted has them.
-func existingKey(ctx context.Context, c *admin.Client, wanted admin.Key, cause error) (admin.Change, error) {
+// existingKey serves 'key new --if-not-exists' after AddKey has failed with addErr because the key exists. If that
+// key matches wanted, existingKey returns it as AddKey would have. Otherwise its error names the differences.
+func existingKey(ctx context.Context, c *admin.Client, wanted admin.Key, addErr error) (admin.Change, error) {
 	key, err := findKey(ctx, c, wanted.ID)
-	if dfs.CodeOf(err) == dfs.NotFound { // the caller does not manage it
-		return admin.Change{}, cause
+	if dfs.CodeOf(err) == dfs.NotFound { // the key is hidden from the caller, who does not manage it
+		return admin.Change{}, addErr
 	}
 	if err != nil {
 		return admin.Change{}, err
@@ -98,6 +98,8 @@ func existingKey(ctx context.Context, c *admin.Client, wanted admin.Key, cause e
 	return admin.Change{ID: key.ID, Key: text, Unchanged: true}, err
 }
 
+// keyDifferences returns a phrase for each way in which an existing key differs from wanted. The grants, the root and
+// the Unix user are each compared only if wanted specifies them.
 func keyDifferences(key, wanted admin.Key) (differences []string, _ error) {
 	parsed, err := dfs.ParseGrants(wanted.Grants)
 	if err != nil {
@@ -108,7 +110,8 @@ func keyDifferences(key, wanted admin.Key) (differences []string, _ error) {
 		differences = append(differences, "it lacks "+strings.Join(lacking, " "))
 	}
 	// An upgrade adds all-users to keys. That is no difference, so that older scripts keep working.
-	if extra := without(key.Grants, append(grants, dfs.AllUsers.String())); len(grants) > 0 && len(extra) > 0 {
+	tolerated := append(grants, dfs.AllUsers.String())
+	if extra := without(key.Grants, tolerated); len(grants) > 0 && len(extra) > 0 {
 		differences = append(differences, "it also has "+strings.Join(extra, " "))
 	}
 	root, err := dfs.ParsePath(cmp.Or(wanted.Root, key.Root))
@@ -127,6 +130,7 @@ func keyDifferences(key, wanted admin.Key) (differences []string, _ error) {
 	return differences, nil
 }
 
+// without returns the elements of all that are not in others.
 func without(all, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(text string) bool { return slices.Contains(others, text) })
 }

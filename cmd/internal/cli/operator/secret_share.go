@@ -35,7 +35,7 @@ The compose file runs this before its servers, so that it can lose any one volum
 	}
 }
 
-// shareSecret returns the files that it has written.
+// shareSecret writes the secret of the files that exist to those that are missing, and returns the latter.
 func shareSecret(files []string) ([]string, error) {
 	var present []string
 	missing := []string{}
@@ -61,7 +61,8 @@ func shareSecret(files []string) ([]string, error) {
 	return missing, nil
 }
 
-// commonSecret returns the content of files that have the same secrets, or a new secret for no file.
+// commonSecret returns the content of the first file, and fails unless all files have the same secrets. If files is
+// empty, it returns a new secret.
 func commonSecret(files []string) (string, error) {
 	if len(files) == 0 {
 		return credential.NewSecret().Text() + "\n", nil

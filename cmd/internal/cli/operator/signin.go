@@ -21,17 +21,17 @@ import (
 // logoutTimeout bounds how long a logout waits for a cluster that may be gone.
 const logoutTimeout = 10 * time.Second
 
-// connect makes a client for exactly these NameNodes. proof is its client.Config.Credential, and may be "".
-func connect(run *subcommand.Run, urls []string, proof string) (*client.Client, error) {
-	c, err := client.New(client.Config{NameNodes: urls, Credential: proof, Timeout: run.Timeout, Notice: run.Notice, Network: run.Network})
+// connect makes a client for exactly these NameNodes. credentialText is a key, the fingerprint of a CA, or "".
+func connect(run *subcommand.Run, urls []string, credentialText string) (*client.Client, error) {
+	c, err := client.New(client.Config{NameNodes: urls, Credential: credentialText, Timeout: run.Timeout, Notice: run.Notice, Network: run.Network})
 	if err != nil {
 		return nil, arguments.Errorf("%s", err)
 	}
 	return c, nil
 }
 
-// printLoginLink tells where to sign in. The credential from there names the cluster's CA, so no
-// fingerprint is needed.
+// printLoginLink prints the URL at which to sign in. Unlike exchangeToken, it needs no fingerprint of the cluster's
+// CA: it sends no secret, and the credential that the user will paste names the CA.
 func printLoginLink(ctx context.Context, run *subcommand.Run, urls []string, ttl time.Duration) error {
 	c, err := connect(run, urls, "")
 	if err != nil {
@@ -55,7 +55,8 @@ func printLoginLink(ctx context.Context, run *subcommand.Run, urls []string, ttl
 	return err
 }
 
-// exchangeToken gets a login for a JWT. It shows the token only to a cluster whose CA is known.
+// exchangeToken exchanges the JWT in file for a temporary credential. It sends the JWT only to a cluster whose CA is
+// known, from the credential of this run or else from the saved login.
 func exchangeToken(ctx context.Context, run *subcommand.Run, urls []string, saved subcommand.Login, file string, ttl time.Duration) (credential.Key, error) {
 	fingerprint, err := run.Fingerprint(saved)
 	if err != nil {
@@ -114,7 +115,8 @@ func mentionReplaced(ctx context.Context, run *subcommand.Run, saved subcommand.
 		who, err = admin.New(c).Whoami(ctx, admin.Current)
 	}
 	if dfs.CodeOf(err) == dfs.Unauthenticated {
-		endLogin(ctx, run, saved) // if its user is only disabled, it could become valid again
+		// The credential is rejected now, but would work again if its user is only disabled. So end it for good.
+		endLogin(ctx, run, saved)
 		return
 	}
 	until := "it expires"
@@ -124,16 +126,15 @@ func mentionReplaced(ctx context.Context, run *subcommand.Run, saved subcommand.
 	run.Notice(fmt.Sprintf("the earlier login stays valid until %s, for programs that use it, and also after 'dfs logout'; end it with 'dfs admin credential rm %s'", until, key.ID))
 }
 
-// printOwnS3 prints S3 credentials for the caller: those of the current temporary login, whose text is proof, or
-// else a new temporary credential of the caller's key.
-func printOwnS3(ctx context.Context, run *subcommand.Run, c *admin.Client, who admin.Identity, proof string) error {
+// printOwnS3 prints the S3 credentials that ownS3 returns for the caller.
+func printOwnS3(ctx context.Context, run *subcommand.Run, c *admin.Client, who admin.Identity, credentialText string) error {
 	if who.Key == nil || who.Key.ID == admin.Anonymous {
 		return dfs.Errorf(dfs.Conflict, "credentials for S3 stand for a key, and you use none; log in with 'dfs login'")
 	}
 	if err := run.MakeOutputPrivate(); err != nil {
 		return err
 	}
-	s3, err := ownS3(ctx, c, who, proof)
+	s3, err := ownS3(ctx, c, who, credentialText)
 	if err != nil {
 		return err
 	}
@@ -143,11 +144,13 @@ func printOwnS3(ctx context.Context, run *subcommand.Run, c *admin.Client, who a
 	return run.PrintLines([]string{"AWS_ACCESS_KEY_ID=" + s3.ID, "AWS_SECRET_ACCESS_KEY=" + s3.SecretAccessKey, "AWS_SESSION_TOKEN=" + s3.SessionToken})
 }
 
-func ownS3(ctx context.Context, c *admin.Client, who admin.Identity, proof string) (admin.Issued, error) {
+// ownS3 returns temporary S3 credentials for the caller. If the caller uses a temporary login, they are derived from
+// its text, credentialText. For a permanent key, the cluster issues new ones.
+func ownS3(ctx context.Context, c *admin.Client, who admin.Identity, credentialText string) (admin.Issued, error) {
 	if who.Temporary == nil {
 		return c.AssumeRole(ctx, admin.Session{})
 	}
-	login, err := credential.ParseKey(credential.Clean(proof))
+	login, err := credential.ParseKey(credential.Clean(credentialText))
 	return admin.Issued{TemporaryCredential: *who.Temporary, SecretAccessKey: login.S3Secret(), SessionToken: login.SessionToken(who.Temporary.Expires)}, err
 }
 
@@ -204,8 +207,8 @@ func removeCredential(ctx context.Context, c *admin.Client, id string) (admin.Ch
 		return change, nil
 	}
 	if dfs.CodeOf(err) == dfs.NotFound { // it may be an imported one that looks temporary
-		if change, other := c.RemoveCredential(ctx, id); other == nil {
-			return change, nil
+		if removed, removeErr := c.RemoveCredential(ctx, id); removeErr == nil {
+			return removed, nil
 		}
 	}
 	return change, err

@@ -60,9 +60,9 @@ The exit code is 0 if the cluster is healthy, 1 if not, and 3 if no NameNode res
 	}
 }
 
-// orWithSecret wraps a command so that it is retried with the cluster's secret if the key from a server's env file
-// is rejected, or no NameNode responds. That key may be disabled, and a NameNode that was started without a quorum
-// knows only the keys of its last snapshot.
+// orWithSecret wraps a RunE so that it is retried with the cluster's secret if the key from a server's env file is
+// rejected, or no NameNode responds. The secret works where that key may not: the key may be disabled, and a NameNode
+// that was started without a quorum knows only the keys of its last snapshot.
 func orWithSecret(run *subcommand.Run, do func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(command *cobra.Command, args []string) error {
 		err := do(command, args)
@@ -88,12 +88,14 @@ func fallbackSecret(run *subcommand.Run) string {
 	if run.SecretFile != "" || run.Cluster != "" {
 		return ""
 	}
-	key, badKey := credential.ParseKey(arguments.EnvOr("DFS_KEY", ""))
-	if badKey != nil || key.ID != "admin" || arguments.EnvOr(arguments.ServerIDVariable, "") == "" {
+	// The env file of a server sets the key named admin, and the server's ID.
+	key, err := credential.ParseKey(arguments.EnvOr("DFS_KEY", ""))
+	hasAdminKey := err == nil && key.ID == "admin"
+	if !hasAdminKey || arguments.EnvOr(arguments.ServerIDVariable, "") == "" {
 		return ""
 	}
 	file := arguments.EnvOr(arguments.SecretFileVariable, "")
-	if _, unreadable := credential.ReadSecrets(file); unreadable != nil {
+	if _, err := credential.ReadSecrets(file); err != nil {
 		return ""
 	}
 	return file
@@ -111,7 +113,7 @@ is not a terminal, frames are appended; --json prints one status per line.`,
 	}
 	interval := command.Flags().Duration("interval", 2*time.Second, "time between two frames")
 	count := command.Flags().Int("count", 0, "exit after this many frames; 0 for never")
-	frame := 1 // it continues when the command is repeated with the secret
+	frame := 1 // declared outside RunE, so that a retry by orWithSecret goes on counting
 	command.RunE = orWithSecret(run, operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 		if *interval < pollInterval || *count < 0 {
 			return arguments.Errorf("--interval must be at least %s, and --count cannot be negative", pollInterval)
@@ -135,15 +137,17 @@ is not a terminal, frames are appended; --json prints one status per line.`,
 	return command
 }
 
-// showFrame shows one frame of 'dfs top'. It updates history, which keeps its last value if the request fails.
-// While no NameNode responds, the frame says so, unless orWithSecret can still retry with the secret.
+// showFrame shows one frame of 'dfs top'. If no NameNode responds, the frame says so. history holds the events and the
+// traffic for the frame: showFrame refreshes it, or leaves it as it is if that request fails.
 func showFrame(ctx context.Context, run *subcommand.Run, c *admin.Client, history *health.History, live bool) error {
 	status, err := c.Status(ctx)
 	var text string
 	switch {
 	case ctx.Err() != nil: // Ctrl-C
 		return nil
-	case err != nil && (!dfs.Unanswered(err) || fallbackSecret(run) != ""):
+	case err != nil && !dfs.Unanswered(err):
+		return err
+	case err != nil && fallbackSecret(run) != "": // orWithSecret will retry with the secret
 		return err
 	case err != nil && run.JSON:
 		run.Notice(err.Error())
@@ -153,9 +157,9 @@ func showFrame(ctx context.Context, run *subcommand.Run, c *admin.Client, histor
 	case run.JSON:
 		return run.PrintLine(status)
 	default: // a frame for people
-		asking, cancel := context.WithTimeout(ctx, subcommand.StatusTimeout)
+		historyCtx, cancel := context.WithTimeout(ctx, subcommand.StatusTimeout)
 		defer cancel()
-		if fresh, err := c.History(asking, time.Time{}); err == nil {
+		if fresh, err := c.History(historyCtx, time.Time{}); err == nil {
 			*history = fresh
 		}
 		s := display.Screen{Colour: run.Colours()}
@@ -170,7 +174,7 @@ func showFrame(ctx context.Context, run *subcommand.Run, c *admin.Client, histor
 	return err
 }
 
-// terminalRows is 0 when the terminal does not say.
+// terminalRows returns the height of the terminal, or 0 if it is unknown.
 func terminalRows() int {
 	size, err := unix.IoctlGetWinsize(int(os.Stdout.Fd()), unix.TIOCGWINSZ)
 	if err != nil {
@@ -201,7 +205,7 @@ For changes of files use 'dfs watch'; the audit log shows who made them.`,
 			from = time.Now().Add(-*since)
 		}
 		// An event may reach a NameNode after later ones, so all are fetched each time.
-		var told []health.Event // the events that have been printed
+		var printed []health.Event // the events of the last response
 		for {
 			history, err := c.History(ctx, from)
 			switch {
@@ -209,19 +213,20 @@ For changes of files use 'dfs watch'; the audit log shows who made them.`,
 				return nil
 			case *follow && dfs.Unanswered(err): // keep following through an outage
 				run.Notice(err.Error())
-				history.Events = told
+				history.Events = printed // nothing new, and nothing to print again after the outage
 			case err != nil:
 				return err
 			}
 			for _, e := range history.Events {
-				if slices.Contains(told, e) {
+				if slices.Contains(printed, e) {
 					continue
 				}
 				if err := run.Show(e, "%s  %-9s %s", display.Time(e.Time), display.Line(e.Kind), display.Line(e.Message)); err != nil {
 					return err
 				}
 			}
-			if told = history.Events; !*follow || dfs.Sleep(ctx, 2*time.Second) != nil {
+			printed = history.Events
+			if !*follow || dfs.Sleep(ctx, 2*time.Second) != nil {
 				return nil
 			}
 		}
