@@ -19,17 +19,17 @@ type Key struct {
 	// "all-users", "metrics" and "admin". They add up.
 	Grants []string `json:"grants"`
 	Root   string   `json:"root"`             // the directory that its holder sees as /
-	Maker  string   `json:"maker,omitempty"`  // the key that has made it, unless that was an admin
+	Maker  string   `json:"maker,omitempty"`  // the ID of the key that created it; "" if an admin did
 	Lost   bool     `json:"lost,omitempty"`   // the cluster's secret was lost, so the key needs RenewKey
 	Policy bool     `json:"policy,omitempty"` // the key has an S3 policy; see KeyPolicy
 
 	Unix *UnixUser `json:"unix,omitempty"` // nil if the key has no user ID
 
 	Disabled bool  `json:"disabled,omitempty"` // see DisableKey
-	User     *User `json:"user,omitempty"`     // in Keys, for whom it stands; such a key has no text
+	User     *User `json:"user,omitempty"`     // set by Keys for a single sign-on user, whose key has no text
 
-	// CredentialGrants, in Keys, are those that running credentials of a user have besides Grants.
-	// If they do not all fit, MoreCredentialGrants is set; TemporaryCredentials has them all.
+	// CredentialGrants are the grants that the user's unexpired temporary credentials have besides Grants. Only Keys
+	// sets them. If the list is cut short, MoreCredentialGrants is set; TemporaryCredentials returns them all.
 	CredentialGrants     []string `json:"credential_grants,omitempty"`
 	MoreCredentialGrants bool     `json:"more_credential_grants,omitempty"`
 }
@@ -43,7 +43,7 @@ func (k *Key) AllUsers() bool {
 // UnixUser is the user as whom a key reads private files, and who owns what it creates.
 type UnixUser struct {
 	UID    uint32   `json:"uid"`
-	Groups []uint32 `json:"groups,omitempty"` // the first is the primary one; none means that of UID
+	Groups []uint32 `json:"groups,omitempty"` // the first is the primary group; if empty, the GID equals UID
 }
 
 // Anonymous is the ID of the key whose grants everybody has.
@@ -51,8 +51,8 @@ const Anonymous = "anonymous"
 
 // Change is the result of a change to keys, grants or other access settings.
 type Change struct {
-	ID        string   `json:"id,omitempty"`        // of Key
-	Key       string   `json:"key,omitempty"`       // that was made or renewed: its holder's client.Config.Credential
+	ID        string   `json:"id,omitempty"`        // the ID of the key in Key
+	Key       string   `json:"key,omitempty"`       // the text of a new or renewed key, for client.Config.Credential
 	Unreached []string `json:"unreached,omitempty"` // daemons that learn of the change when they are back
 	Warnings  []string `json:"warnings,omitempty"`  // about grants that were given and cannot apply
 
@@ -60,21 +60,21 @@ type Change struct {
 	Unchanged bool `json:"unchanged,omitempty"`
 }
 
-// Identity is whom the cluster takes the caller for. It has neither Role nor Key where
-// nobody is checked.
+// Identity is the caller as the cluster has authenticated it. Role and Key are both empty if the cluster checks no
+// credentials.
 type Identity struct {
 	Mode string `json:"mode"`           // of the NameNode that answered: local, open, mixed or secured
 	Role string `json:"role,omitempty"` // "operator" for whoever has the secret
 	Key  *Key   `json:"key,omitempty"`
 
-	User      *User                `json:"user,omitempty"`      // for whom Key stands
-	Temporary *TemporaryCredential `json:"temporary,omitempty"` // that was shown in the place of Key
+	User      *User                `json:"user,omitempty"`      // the single sign-on user of Key
+	Temporary *TemporaryCredential `json:"temporary,omitempty"` // set if the caller presented this instead of Key
 }
 
 // Open tells whether everybody on the network may do everything.
 func (i Identity) Open() bool { return dfs.Mode(i.Mode).IsOpen() }
 
-// Whoami asks whom the cluster takes the caller for.
+// Whoami returns the caller's identity.
 func (c *Client) Whoami(ctx context.Context, fresh Freshness) (who Identity, err error) {
 	err = c.call(ctx, protocol.Whoami, leader.Request{Query: fresh.query(), Out: &who})
 	return who, err
@@ -89,7 +89,7 @@ func (c *Client) Fingerprints(ctx context.Context) ([]string, error) {
 	return reply.Fingerprints, err
 }
 
-// Keys returns the keys that the caller may change, by ID.
+// Keys returns the keys that the caller may change, sorted by ID.
 func (c *Client) Keys(ctx context.Context) ([]Key, error) {
 	var reply struct {
 		Keys []Key `json:"keys"`
@@ -110,7 +110,7 @@ func (c *Client) change(ctx context.Context, route protocol.Route, body any) (ch
 	return change, err
 }
 
-// AddKey makes a key of ID, Grants, Root and Unix, and the directories in which it may write.
+// AddKey creates a key from the fields ID, Grants, Root and Unix, and creates the directories in which it may write.
 // Errors: client.ErrExists; client.ErrForbidden for a grant that the caller cannot give.
 func (c *Client) AddKey(ctx context.Context, key Key) (Change, error) {
 	return c.change(ctx, protocol.AddKey, protocol.Key{ID: dfs.KeyID(key.ID), Grants: key.Grants, Root: key.Root, Unix: (*dfs.UnixUser)(key.Unix)})
@@ -122,21 +122,21 @@ func (c *Client) SetUnixUser(ctx context.Context, id string, user *UnixUser) (Ch
 	return c.change(ctx, protocol.SetUnixUser, protocol.UnixUserRequest{ID: dfs.KeyID(id), Unix: (*dfs.UnixUser)(user)})
 }
 
-// RenewKey gives a key a new secret, and makes the earlier one and its S3 credentials worthless. Within seconds
-// the DataNodes refuse everybody's access tokens for chunks, and transfers with valid keys go on
-// with new ones. With now, the call waits for the DataNodes. Errors: client.ErrNotFound.
+// RenewKey gives a key a new secret, which invalidates its earlier secret and its S3 credentials. Within seconds the
+// DataNodes also refuse all chunk access tokens issued so far, to any key; transfers with valid keys continue with new
+// tokens. If now is set, the call waits until the DataNodes do so. Errors: client.ErrNotFound.
 func (c *Client) RenewKey(ctx context.Context, id string, now bool) (Change, error) {
 	return c.change(ctx, protocol.RenewKey, protocol.KeyRequest{ID: dfs.KeyID(id), Now: now})
 }
 
-// RemoveKey ends a key, and the keys that it has made. The parameter now and the errors are as in RenewKey.
+// RemoveKey deletes a key, and the keys that it has made. The parameter now and the errors are as in RenewKey.
 // RemoveKey, DisableKey and Revoke also fail with client.ErrConflict if the last admin key would lock itself out.
 func (c *Client) RemoveKey(ctx context.Context, id string, now bool) (Change, error) {
 	return c.change(ctx, protocol.RemoveKey, protocol.KeyRequest{ID: dfs.KeyID(id), Now: now})
 }
 
 // DisableKey suspends a key, its credentials and the keys that it has made, until EnableKey.
-// Now and errors are as in RenewKey.
+// The parameter now and the errors are as in RenewKey.
 func (c *Client) DisableKey(ctx context.Context, id string, now bool) (Change, error) {
 	return c.change(ctx, protocol.DisableKey, protocol.KeyRequest{ID: dfs.KeyID(id), Now: now})
 }
@@ -151,14 +151,14 @@ func (c *Client) Grant(ctx context.Context, id string, grants ...string) (Change
 	return c.change(ctx, protocol.ChangeGrants, protocol.GrantsRequest{ID: dfs.KeyID(id), Grant: grants})
 }
 
-// Revoke takes grants from a key, each as it was given. Now and errors are as in RenewKey.
+// Revoke takes grants from a key; each must be written as it was granted. The parameter now and the errors are as in
+// RenewKey.
 func (c *Client) Revoke(ctx context.Context, id string, now bool, grants ...string) (Change, error) {
 	return c.change(ctx, protocol.ChangeGrants, protocol.GrantsRequest{ID: dfs.KeyID(id), Now: now, Revoke: grants})
 }
 
-// AllowNode lets in a DataNode that has come with a new key under a known ID. Key is the
-// first digits of its fingerprint, or "". Errors: client.ErrNotFound when no such key waits,
-// client.ErrConflict when several do.
+// AllowNode admits a DataNode that has presented a new key under a known ID. The parameter key is a prefix of the new
+// key's fingerprint, or "". Errors: client.ErrNotFound if no waiting key matches, client.ErrConflict if several do.
 func (c *Client) AllowNode(ctx context.Context, id, key string) (Change, error) {
 	return c.change(ctx, protocol.AllowNode, protocol.NodeKeyRequest{ID: dfs.NodeID(id), Key: dfs.Fingerprint(key)})
 }
@@ -180,7 +180,7 @@ func (c *Client) DropSecret(ctx context.Context, name string) (Change, error) {
 	return c.change(ctx, protocol.DropSecret, protocol.SecretRequest{Secret: name})
 }
 
-// RequireCredentials closes a cluster to strangers, for good. Errors: client.ErrConflict
+// RequireCredentials makes a cluster refuse callers without credentials, for good. Errors: client.ErrConflict
 // while one of its daemons has no secret.
 func (c *Client) RequireCredentials(ctx context.Context) (Change, error) {
 	return c.change(ctx, protocol.Require, protocol.Empty{})

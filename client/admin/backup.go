@@ -16,9 +16,9 @@ import (
 // backups, and then each further part.
 const backupTimeout = 90 * time.Second
 
-// Backup streams a backup of the namespace to read. If from is "", the backup comes from the leader and contains
-// everything that was acknowledged before; the request is retried as long as nothing has been read. Otherwise it
-// comes from the NameNode at the base URL from, which may be a little behind, and is not retried.
+// Backup calls read with a stream of a backup of the namespace. If the parameter from is "", the backup comes from the
+// leader and contains everything that was acknowledged before; the request is retried as long as read has not been
+// called. Otherwise from is the base URL of the NameNode to ask, which may be a little behind, and there is no retry.
 func (c *Client) Backup(ctx context.Context, from string, read func(io.Reader) error) error {
 	return c.backup(ctx, from, url.Values{}, read)
 }
@@ -40,11 +40,10 @@ func (c *Client) backup(ctx context.Context, from string, query url.Values, read
 			begun = true
 			return read(r)
 		})
-		switch code := dfs.CodeOf(err); {
-		case err == nil || begun || time.Now().After(deadline):
-			return err
-		case code != dfs.NotLeader && code != dfs.Unavailable:
-			return err
+		code := dfs.CodeOf(err)
+		noLeader := code == dfs.NotLeader || code == dfs.Unavailable
+		if !noLeader || begun || time.Now().After(deadline) {
+			return err // nil after a success
 		}
 		select {
 		case <-ctx.Done():

@@ -8,11 +8,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// Report is how the chunks of all files are doing. The
-// counts are of chunks; a chunk that is wrong in two ways counts in both.
-// Healthy means that every file has all its replicas where they should be:
-// surplus copies, orphans and DataNodes that are being emptied are no danger and
-// do not make it false.
+// Report is the result of Fsck: the health of the chunks of all files. The counts are of chunks; a chunk with two
+// problems counts in both. Healthy means that every file has all its replicas where they should be. Surplus replicas,
+// orphans and draining DataNodes are no danger, and do not make Healthy false.
 type Report struct {
 	Healthy         bool      `json:"healthy"`
 	Files           int64     `json:"files"`
@@ -30,22 +28,22 @@ type Report struct {
 	Truncated       bool      `json:"truncated,omitempty"`  // there are more problems than Problems lists
 	Open            bool      `json:"open,omitempty"`       // everybody on the network may do everything
 	Miscounted      int64     `json:"miscounted,omitempty"` // chunks whose references differ from a count from scratch: a bug
-	// Margin is how many more DataNodes may be lost, in the worst case, before a chunk is unreadable: -1 when
-	// one is, and nil without any chunk.
+	// Margin is how many more DataNodes may be lost, in the worst case, with every chunk still readable. It is -1 if a
+	// chunk is unreadable already, and nil if there are no chunks.
 	Margin *int `json:"margin"`
-	// DiskMargin is Margin in disks. It is nil unless the cluster has or had shards-per-server 2.
+	// DiskMargin is Margin counted in disks. It is nil unless the setting shards-per-server is or was 2.
 	DiskMargin *int `json:"disk_margin,omitempty"`
 	// With shards-per-server 2, a DataNode may hold a pair of shards of one stripe, which belong on two disks.
-	// SharedPairs counts the pairs that are on one disk. PairsUnchecked is the DataNodes that
-	// have not looked for those since their start or a change of disks. With either, Healthy is false.
+	// SharedPairs counts the pairs that are on one disk. PairsUnchecked lists the DataNodes that have not looked for
+	// such pairs since their start or a change of disks. Either makes Healthy false.
 	SharedPairs    int64    `json:"shared_pairs,omitempty"`
 	PairsUnchecked []string `json:"pairs_unchecked,omitempty"`
 	// Unreported is the DataNodes that have not confirmed what they hold since a restore or a
 	// recovery. While there are any, the counts may be too low and Healthy is false.
 	Unreported []string `json:"unreported,omitempty"`
 	// DamagedSnapshots are the snapshots that have a file with a missing chunk, as "DIR/.snapshot/NAME".
-	// DamagedVersions are such noncurrent versions, as "(version ID) PATH". MoreDamaged says that
-	// one of the lists is cut short.
+	// DamagedVersions are the noncurrent object versions with a missing chunk, as "(version ID) PATH". MoreDamaged
+	// says that one of the two lists is cut short.
 	DamagedSnapshots []string `json:"damaged_snapshots,omitempty"`
 	DamagedVersions  []string `json:"damaged_versions,omitempty"`
 	MoreDamaged      bool     `json:"more_damaged,omitempty"`
@@ -98,16 +96,16 @@ func (c *Client) FsckAs(ctx context.Context, fresh Freshness) (Report, error) {
 	return report, err
 }
 
-// Kept returns a page of the chunks that are kept aside; cursor is that of the
-// page before, "" for the first.
+// Kept returns a page of the chunks that are kept aside. cursor is the Cursor of the previous page, or "" for the
+// first page.
 func (c *Client) Kept(ctx context.Context, cursor string) (Kept, error) {
 	var page Kept
 	err := c.call(ctx, protocol.ListKept, leader.Request{Query: url.Values{protocol.QueryCursor: {cursor}}, Out: &page})
 	return page, err
 }
 
-// DropKept releases all chunks that are kept aside for deletion, and returns how many. As a confirmation, lose must
-// be their number.
+// DropKept lets the DataNodes delete the chunks that are kept aside, and returns how many it has released. As a
+// confirmation, the parameter lose must be the number of those chunks.
 func (c *Client) DropKept(ctx context.Context, lose int64) (int64, error) {
 	var reply protocol.DropKeptReply
 	err := c.call(ctx, protocol.DropKept, leader.Request{Body: protocol.DropKeptRequest{Lose: lose}, Out: &reply})

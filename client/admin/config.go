@@ -23,9 +23,9 @@ func (c *Client) Config(ctx context.Context) (ClusterConfig, error) {
 	return ClusterConfig(reply), err
 }
 
-// SetConfig gives a setting a value for the whole cluster, and returns all settings. A value in the
-// config file of a node still applies if it deletes less, unless overrideFiles is set. An unknown
-// key and a bad value are client.ErrInvalid.
+// SetConfig gives a setting a value for the whole cluster, and returns all settings. A value in the config file of a
+// node still wins if it makes the cluster delete less, unless overrideFiles is set. An unknown key and a bad value are
+// client.ErrInvalid.
 func (c *Client) SetConfig(ctx context.Context, key, value string, overrideFiles bool) (ClusterConfig, error) {
 	return c.changeConfig(ctx, protocol.ConfigRequest{Key: key, Value: value, OverrideFiles: overrideFiles})
 }

@@ -16,7 +16,7 @@ const (
 	DiskRemoved   = "removed"
 )
 
-// Disk is a data directory of a server, as that server says. Status lists all.
+// Disk is a data directory of a server, as that server reports it. Client.Status lists the disks of all servers.
 type Disk struct {
 	Server  string `json:"server"`
 	Dir     string `json:"dir"`
@@ -27,9 +27,9 @@ type Disk struct {
 	Problem string `json:"problem,omitempty"` // why its drain is held up
 }
 
-// AddDisk has a running server use another directory, which must be empty and belong to the
-// server's user. Dir may end in :ssd or :hdd. For a directory that is in use, it cancels a drain
-// and corrects the kind. A directory that has failed is tried again.
+// AddDisk makes a running server use another directory, which must be empty and belong to the server's user. dir may
+// end in :ssd or :hdd. If the directory is in use already, AddDisk cancels its drain and corrects its kind. If the
+// directory has failed, the server tries it again.
 func (c *Client) AddDisk(ctx context.Context, server, dir string) (Disk, error) {
 	reply, err := c.askAboutDisk(ctx, server, protocol.NodeAddDisk, protocol.AddDiskRequest{Dir: dir})
 	return diskOf(server, reply), err
@@ -57,14 +57,15 @@ func (c *Client) RemoveDiskReducingRedundancy(ctx context.Context, server, dir s
 // replicas it held, removeDisk checks that no chunk depends on the disk, and then asks again with Abandon.
 func (c *Client) removeDisk(ctx context.Context, server string, request protocol.RemoveDiskRequest) (Disk, error) {
 	reply, err := c.askAboutDisk(ctx, server, protocol.NodeRemoveDisk, request)
-	if err != nil || reply.State != DiskFailed || !reply.LossReported {
+	mayAbandon := reply.State == DiskFailed && reply.LossReported
+	if err != nil || !mayAbandon {
 		return diskOf(server, reply), err
 	}
 	status, err := c.Status(ctx)
 	if err != nil {
 		return Disk{}, err
 	}
-	// Fsck may still count replicas on disks that have just failed.
+	// Fsck alone is not enough, because it may still count replicas on other disks that have just failed.
 	if err := c.checkRemainingReplicas(ctx, &status, reply.Dir+" of "+server); err != nil {
 		return Disk{}, err
 	}
@@ -79,7 +80,8 @@ func (c *Client) removeDisk(ctx context.Context, server string, request protocol
 	return diskOf(server, reply), err
 }
 
-// DiskState tells how a directory is doing, also one that has been removed.
+// DiskState returns the state of a directory, even if it has been removed. It uses the route of RemoveDisk, but
+// changes nothing.
 func (c *Client) DiskState(ctx context.Context, server, dir string) (Disk, error) {
 	reply, err := c.askAboutDisk(ctx, server, protocol.NodeRemoveDisk, protocol.RemoveDiskRequest{Dir: dir, ReportOnly: true})
 	return diskOf(server, reply), err

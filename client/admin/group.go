@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// This file asks the NameNodes for their Raft group. Each is asked directly, so that works without a leader.
+// This file asks the NameNodes for their Raft group. Each is asked directly, so no leader is needed.
 
 const probeTimeout = 3 * time.Second // of one request to one daemon
 
@@ -66,10 +66,9 @@ type MemberView struct {
 	Err  error // why it could not be asked
 }
 
-// Members returns the group as its leader, or else one that answers, knows it,
-// and what every member says of it itself. Every NameNode is asked once, all at
-// the same time, so that one that hangs holds up nobody; the error is
-// client.ErrUnavailable when none of those known answers.
+// Members returns the Raft group as the leader knows it or, if no leader responds, as another NameNode does. It also
+// returns each member's own view. The NameNodes are asked in parallel and without retries, so that one that hangs
+// does not hold up the others. The error is client.ErrUnavailable if none of the known NameNodes responds.
 func (c *Client) Members(ctx context.Context) (Group, []MemberView, error) {
 	group, err := c.anyView(ctx)
 	if err != nil {
@@ -89,8 +88,7 @@ func (c *Client) Members(ctx context.Context) (Group, []MemberView, error) {
 	return group, views, c.session.Result(ctx.Err())
 }
 
-// anyView returns what one of the NameNodes known says of the group: the leader,
-// if it is one of them.
+// anyView asks all known NameNodes for the group, and returns one view: the leader's, if the leader responds.
 func (c *Client) anyView(ctx context.Context) (best Group, err error) {
 	known := c.session.NameNodes.Endpoints()
 	views, failures := make([]Group, len(known)), make([]error, len(known))
@@ -105,20 +103,21 @@ func (c *Client) anyView(ctx context.Context) (best Group, err error) {
 			continue
 		}
 		// Take the first response, but prefer that of the leader with the highest term.
-		if !found || view.Leads() && (!best.Leads() || view.Term > best.Term) {
+		newerLeader := view.Leads() && (!best.Leads() || view.Term > best.Term)
+		if !found || newerLeader {
 			best, found = view, true
 		}
 	}
 	if !found {
-		return best, silence(known, failures)
+		return best, combineFailures(failures)
 	}
 	return best, nil
 }
 
-// silence combines the failures of all NameNodes into one error. If a NameNode has responded with a rejection, it
-// returns that instead.
-func silence(known []string, failures []error) error {
-	reasons := make([]string, len(known))
+// combineFailures turns the failures of all NameNodes into one error. If a NameNode has responded with a rejection, it
+// returns that rejection instead.
+func combineFailures(failures []error) error {
+	reasons := make([]string, len(failures))
 	for i, err := range failures {
 		if code := dfs.CodeOf(err); code != dfs.Unavailable && code != dfs.Timeout {
 			return err // somebody has answered
@@ -145,7 +144,7 @@ func (c *Client) view(ctx context.Context, member Member) MemberView {
 	return v
 }
 
-// ViewOf asks one member again.
+// ViewOf asks one member for its own view of the group.
 func (c *Client) ViewOf(ctx context.Context, member Member) MemberView {
 	return c.view(ctx, member)
 }

@@ -20,9 +20,10 @@ type ListenOptions struct {
 	Events         []string // like "s3:ObjectCreated:*"
 }
 
-// Listen yields the events that a webhook would get, as records in the JSON of MinIO's listeners: each
-// once and in order, also when leaders change. It yields an empty batch as soon as it listens, and after
-// each second without events. The caller needs the grant read, or the action s3:ListenBucketNotification.
+// Listen yields batches of the events that a webhook would get, as JSON records in the format of MinIO's listeners.
+// Each event comes once and in order, even across a change of leader. An empty batch comes as soon as listening has
+// begun, and after each second without events. The caller needs the grant read, or the action
+// s3:ListenBucketNotification.
 //
 // It ends with an error: that of ctx, or client.ErrTooLate if the caller would miss events.
 func (c *Client) Listen(ctx context.Context, options ListenOptions) iter.Seq2[[]json.RawMessage, error] {

@@ -40,7 +40,7 @@ type Use struct {
 
 // States of a replica.
 const (
-	ReplicaHeld    = "held"    // its DataNode has said where it lies; it was not read for that
+	ReplicaHeld    = "held"    // its DataNode has said where it lies, without verifying its content
 	ReplicaDamaged = "damaged" // it lies in quarantine, and no other has taken its place yet
 	ReplicaAbsent  = "absent"  // its DataNode does not have it, and has yet to report that
 	ReplicaUnknown = "unknown" // its DataNode is down, or does not answer
@@ -59,13 +59,13 @@ type Replica struct {
 	Offset    int64  `json:"offset"`            // of the first byte of the chunk in the file
 }
 
-// Locate calls visit with the chunks of a file, or of all files in and below a directory, in
-// order, until that fails. Files lists only the file that a chunk was found by. The error is
+// Locate calls visit with each chunk of a file, or of all files in and below a directory, in order. It stops at the
+// first error of visit. Chunk.Files lists only the file through which the chunk was found. The error is
 // client.ErrNotFound when nothing is at the path.
 func (c *Client) Locate(ctx context.Context, path string, fresh Freshness, visit func(Chunk) error) error {
 	unresponsive := make(map[dfs.NodeID]error)
 	return c.replicasBelow(ctx, path, fresh, func(page []protocol.ReplicatedChunk) error {
-		for _, chunk := range c.place(ctx, page, unresponsive) {
+		for _, chunk := range c.locateReplicas(ctx, page, unresponsive) {
 			if err := visit(chunk); err != nil {
 				return err
 			}
@@ -75,7 +75,7 @@ func (c *Client) Locate(ctx context.Context, path string, fresh Freshness, visit
 }
 
 // LocateChunk returns the chunk with an ID of 16 hexadecimal digits, and the files that use it.
-// For those the NameNode looks at all files. The error is client.ErrNotFound when the namespace
+// The NameNode scans all files to find them. The error is client.ErrNotFound when the namespace
 // does not know the chunk.
 func (c *Client) LocateChunk(ctx context.Context, id string, fresh Freshness) (Chunk, error) {
 	found, err := c.replicasOf(ctx, []string{id}, fresh)
@@ -85,22 +85,26 @@ func (c *Client) LocateChunk(ctx context.Context, id string, fresh Freshness) (C
 	if len(found) == 0 {
 		return Chunk{}, c.session.Result(dfs.Errorf(dfs.NotFound, "the namespace has no chunk %s", id))
 	}
-	return c.place(ctx, found, make(map[dfs.NodeID]error))[0], nil
+	return c.locateReplicas(ctx, found, make(map[dfs.NodeID]error))[0], nil
 }
 
 // replicasBelow calls visit with each page of the chunks at and below a path.
 func (c *Client) replicasBelow(ctx context.Context, path string, fresh Freshness, visit func([]protocol.ReplicatedChunk) error) error {
 	for cursor := ""; ; {
 		page, err := c.replicas(ctx, url.Values{protocol.QueryPath: {path}, protocol.QueryCursor: {cursor}}, fresh)
-		if err == nil && page.Cursor != "" && page.Cursor == cursor {
-			err = c.session.Result(dfs.Errorf(dfs.Internal, "the list of the replicas of %s does not advance past %.80q", path, cursor))
-		}
-		if err == nil {
-			err = visit(page.Chunks)
-		}
-		if cursor = page.Cursor; err != nil || cursor == "" {
+		if err != nil {
 			return err
 		}
+		if page.Cursor != "" && page.Cursor == cursor {
+			return c.session.Result(dfs.Errorf(dfs.Internal, "the list of the replicas of %s does not advance past %.80q", path, cursor))
+		}
+		if err := visit(page.Chunks); err != nil {
+			return err
+		}
+		if page.Cursor == "" {
+			return nil
+		}
+		cursor = page.Cursor
 	}
 }
 
@@ -124,18 +128,21 @@ type nodeLocations struct {
 	err   error
 }
 
-// place asks the DataNodes where their replicas lie. Those that do not respond are noted in unresponsive, so that
-// nobody waits for them again on the next page.
-func (c *Client) place(ctx context.Context, page []protocol.ReplicatedChunk, unresponsive map[dfs.NodeID]error) []Chunk {
+// locateReplicas asks the DataNodes where the replicas of a page of chunks lie, and returns the chunks with those
+// locations. unresponsive holds the error of each DataNode that has failed on this or an earlier page. Such a DataNode
+// is not asked again.
+func (c *Client) locateReplicas(ctx context.Context, page []protocol.ReplicatedChunk, unresponsive map[dfs.NodeID]error) []Chunk {
 	nodes := make(map[dfs.NodeID]*nodeLocations)
 	for _, chunk := range page {
 		for _, r := range chunk.Replicas {
-			if nodes[r.Node] == nil {
-				nodes[r.Node] = &nodeLocations{found: make(map[dfs.ChunkID]protocol.ReplicaLocation), err: unresponsive[r.Node]}
+			node := nodes[r.Node]
+			if node == nil {
+				node = &nodeLocations{found: make(map[dfs.ChunkID]protocol.ReplicaLocation), err: unresponsive[r.Node]}
+				nodes[r.Node] = node
 			}
-			nodes[r.Node].Chunks = append(nodes[r.Node].Chunks, chunk.ID)
+			node.Chunks = append(node.Chunks, chunk.ID)
 			if r.NodeState == StateDown {
-				nodes[r.Node].err = errDown(string(r.Node))
+				node.err = errDown(string(r.Node))
 			}
 		}
 	}
@@ -160,10 +167,6 @@ func (c *Client) place(ctx context.Context, page []protocol.ReplicatedChunk, unr
 	chunks := make([]Chunk, len(page))
 	for i := range page {
 		chunks[i] = chunkOf(&page[i], nodes)
-		chunks[i].Code = page[i].Code
-		for _, parity := range page[i].Parity {
-			chunks[i].Parity = append(chunks[i].Parity, parity.ID.String())
-		}
 	}
 	return chunks
 }
@@ -173,6 +176,10 @@ func errDown(node string) error { return dfs.Errorf(dfs.Unavailable, "DataNode %
 // chunkOf combines what the NameNode says of a chunk with the responses of its DataNodes.
 func chunkOf(c *protocol.ReplicatedChunk, nodes map[dfs.NodeID]*nodeLocations) Chunk {
 	chunk := Chunk{ID: c.ID.String(), Size: c.Size, CRC32C: c.CRC32C.String(), Files: []Use{}, MoreFiles: c.MoreUses, Replicas: []Replica{}}
+	chunk.Code = c.Code
+	for _, parity := range c.Parity {
+		chunk.Parity = append(chunk.Parity, parity.ID.String())
+	}
 	for _, use := range c.Uses {
 		chunk.Files = append(chunk.Files, Use(use))
 	}
@@ -185,7 +192,8 @@ func chunkOf(c *protocol.ReplicatedChunk, nodes map[dfs.NodeID]*nodeLocations) C
 		case node.err != nil:
 			replica.State, replica.Problem = ReplicaUnknown, node.err.Error()
 		case held:
-			replica.State, replica.Disk, replica.File, replica.Packed, replica.Offset = ReplicaHeld, at.Disk, at.File, at.Packed, at.Offset
+			replica.State = ReplicaHeld
+			replica.Disk, replica.File, replica.Packed, replica.Offset = at.Disk, at.File, at.Packed, at.Offset
 		}
 		chunk.Replicas = append(chunk.Replicas, replica)
 	}

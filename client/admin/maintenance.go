@@ -17,26 +17,27 @@ func (c *Client) StartMaintenance(ctx context.Context, name string, period time.
 	if period < time.Second || period > dfs.MaxMaintenance {
 		return until, c.session.Result(dfs.Errorf(dfs.Invalid, "maintenance lasts from 1s to 7d, not %s", period))
 	}
-	return c.setMaintenance(ctx, name, period, false)
+	return c.setMaintenance(ctx, period, protocol.MaintenanceRequest{ID: dfs.NodeID(name)})
 }
 
-// ExpectRestart is StartMaintenance for a server that is about to restart. The wait also ends with
-// its next start, and a maintenance that the server is in stays as it is.
+// ExpectRestart is StartMaintenance for a server that is about to restart. The postponement also ends when
+// the server starts again. If the server is in maintenance already, that maintenance stays as it is.
 func (c *Client) ExpectRestart(ctx context.Context, name string, period time.Duration) (until time.Time, err error) {
 	if period < time.Second || period > dfs.MaxMaintenance {
 		return until, c.session.Result(dfs.Errorf(dfs.Invalid, "a restart is expected for 1s to 7d, not %s", period))
 	}
-	return c.setMaintenance(ctx, name, period, true)
+	return c.setMaintenance(ctx, period, protocol.MaintenanceRequest{ID: dfs.NodeID(name), Restart: true})
 }
 
 // EndMaintenance stops postponing re-replication for a server. It also ends the wait that follows a graceful stop.
 func (c *Client) EndMaintenance(ctx context.Context, name string) error {
-	_, err := c.setMaintenance(ctx, name, 0, false)
+	_, err := c.setMaintenance(ctx, 0, protocol.MaintenanceRequest{ID: dfs.NodeID(name)})
 	return err
 }
 
-func (c *Client) setMaintenance(ctx context.Context, name string, period time.Duration, restart bool) (time.Time, error) {
-	request := protocol.MaintenanceRequest{ID: dfs.NodeID(name), Seconds: int64(period / time.Second), Restart: restart}
+// setMaintenance sends the request for a period from now, and returns its end. A period of 0 ends the maintenance.
+func (c *Client) setMaintenance(ctx context.Context, period time.Duration, request protocol.MaintenanceRequest) (time.Time, error) {
+	request.Seconds = int64(period / time.Second)
 	var reply protocol.MaintenanceReply
 	err := c.call(ctx, protocol.SetMaintenance, leader.Request{Body: request, Out: &reply})
 	return reply.Until, err

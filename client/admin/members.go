@@ -32,24 +32,23 @@ func groupOf(reply protocol.LeaderReply) Group {
 	return group
 }
 
-// Join lets a waiting NameNode into the group, first as a non-voter. For a server that is kept out
-// of the group, only the ID is needed: it sets its old meta-dir aside, and becomes a spare.
+// Join lets a waiting NameNode into the group, first as a non-voter. For a server that is being kept out of the group,
+// only member.ID is needed: that server sets its old meta-dir aside, and becomes a spare that can be given a vote.
 func (c *Client) Join(ctx context.Context, member Address) error {
 	return c.call(ctx, protocol.JoinCluster, leader.Request{
 		Body: protocol.JoinRequest{ID: dfs.NodeID(member.ID), RaftAddr: member.RaftAddr, URL: member.URL},
 	})
 }
 
-// Readdress tells the group where a NameNode or DataNode is now. It is refused unless that one answers there.
+// Readdress tells the group the new address of a NameNode or DataNode. It is refused unless the daemon responds there.
 func (c *Client) Readdress(ctx context.Context, where Address) error {
 	return c.call(ctx, protocol.Readdress, leader.Request{
 		Body: protocol.ReaddressRequest{ID: dfs.NodeID(where.ID), RaftAddr: where.RaftAddr, URL: where.URL},
 	})
 }
 
-// RemoveMember takes a NameNode out of the group. When it is the leader, it
-// hands leadership over first. While the other voters could not go on without it, the call
-// waits for them up to the client's timeout, and then fails with client.ErrConflict.
+// RemoveMember takes a NameNode out of the group. A leader hands leadership over first. If the other voters could not
+// go on without the member, the call waits for them up to the client's timeout, and then fails with client.ErrConflict.
 func (c *Client) RemoveMember(ctx context.Context, id string) error {
 	return c.session.Result(c.session.RemoveMember(ctx, protocol.MemberRequest{ID: dfs.NodeID(id)}))
 }
@@ -61,7 +60,7 @@ func (c *Client) Transfer(ctx context.Context, id string) error {
 }
 
 // Snapshot makes the NameNode at baseURL take a snapshot once it has applied the
-// log up to atLeast, and returns the log index that its newest one covers.
+// log up to atLeast, and returns the log index that its newest snapshot covers.
 func (c *Client) Snapshot(ctx context.Context, baseURL string, atLeast uint64) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout)
 	defer cancel()

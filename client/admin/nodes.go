@@ -21,7 +21,7 @@ const (
 	InService     = "in_service"
 )
 
-// Node is a DataNode.
+// Node is a DataNode. Only the leader knows its Reason: full, inodes, quota, read_only, silent, broken or reading.
 type Node struct {
 	ID            string    `json:"id"`
 	URL           string    `json:"url"`
@@ -29,11 +29,11 @@ type Node struct {
 	State         string    `json:"state"`   // suspect, down and the like; for a healthy node, up or its Service
 	Service       string    `json:"service"` // what the operator has asked for: in service, draining or drained
 	Writable      bool      `json:"writable"`
-	Reason        string    `json:"reason,omitempty"` // why it is not: full, inodes, quota, read_only, silent, broken or reading; known to the leader
+	Reason        string    `json:"reason,omitempty"` // why it is not Writable; see the type's comment
 	Capacity      int64     `json:"capacity"`         // bytes, as are Used and Free
 	Used          int64     `json:"used"`
 	Free          int64     `json:"free"`
-	SharedFree    int64     `json:"shared_free,omitempty"` // of Free: the share of other DataNodes on the same file system
+	SharedFree    int64     `json:"shared_free,omitempty"` // other DataNodes' share of Free, on a shared file system
 	Chunks        int64     `json:"chunks"`
 	Incarnation   uint64    `json:"incarnation"` // counts its starts
 	LastHeartbeat time.Time `json:"last_heartbeat"`
@@ -71,8 +71,7 @@ func (c *Client) NodesAs(ctx context.Context, fresh Freshness) ([]Node, error) {
 	return reply.Nodes, err
 }
 
-// CheckDataNode asks a DataNode whether it is well; what it says when it is not
-// is the error.
+// CheckDataNode asks a DataNode whether it is healthy. If it is not, the error has the DataNode's reason.
 func (c *Client) CheckDataNode(ctx context.Context, baseURL string) error {
 	return c.session.Result(c.session.CheckDataNode(ctx, baseURL))
 }
@@ -111,12 +110,11 @@ func (c *Client) Undrain(ctx context.Context, id string) (Node, error) {
 	return node, err
 }
 
-// Forget takes a DataNode that is down out of the cluster, for good. The error
-// is client.ErrConflict when it is not down, or when chunks of files would be
-// lost with it, unless lose says exactly how many; client.ErrNotFound when there
-// is none of this ID.
+// Forget takes a DataNode that is down out of the cluster, for good. If chunks of files would be lost with it, the
+// parameter lose must confirm their exact number. If lose is nil, Forget also refuses while chunks depend on another
+// DataNode that may have just failed.
 //
-// If lose is nil, it also refuses while chunks depend on another DataNode that may have just failed.
+// Errors: client.ErrConflict for these refusals, and if the DataNode is not down; client.ErrNotFound for an unknown ID.
 func (c *Client) Forget(ctx context.Context, id string, lose *int64) error {
 	if lose == nil {
 		if err := c.checkForget(ctx, id); err != nil {

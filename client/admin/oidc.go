@@ -21,16 +21,16 @@ type Provider struct {
 	ClientSecret string        `json:"-"` // never returned
 	Audience     string        `json:"audience,omitempty"`
 	CA           string        `json:"ca,omitempty"`     // PEM, trusted in place of the system's certificates
-	JWKS         string        `json:"jwks,omitempty"`   // with Audience: its signing keys, which are then not fetched
+	JWKS         string        `json:"jwks,omitempty"`   // only with Audience: fixed signing keys; none are fetched
 	Scopes       []string      `json:"scopes,omitempty"` // besides openid and profile
 	NameClaim    string        `json:"name_claim"`       // "" means preferred_username, and sub for workloads
 	GroupsClaim  string        `json:"groups_claim"`     // "" means groups
 	MaxTTL       time.Duration `json:"max_ttl_ns"`       // of a credential; 0 means 12 hours
-	// TrustEmail lets an address count that comes without the claim email_verified.
+	// TrustEmail accepts an email address even if the token lacks the claim email_verified.
 	TrustEmail bool `json:"trust_email,omitempty"`
 
 	Rules   []Rule `json:"rules"`             // ignored by SetProvider
-	Problem string `json:"problem,omitempty"` // likewise: why the last request to it failed
+	Problem string `json:"problem,omitempty"` // why the last request to the provider failed; ignored by SetProvider
 }
 
 // Rule gives grants to the users in a group, or to those whose subject matches a pattern, in which *
@@ -43,27 +43,28 @@ type Rule struct {
 
 // User is the person or workload for whom a key stands.
 type User struct {
-	Provider string   `json:"provider"`
-	Issuer   string   `json:"issuer"`
-	Subject  string   `json:"sub"`
-	Groups   []string `json:"groups,omitempty"` // of the last login, or of a workload's credential, as far as rules named them
+	Provider string `json:"provider"`
+	Issuer   string `json:"issuer"`
+	Subject  string `json:"sub"`
+	// Groups come from a person's last login, or from a workload's credential. Only groups that a rule named are kept.
+	Groups []string `json:"groups,omitempty"`
 
 	Workload      bool      `json:"workload,omitempty"` // its provider has an Audience
-	Name          string    `json:"name,omitempty"`     // of a person, as the provider has told it; so is the address
+	Name          string    `json:"name,omitempty"`     // Name and Email are a person's, as the provider gave them
 	Email         string    `json:"email,omitempty"`
 	EmailVerified bool      `json:"email_verified,omitempty"`
 	LastLogin     time.Time `json:"last_login,omitzero"` // when it last got a credential
 }
 
-// SetProvider adds a provider, or replaces all its settings and keeps its rules. One that does not
-// respond is stored with a warning. Errors: client.ErrInvalid, client.ErrExists.
+// SetProvider adds a provider, or replaces all its settings and keeps its rules. A provider that does not
+// respond is stored all the same, with a warning. Errors: client.ErrInvalid, client.ErrExists.
 func (c *Client) SetProvider(ctx context.Context, p Provider) (Change, error) {
 	return c.change(ctx, protocol.SetProvider, protocol.ProviderRequest{ClientSecret: p.ClientSecret,
 		Name: p.Name, Issuer: p.Issuer, ClientID: p.ClientID, Audience: p.Audience, CA: p.CA, JWKS: p.JWKS, Scopes: p.Scopes,
 		NameClaim: p.NameClaim, GroupsClaim: p.GroupsClaim, MaxTTLSeconds: wholeSeconds(p.MaxTTL), TrustEmail: p.TrustEmail})
 }
 
-// RemoveProvider ends a provider, its rules, and the credentials of its users. Their keys stay, without
+// RemoveProvider deletes a provider, its rules, and the credentials of its users. Their keys stay, without
 // grants. Errors: client.ErrNotFound.
 func (c *Client) RemoveProvider(ctx context.Context, name string) (Change, error) {
 	return c.change(ctx, protocol.RemoveProvider, protocol.NameRequest{Name: name})
@@ -95,7 +96,7 @@ func (c *Client) GrantRule(ctx context.Context, provider string, rule Rule) (Cha
 	return c.change(ctx, protocol.ChangeRule, protocol.RuleRequest{Provider: provider, ProviderRule: dfs.ProviderRule(rule)})
 }
 
-// RevokeRule takes grants away at once, each as it was given. Errors: client.ErrNotFound.
+// RevokeRule takes grants away at once; each must be written as it was granted. Errors: client.ErrNotFound.
 func (c *Client) RevokeRule(ctx context.Context, provider string, rule Rule) (Change, error) {
 	return c.change(ctx, protocol.ChangeRule, protocol.RuleRequest{Provider: provider, ProviderRule: dfs.ProviderRule(rule), Revoke: true})
 }
@@ -104,7 +105,7 @@ func (c *Client) RevokeRule(ctx context.Context, provider string, rule Rule) (Ch
 type TokenCheck struct {
 	Claims  json.RawMessage `json:"claims,omitempty"` // of a valid token
 	Key     string          `json:"key,omitempty"`
-	Groups  []string        `json:"groups,omitempty"` // that rules name
+	Groups  []string        `json:"groups,omitempty"` // the token's groups that some rule names
 	Grants  []string        `json:"grants,omitempty"`
 	Problem string          `json:"problem,omitempty"` // why the login would be refused
 }

@@ -13,8 +13,8 @@ import (
 
 const (
 	rotationPoll = 200 * time.Millisecond
-	// rotationStall is how long a step may wait for the same servers. The leader explains a silent
-	// one before that.
+	// rotationStall is how long a step may wait for the same servers before RotateSecret gives up. If a server does
+	// not respond at all, the leader reports that sooner.
 	rotationStall = 90 * time.Second
 )
 
@@ -24,16 +24,16 @@ type RotateOptions struct {
 	NewCA bool
 	// ExpireOldest accepts that a ca.pem or a key from before the last seven rotations stops verifying the cluster.
 	ExpireOldest bool
-	// Progress, when set, is told each step, and again when it waits for other servers.
+	// Progress, when set, is called at each step, and again whenever the list of servers that it waits for changes.
 	Progress func(step string, waiting []string)
 }
 
-// The steps of RotateSecret, in their order. After a failover it may go back.
+// The steps of RotateSecret, in their order. After a failover, the rotation may return to an earlier step.
 const (
 	RotationCheck      = "check"      // every server reports to the leader
 	RotationDistribute = "distribute" // the servers store the new secret
-	RotationSwitch     = "switch"     // the new secret is in use, and they issue their certificates under it
-	RotationRetire     = "retire"     // the old secret is dropped, and they remove it from their files
+	RotationSwitch     = "switch"     // the new secret is in use, and the servers issue their certificates under it
+	RotationRetire     = "retire"     // the old secret is dropped, and the servers remove it from their files
 )
 
 // Rotation is the result of RotateSecret. It names secrets by their fingerprints.
@@ -53,29 +53,31 @@ func (c *Client) RotateSecret(ctx context.Context, options RotateOptions) (Rotat
 		return Rotation{}, err
 	}
 	var last protocol.RotateReply
-	// The same request is repeated until the leader reports the end. moved is when the rotation last made progress.
-	for moved := time.Now(); ; {
+	lastProgress := time.Now()
+	for { // each request advances the rotation as far as the servers have come
 		var reply protocol.RotateReply
 		if err := c.session.Call(ctx, protocol.RotateSecret, leader.Request{Body: request, Out: &reply}); err != nil {
 			return Rotation{}, c.session.Result(explainRotation(err, last))
 		}
 		if reply.Step == protocol.RotationDone {
-			return Rotation{Old: string(reply.Old), New: string(reply.InUse), NewCA: reply.NewCA, Resumed: slices.Contains(used, string(reply.InUse))}, nil
+			resumed := slices.Contains(used, string(reply.InUse))
+			return Rotation{Old: string(reply.Old), New: string(reply.InUse), NewCA: reply.NewCA, Resumed: resumed}, nil
 		}
 		var waiting []string
 		for _, id := range reply.Waiting {
 			waiting = append(waiting, string(id))
 		}
 		if reply.Step != last.Step || !slices.Equal(reply.Waiting, last.Waiting) {
-			moved = time.Now()
+			lastProgress = time.Now()
 			if options.Progress != nil {
 				options.Progress(reply.Step, waiting)
 			}
 		}
-		if time.Since(moved) > rotationStall {
+		if time.Since(lastProgress) > rotationStall {
 			return Rotation{}, c.session.Result(dfs.Errorf(dfs.Timeout, "the rotation does not get past the step %s on %s; see the log there, and repeat this", reply.Step, strings.Join(waiting, ", ")))
 		}
-		request.Old, last = reply.Old, reply
+		request.Old = reply.Old // later requests continue this rotation, and do not start another
+		last = reply
 		select {
 		case <-ctx.Done():
 			return Rotation{}, c.session.Result(dfs.Errorf(dfs.Timeout, "the rotation is interrupted; repeat it: %w", ctx.Err()))

@@ -27,12 +27,12 @@ type KeyImport struct {
 // SecretCredential is an access key pair that stands for a key in S3, and nowhere else.
 type SecretCredential struct {
 	ID, Secret    string
-	SessionPolicy string    // unless "", it must allow a request too
+	SessionPolicy string    // an IAM policy that narrows the key's rights; "" for none
 	Expires       time.Time // zero for never
 }
 
-// ImportKey applies a KeyImport. It is idempotent. Errors: client.ErrInvalid; client.ErrNotFound without Create;
-// client.ErrExists for a credential of another key.
+// ImportKey applies a KeyImport. It is idempotent. Errors: client.ErrInvalid; client.ErrNotFound if the key is missing
+// and Create is not set; client.ErrExists if the ID of a credential belongs to another key.
 func (c *Client) ImportKey(ctx context.Context, key KeyImport) (Change, error) {
 	request := protocol.ImportRequest{ID: dfs.KeyID(key.ID), Create: key.Create, Grants: key.Grants, Buckets: key.Buckets, Policy: key.Policy}
 	for _, given := range key.Credentials {
@@ -75,18 +75,18 @@ func (c *Client) RemoveCredential(ctx context.Context, id string) (Change, error
 type Signer struct {
 	Secret   string `json:"secret"`
 	Key      string `json:"key"`       // the ID of the key that it stands for
-	OnBehalf string `json:"on_behalf"` // names the key to the NameNodes, for the gateway
+	OnBehalf string `json:"on_behalf"` // what a gateway sends to the NameNodes to act as that key
 
 	Token       string    `json:"session_token,omitempty"` // that the request must carry; "" for none
 	Expires     time.Time `json:"expires,omitzero"`
-	Credential  string    `json:"credential,omitempty"` // its ID, unless the key itself signs
-	Issuer      string    `json:"issuer,omitempty"`     // with Subject, of a federated user
+	Credential  string    `json:"credential,omitempty"` // the ID of the credential; "" if the key itself signs
+	Issuer      string    `json:"issuer,omitempty"`     // Issuer and Subject identify a single sign-on user
 	Subject     string    `json:"sub,omitempty"`
 	SessionName string    `json:"session_name,omitempty"`
 }
 
-// Signers returns the secrets of an access key ID, which is that of a credential or the name of a
-// key. The caller must hold that key, or be able to change it. Errors: client.ErrNotFound.
+// Signers returns the secrets that belong to an S3 access key ID, which is the ID of a credential or the name of a key.
+// The caller must hold the key concerned, or be allowed to change it. Errors: client.ErrNotFound.
 func (c *Client) Signers(ctx context.Context, accessKeyID string) ([]Signer, error) {
 	var reply struct {
 		Signers []Signer `json:"signers"`
@@ -101,10 +101,10 @@ type Webhook struct {
 	ARN     string `json:"arn"` // by which the rules of a bucket name it
 	URL     string `json:"url"`
 	Queued  int    `json:"queued"`            // events that it has not accepted yet
-	Dropped uint64 `json:"dropped"`           // from a full queue, since it was added
+	Dropped uint64 `json:"dropped"`           // events lost to a full queue since the webhook was added
 	Problem string `json:"problem,omitempty"` // why the last delivery failed
 
-	Blocking WebhookEvent `json:"blocking,omitzero"` // the event of that delivery
+	Blocking WebhookEvent `json:"blocking,omitzero"` // the event whose delivery failed
 
 	// Unchanged is set by AddWebhook if the webhook had this URL and token already.
 	Unchanged bool `json:"unchanged,omitempty"`
@@ -136,7 +136,7 @@ func (c *Client) AddWebhook(ctx context.Context, name, url, token string) (added
 }
 
 // SkipEvent drops the oldest event of a webhook. Errors: client.ErrNotFound; client.ErrConflict if
-// that has another sequence number.
+// that event does not have the given sequence number.
 func (c *Client) SkipEvent(ctx context.Context, name string, sequence uint64) error {
 	return c.call(ctx, protocol.SkipEvent, leader.Request{Body: protocol.SkipEventRequest{Name: name, Sequence: sequence}})
 }
@@ -156,7 +156,7 @@ func (c *Client) CreateBucket(ctx context.Context, path string, attributes map[s
 	return c.call(ctx, protocol.CreateBucket, leader.Request{Body: protocol.CreateBucketRequest{Path: path, Attributes: packed, Ownership: ownership, ACL: acl}})
 }
 
-// BucketAccess is one access setting of a bucket, with what every reader needs to understand it.
+// BucketAccess is the value of one access setting of a bucket, together with the bucket's owner and public status.
 type BucketAccess struct {
 	Owner     string `json:"owner"`     // the key that made the bucket; "" for none
 	Ownership string `json:"ownership"` // S3's object ownership setting
@@ -165,11 +165,12 @@ type BucketAccess struct {
 	// Public says whether a policy, an ACL or a grant to Anonymous opens the bucket, or a part of it, to
 	// everybody, and no public access block prevents that. It is nil if the NameNode is too old to tell.
 	Public *bool `json:"public,omitempty"`
-	// ObjectsCanBePublic says that the ACLs of objects count, and no block ignores public ones.
+	// ObjectsCanBePublic says that object ACLs are enabled, and that no public access block ignores public ACLs.
 	ObjectsCanBePublic bool `json:"objects_can_be_public,omitempty"`
 }
 
-// BucketAccess returns a setting of a directory; with "", only owner and ownership.
+// BucketAccess returns an access setting of a bucket's directory; SetBucketAccess lists their names. If setting is "",
+// it returns only the owner and the ownership.
 func (c *Client) BucketAccess(ctx context.Context, path, setting string) (access BucketAccess, err error) {
 	query := url.Values{protocol.QueryPath: {path}}
 	if setting != "" {

@@ -34,7 +34,12 @@ type ScrubCounts struct {
 }
 
 func (c *ScrubCounts) add(more ScrubCounts) {
-	*c = ScrubCounts{c.Total + more.Total, c.Good + more.Good, c.Damaged + more.Damaged, c.Unchecked + more.Unchecked, c.Gone + more.Gone, c.Bytes + more.Bytes}
+	c.Total += more.Total
+	c.Good += more.Good
+	c.Damaged += more.Damaged
+	c.Unchecked += more.Unchecked
+	c.Gone += more.Gone
+	c.Bytes += more.Bytes
 }
 
 // ScrubReport is how far a scrub has come, and what it has found.
@@ -46,32 +51,34 @@ type ScrubReport struct {
 	Findings []Finding   `json:"findings"` // the first thousand of each DataNode, at least
 }
 
-// NodeScrub is the part of one DataNode.
+// NodeScrub is one DataNode's share of a ScrubReport.
 type NodeScrub struct {
 	Node string `json:"node"`
 	ScrubCounts
 	Problem string `json:"problem,omitempty"` // why it did not come to the end
 }
 
-// Finding is a replica that is damaged or could not be read, or a chunk without any.
+// Finding is a replica that is damaged or could not be read, or a chunk that has no replica.
 type Finding struct {
-	Node    string   `json:"node"` // "" for a chunk without a replica
-	Chunk   string   `json:"chunk"`
-	Damaged bool     `json:"damaged"`
-	Problem string   `json:"problem"`
-	Files   []string `json:"files,omitempty"` // that use the chunk: of the first 512 findings, at the end, if a leader answers
+	Node    string `json:"node"` // "" for a chunk without a replica
+	Chunk   string `json:"chunk"`
+	Damaged bool   `json:"damaged"`
+	Problem string `json:"problem"`
+	// Files are the paths that use the chunk. Wait fills them in at the end, for the first 512 findings, provided that
+	// a leader responds.
+	Files []string `json:"files,omitempty"`
 }
 
-// Scrub is a running verification of replicas. The DataNodes carry it out, whoever leads and whether anybody waits
-// or not. Its methods are for one goroutine.
+// Scrub is a running verification of replicas. The DataNodes carry it out by themselves, so it survives a change of
+// leader and goes on if nobody calls Wait. Its methods are for one goroutine.
 type Scrub struct {
-	client *Client
-	nodes  []*nodeScrub
-	bare   []string // chunks without a replica
+	client     *Client
+	nodes      []*nodeTask
+	lostChunks []string // the IDs of chunks without an undamaged replica
 }
 
-// nodeScrub is what one DataNode was asked for, in parts that fit into a request.
-type nodeScrub struct {
+// nodeTask is what one DataNode was asked for, in parts that fit into a request.
+type nodeTask struct {
 	id                string
 	parts             []*scrubPart
 	failure           error     // after which it is not asked any more
@@ -84,10 +91,9 @@ type scrubPart struct {
 	state protocol.ScrubReply
 }
 
-// ScrubNodes has every replica on some DataNodes read from its disk and verified now; on all of
-// them, when none is named. What is damaged goes into quarantine, and is repaired as usual. It
-// returns when they have begun: those that cannot are in the report. The error is
-// client.ErrNotFound for a DataNode that does not exist.
+// ScrubNodes starts a scrub of all replicas on the named DataNodes, or on all DataNodes if none is named. Damaged
+// replicas go into quarantine, and are repaired as usual. ScrubNodes returns once the DataNodes have begun; a DataNode
+// that cannot begin gets a Problem in the report. The error is client.ErrNotFound for a DataNode that does not exist.
 func (c *Client) ScrubNodes(ctx context.Context, ids ...string) (*Scrub, error) {
 	nodes, err := c.nodesNamed(ctx, ids)
 	if err != nil {
@@ -95,24 +101,26 @@ func (c *Client) ScrubNodes(ctx context.Context, ids ...string) (*Scrub, error) 
 	}
 	s := &Scrub{client: c}
 	for _, node := range nodes {
-		if len(ids) == 0 && node.State == StateDown && node.Chunks == 0 { // as one that was drained and switched off
+		retired := node.State == StateDown && node.Chunks == 0 // for example, drained and switched off
+		if retired && len(ids) == 0 {
 			continue
 		}
 		// Total is an estimate until the DataNode responds.
 		part := &scrubPart{protocol.ScrubRequest{All: true}, protocol.ScrubReply{Total: node.Chunks}}
-		s.nodes = append(s.nodes, newNodeScrub(node.ID, node.State, part))
+		s.nodes = append(s.nodes, newNodeTask(node.ID, node.State, part))
 	}
 	return s.begin(ctx)
 }
 
-func newNodeScrub(id, state string, first *scrubPart) *nodeScrub {
-	n := &nodeScrub{id: id, parts: []*scrubPart{first}}
+func newNodeTask(id, state string, first *scrubPart) *nodeTask {
+	n := &nodeTask{id: id, parts: []*scrubPart{first}}
 	if state == StateDown {
 		n.failure = errDown(id)
 	}
 	return n
 }
 
+// nodesNamed returns the DataNodes with the given IDs, or all DataNodes if there are no IDs.
 func (c *Client) nodesNamed(ctx context.Context, ids []string) ([]Node, error) {
 	nodes, err := c.Nodes(ctx)
 	if err != nil || len(ids) == 0 {
@@ -126,12 +134,13 @@ func (c *Client) nodesNamed(ctx context.Context, ids []string) ([]Node, error) {
 	return slices.DeleteFunc(nodes, func(n Node) bool { return !slices.Contains(ids, n.ID) }), nil
 }
 
-// ScrubPath is ScrubNodes for the replicas and the whole stripes of a file, or of all files in and below a directory;
-// of those, up to four million on each DataNode. The error is client.ErrNotFound when nothing
-// is at the path.
+// ScrubPath is ScrubNodes for the chunks of a file, or of all files in and below a directory. For an erasure-coded
+// chunk it scrubs the whole stripe. Each DataNode takes up to four million chunks. The error is client.ErrNotFound when
+// nothing is at the path.
 func (c *Client) ScrubPath(ctx context.Context, path string) (*Scrub, error) {
 	s := &Scrub{client: c}
-	nodes, seen := make(map[dfs.NodeID]*nodeScrub), make(map[dfs.ChunkID]bool)
+	nodes := make(map[dfs.NodeID]*nodeTask)
+	seen := make(map[dfs.ChunkID]bool)
 	err := c.replicasBelow(ctx, path, Current, func(page []protocol.ReplicatedChunk) error {
 		for _, chunk := range withStripes(page) {
 			if seen[chunk.ID] { // copies of a file share their chunks
@@ -140,11 +149,11 @@ func (c *Client) ScrubPath(ctx context.Context, path string) (*Scrub, error) {
 			seen[chunk.ID] = true
 			held := slices.DeleteFunc(chunk.Replicas, func(r protocol.Replica) bool { return r.Damaged })
 			if len(held) == 0 {
-				s.bare = append(s.bare, chunk.ID.String())
+				s.lostChunks = append(s.lostChunks, chunk.ID.String())
 			}
 			for _, r := range held {
 				if nodes[r.Node] == nil {
-					nodes[r.Node] = newNodeScrub(string(r.Node), r.NodeState, new(scrubPart))
+					nodes[r.Node] = newNodeTask(string(r.Node), r.NodeState, new(scrubPart))
 					s.nodes = append(s.nodes, nodes[r.Node])
 				}
 				nodes[r.Node].add(chunk.ID)
@@ -158,7 +167,7 @@ func (c *Client) ScrubPath(ctx context.Context, path string) (*Scrub, error) {
 	return s.begin(ctx)
 }
 
-// withStripes adds all shards that protect some chunks, whichever files they belong to.
+// withStripes returns the chunks followed by the other shards of their stripes, which may belong to other files.
 func withStripes(chunks []protocol.ReplicatedChunk) []protocol.ReplicatedChunk {
 	for _, chunk := range chunks {
 		for _, shard := range slices.Concat(chunk.Siblings, chunk.Parity) {
@@ -168,7 +177,8 @@ func withStripes(chunks []protocol.ReplicatedChunk) []protocol.ReplicatedChunk {
 	return chunks
 }
 
-func (n *nodeScrub) add(id dfs.ChunkID) {
+// add puts a chunk into the last part, or into a new part if the last is full.
+func (n *nodeTask) add(id dfs.ChunkID) {
 	if len(n.parts[len(n.parts)-1].Chunks) == protocol.MaxScrubChunks {
 		n.parts = append(n.parts, new(scrubPart))
 	}
@@ -179,8 +189,8 @@ func (n *nodeScrub) add(id dfs.ChunkID) {
 
 // begin sends each part to its DataNode, under a new name by which it is polled.
 func (s *Scrub) begin(ctx context.Context) (*Scrub, error) {
-	slices.SortFunc(s.nodes, func(a, b *nodeScrub) int { return cmp.Compare(a.id, b.id) })
-	err := s.each(ctx, func(n *nodeScrub, part *scrubPart) error {
+	slices.SortFunc(s.nodes, func(a, b *nodeTask) int { return cmp.Compare(a.id, b.id) })
+	err := s.forUnfinished(ctx, func(n *nodeTask, part *scrubPart) error {
 		part.Name = dfs.NewRequestID()
 		n.failure = s.client.askDataNode(ctx, n.id, protocol.NodeBeginScrub, leader.Request{Body: part.ScrubRequest, Out: &part.state})
 		part.Chunks = nil // frees the list, which is not needed again
@@ -192,15 +202,18 @@ func (s *Scrub) begin(ctx context.Context) (*Scrub, error) {
 	return s, nil
 }
 
-// each calls ask for the unfinished parts, of several DataNodes at once. When ask fails, the other parts of that
-// DataNode are skipped. each itself fails only when ctx ends, or the caller is not allowed.
-func (s *Scrub) each(ctx context.Context, ask func(*nodeScrub, *scrubPart) error) error {
+// forUnfinished calls ask for each unfinished part, for several DataNodes at once. When ask fails, the other parts of
+// that DataNode are skipped. forUnfinished itself fails only when ctx ends, or when the caller lacks the rights.
+func (s *Scrub) forUnfinished(ctx context.Context, ask func(*nodeTask, *scrubPart) error) error {
 	var asking errgroup.Group
 	asking.SetLimit(nodesAtATime)
 	for _, n := range s.nodes {
 		asking.Go(func() (err error) {
 			for _, part := range n.parts {
-				if err == nil && n.failure == nil && !part.state.Done {
+				if err != nil || n.failure != nil {
+					break
+				}
+				if !part.state.Done {
 					err = ask(n, part)
 				}
 			}
@@ -213,9 +226,9 @@ func (s *Scrub) each(ctx context.Context, ask func(*nodeScrub, *scrubPart) error
 	return cmp.Or(asking.Wait(), s.client.session.Result(ctx.Err()))
 }
 
-// Wait asks the DataNodes until all are done or given up, and calls progress after each round.
-// One is given up when it has forgotten the scrub, as after a restart, or has not answered for
-// the timeout of the client. Damage is no error: the report tells of it.
+// Wait polls the DataNodes until each is done or given up, calls progress after each round, and returns the final
+// report. A DataNode is given up when it has forgotten the scrub, as after a restart, or has not responded for the
+// timeout of the client. Damage is in the report, and is not an error.
 func (s *Scrub) Wait(ctx context.Context, progress func(ScrubReport)) (ScrubReport, error) {
 	for pause := firstScrubPause; ; pause = min(2*pause, longestScrubPause) {
 		report := s.Report()
@@ -225,18 +238,18 @@ func (s *Scrub) Wait(ctx context.Context, progress func(ScrubReport)) (ScrubRepo
 		}
 		progress(report)
 		select {
-		case <-ctx.Done():
+		case <-ctx.Done(): // forUnfinished returns the error
 		case <-time.After(pause):
 		}
-		if err := s.each(ctx, func(n *nodeScrub, part *scrubPart) error { return s.look(ctx, n, part) }); err != nil {
+		if err := s.forUnfinished(ctx, func(n *nodeTask, part *scrubPart) error { return s.poll(ctx, n, part) }); err != nil {
 			return report, err
 		}
 	}
 }
 
-// look polls one part of a scrub. It gives the DataNode up if that has forgotten the scrub, or has not responded
-// for the timeout of the client.
-func (s *Scrub) look(ctx context.Context, n *nodeScrub, part *scrubPart) error {
+// poll updates the state of one part of a scrub. It gives up a DataNode that has forgotten the scrub, or that has not
+// responded for the timeout of the client.
+func (s *Scrub) poll(ctx context.Context, n *nodeTask, part *scrubPart) error {
 	requestedAt := time.Now()
 	err := s.client.askDataNode(ctx, n.id, protocol.NodeGetScrub, leader.Request{Args: []string{string(part.Name)}, Out: &part.state})
 	if err == nil {
@@ -260,17 +273,18 @@ func (s *Scrub) Report() ScrubReport {
 		for _, part := range n.parts {
 			state := &part.state
 			counts := ScrubCounts{state.Total, state.Good, state.Damaged, state.Unreadable, state.Gone, state.Bytes}
+			givenUp := !state.Done && n.failure != nil
 			switch {
 			case state.Stopped:
 				node.Problem = "an operator has stopped the scrub"
 			case state.Problem != "":
 				node.Problem = state.Problem
-			case !state.Done && n.failure != nil:
+			case givenUp:
 				node.Problem = n.failure.Error()
 			case !state.Done:
 				report.Done = false
 			}
-			if state.Stopped || !state.Done && n.failure != nil { // it will not finish, so the rest counts as unchecked
+			if state.Stopped || givenUp { // it will not finish, so the rest counts as unchecked
 				counts.Unchecked = max(state.Unreadable, state.Total-state.Good-state.Damaged-state.Gone)
 			}
 			node.add(counts)
@@ -279,17 +293,21 @@ func (s *Scrub) Report() ScrubReport {
 			}
 		}
 		report.add(node.ScrubCounts)
-		report.Nodes, report.Clean = append(report.Nodes, node), report.Clean && node.Problem == ""
+		report.Nodes = append(report.Nodes, node)
+		if node.Problem != "" {
+			report.Clean = false
+		}
 	}
-	for _, id := range s.bare {
+	for _, id := range s.lostChunks {
 		report.Findings = append(report.Findings, Finding{Chunk: id, Problem: "no replica is left to check; 'dfs fsck' says what to do"})
 	}
-	report.Clean = report.Clean && len(report.Findings) == 0
+	if len(report.Findings) > 0 {
+		report.Clean = false
+	}
 	return report
 }
 
-// nameFiles says which files the findings are about. They are worth having without that, so it
-// is no error when no leader answers.
+// nameFiles fills in Finding.Files. The findings are useful without the paths, so a failed look-up is ignored.
 func (s *Scrub) nameFiles(ctx context.Context, findings []Finding) {
 	findings = findings[:min(len(findings), protocol.MaxLocated)]
 	if len(findings) == 0 {
@@ -311,8 +329,8 @@ func (s *Scrub) nameFiles(ctx context.Context, findings []Finding) {
 	}
 }
 
-// StopScrubs ends all scrubs that operators have asked of a DataNode, and returns how many
-// those were. The scrubber that runs by itself goes on.
+// StopScrubs ends all scrubs that operators have started on a DataNode, and returns their number. The DataNode's own
+// background scrub goes on.
 func (c *Client) StopScrubs(ctx context.Context, id string) (int, error) {
 	var reply protocol.StopScrubsReply
 	err := c.askDataNode(ctx, id, protocol.NodeStopScrubs, leader.Request{Out: &reply})

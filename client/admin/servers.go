@@ -15,21 +15,21 @@ import (
 
 // This file inspects single daemons: their log level, recent log, metrics and profiles.
 
-// inspectTimeout is how long a NameNode may be silent when a daemon is looked into: longer
-// than it waits for a DataNode itself.
+// inspectTimeout is how long a NameNode may take to respond to these requests. It is longer than the NameNode itself
+// waits for a DataNode to which it relays a request.
 const inspectTimeout = 10 * time.Second
 
-// Server is a NameNode or a DataNode. The methods that take one need the grant admin, and no
-// leader. They ask a NameNode at its URL, and a DataNode through any NameNode; the error is
-// client.ErrUnavailable when it does not answer.
+// Server is a NameNode or a DataNode. The methods that take a Server need the grant admin, and work without a leader.
+// They ask a NameNode at its URL, and a DataNode through any NameNode. Their error is client.ErrUnavailable if the
+// daemon does not respond.
 type Server struct {
 	ID       string `json:"id"`
 	URL      string `json:"url"`
 	DataNode bool   `json:"datanode"`
 }
 
-// Servers returns the NameNodes and then the DataNodes, as far as one NameNode that answers
-// knows them. When only the DataNodes cannot be listed, the NameNodes come with the error.
+// Servers returns the NameNodes and then the DataNodes, as any responding NameNode knows them. If the DataNodes cannot
+// be listed, it returns the NameNodes together with the error.
 func (c *Client) Servers(ctx context.Context) ([]Server, error) {
 	group, err := c.anyView(ctx)
 	if err != nil {
@@ -46,16 +46,16 @@ func (c *Client) Servers(ctx context.Context) ([]Server, error) {
 	return all, err
 }
 
-// askDaemon sends a request to one daemon: to a NameNode directly, on the route own, and to a DataNode through a
-// NameNode, on the route relayed.
-func (c *Client) askDaemon(ctx context.Context, d Server, own, relayed protocol.Route, request leader.Request) error {
+// askDaemon sends a request to one daemon. A NameNode gets it directly, on nameNodeRoute. A DataNode gets it through a
+// NameNode, on relayRoute.
+func (c *Client) askDaemon(ctx context.Context, d Server, nameNodeRoute, relayRoute protocol.Route, request leader.Request) error {
 	if d.DataNode {
-		return c.askDataNode(ctx, d.ID, relayed, request)
+		return c.askDataNode(ctx, d.ID, relayRoute, request)
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout+request.TryTimeout)
 	defer cancel()
 	request.TryTimeout += inspectTimeout
-	return c.session.Result(c.session.NameNodes.DoAt(ctx, d.URL, own, request))
+	return c.session.Result(c.session.NameNodes.DoAt(ctx, d.URL, nameNodeRoute, request))
 }
 
 // askDataNode sends a request to a DataNode through a NameNode. request.TryTimeout is how long the DataNode may
@@ -63,19 +63,22 @@ func (c *Client) askDaemon(ctx context.Context, d Server, own, relayed protocol.
 func (c *Client) askDataNode(ctx context.Context, id string, route protocol.Route, request leader.Request) error {
 	ctx, cancel := context.WithTimeout(ctx, c.session.Timeout+request.TryTimeout)
 	defer cancel()
-	request.Args, request.TryTimeout = append([]string{id}, request.Args...), request.TryTimeout+inspectTimeout
+	request.Args = append([]string{id}, request.Args...)
+	request.TryTimeout += inspectTimeout
 	return c.session.Result(c.session.NameNodes.Do(ctx, route, request))
 }
 
-// fetch is askDaemon for a response that is taken as it is.
-func (c *Client) fetch(ctx context.Context, d Server, own, relayed protocol.Route, request leader.Request) (content []byte, err error) {
+// fetch is askDaemon for a response that is not JSON. It returns the body.
+func (c *Client) fetch(ctx context.Context, d Server, nameNodeRoute, relayRoute protocol.Route, request leader.Request) (content []byte, err error) {
 	request.Read = func(r io.Reader) (err error) {
-		if content, err = io.ReadAll(io.LimitReader(r, own.ResponseLimit.Bytes+1)); int64(len(content)) > own.ResponseLimit.Bytes {
-			return dfs.Errorf(dfs.TooLarge, "the response has more than %d bytes", own.ResponseLimit.Bytes)
+		limit := nameNodeRoute.ResponseLimit.Bytes
+		content, err = io.ReadAll(io.LimitReader(r, limit+1))
+		if int64(len(content)) > limit {
+			return dfs.Errorf(dfs.TooLarge, "the response has more than %d bytes", limit)
 		}
 		return err
 	}
-	if err := c.askDaemon(ctx, d, own, relayed, request); err != nil {
+	if err := c.askDaemon(ctx, d, nameNodeRoute, relayRoute, request); err != nil {
 		return nil, err
 	}
 	return content, nil
@@ -84,8 +87,8 @@ func (c *Client) fetch(ctx context.Context, d Server, own, relayed protocol.Rout
 // LogLevel is how much a daemon logs.
 type LogLevel struct {
 	Level string `json:"level"`             // trace, debug, info, warn or error; none without a log
-	Then  string `json:"then,omitempty"`    // what it falls back to; "" when it stays
-	Left  int64  `json:"left_ms,omitempty"` // milliseconds until then
+	Then  string `json:"then,omitempty"`    // the level that follows a temporary Level; else ""
+	Left  int64  `json:"left_ms,omitempty"` // milliseconds until the level changes to Then
 }
 
 // LogLevel returns how much a daemon logs.
@@ -94,11 +97,11 @@ func (c *Client) LogLevel(ctx context.Context, d Server) (level LogLevel, err er
 	return level, err
 }
 
-// SetLogLevel changes how much a daemon logs: for a while of up to a week, or with 0 until it
-// ends. The error is client.ErrInvalid for what is no level.
-func (c *Client) SetLogLevel(ctx context.Context, d Server, name string, while time.Duration) (level LogLevel, err error) {
-	request := protocol.LogLevelRequest{Level: name, For: while.Milliseconds()}
-	if while > 0 {
+// SetLogLevel sets a daemon's log level for a period of up to a week, or, for a period of 0, until the daemon exits.
+// The error is client.ErrInvalid for an unknown level.
+func (c *Client) SetLogLevel(ctx context.Context, d Server, name string, period time.Duration) (level LogLevel, err error) {
+	request := protocol.LogLevelRequest{Level: name, For: period.Milliseconds()}
+	if period > 0 {
 		request.For = max(1, request.For) // 0 would mean for ever
 	}
 	err = c.askDaemon(ctx, d, protocol.SetLogLevel, protocol.NodeSetLogLevel, leader.Request{Body: request, Out: &level})
@@ -122,8 +125,8 @@ func (c *Client) MetricsOf(ctx context.Context, d Server) ([]byte, error) {
 	return c.fetch(ctx, d, protocol.Metrics, protocol.NodeMetrics, leader.Request{})
 }
 
-// Profile returns the profile goroutine, heap, allocs or threadcreate: for 'go tool pprof', or
-// as text. The error is client.ErrForbidden when the cluster is open and the daemon is on
+// Profile returns a daemon's Go profile with the name goroutine, heap, allocs or threadcreate. The format is that of
+// 'go tool pprof' unless text is set. The error is client.ErrForbidden when the cluster is open and the daemon is on
 // another machine.
 func (c *Client) Profile(ctx context.Context, d Server, name string, text bool) ([]byte, error) {
 	request := leader.Request{Args: []string{name}}
@@ -134,7 +137,7 @@ func (c *Client) Profile(ctx context.Context, d Server, name string, text bool) 
 }
 
 // CPUProfile is Profile for the processor, which is watched for 1 to 30 whole seconds.
-func (c *Client) CPUProfile(ctx context.Context, d Server, while time.Duration) ([]byte, error) {
-	query := url.Values{protocol.QuerySeconds: {strconv.Itoa(int(while / time.Second))}}
-	return c.fetch(ctx, d, protocol.Profile, protocol.NodeProfile, leader.Request{Args: []string{"profile"}, Query: query, TryTimeout: while})
+func (c *Client) CPUProfile(ctx context.Context, d Server, period time.Duration) ([]byte, error) {
+	query := url.Values{protocol.QuerySeconds: {strconv.Itoa(int(period / time.Second))}}
+	return c.fetch(ctx, d, protocol.Profile, protocol.NodeProfile, leader.Request{Args: []string{"profile"}, Query: query, TryTimeout: period})
 }

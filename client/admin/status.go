@@ -13,17 +13,18 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// statusTimeout is for one NameNode, which asks the others first.
+// statusTimeout bounds a call of Status. It allows for a NameNode asking the other NameNodes before it responds.
 const statusTimeout = 8 * time.Second
 
-// Status tells how the cluster is. It needs the grant metrics, and no leader: when the first
-// NameNode that answers knows none, or none answers soon, all are asked once, since that one may
-// be cut off. It does not wait for an election. The error is client.ErrUnavailable when nobody answers.
+// Status returns the state of the cluster. It needs the grant metrics, and works without a leader. It returns the first
+// response that names a leader. A NameNode that is slow or knows no leader may be cut off, so Status then asks the
+// next, each once, and in the end returns the best response. It does not wait for an election. The error is
+// client.ErrUnavailable if no NameNode responds.
 func (c *Client) Status(ctx context.Context) (health.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, min(c.session.Timeout, statusTimeout))
 	var asking sync.WaitGroup
 	defer asking.Wait()
-	defer cancel()
+	defer cancel() // runs before Wait, and so ends the requests that are still in flight
 	type response struct {
 		status health.Status
 		err    error
@@ -33,7 +34,7 @@ func (c *Client) Status(ctx context.Context) (health.Status, error) {
 	var best *response       // among those that name no leader
 	next := time.NewTimer(0) // fires when the next NameNode is to be asked
 	defer next.Stop()
-	for requested, heard := 0, 0; heard < len(endpoints); {
+	for requested, received := 0, 0; received < len(endpoints); {
 		select {
 		case <-next.C:
 			if requested == len(endpoints) {
@@ -41,20 +42,20 @@ func (c *Client) Status(ctx context.Context) (health.Status, error) {
 			}
 			endpoint := endpoints[requested]
 			asking.Go(func() {
-				var a response
-				a.err = c.session.NameNodes.DoAt(ctx, endpoint, protocol.GetStatus, leader.Request{Out: &a.status})
-				responses <- a
+				var r response
+				r.err = c.session.NameNodes.DoAt(ctx, endpoint, protocol.GetStatus, leader.Request{Out: &r.status})
+				responses <- r
 			})
 			requested++
 			next.Reset(time.Second / 2) // do not wait longer for a slow one before asking another
-		case a := <-responses:
-			if a.err == nil && a.status.Leader != "" {
-				return a.status, nil
+		case r := <-responses:
+			if r.err == nil && r.status.Leader != "" {
+				return r.status, nil
 			}
-			if best == nil || rankResponse(&a.status, a.err) > rankResponse(&best.status, best.err) {
-				best = &a
+			if best == nil || rankResponse(&r.status, r.err) > rankResponse(&best.status, best.err) {
+				best = &r
 			}
-			heard++
+			received++
 			next.Reset(0) // this one knows no leader, so ask the next at once
 		}
 	}
@@ -78,8 +79,8 @@ func rankResponse(s *health.Status, err error) (rank int) {
 	return rank
 }
 
-// History returns the events of the cluster, its traffic of the last hour and its usage of the last
-// week, as far as they are later than since. It needs the grant metrics, and no leader.
+// History returns the events of the cluster, its traffic of the last hour and its usage of the last week. It leaves out
+// everything up to the time since. It needs the grant metrics, and works without a leader.
 func (c *Client) History(ctx context.Context, since time.Time) (health.History, error) {
 	var history health.History
 	request := leader.Request{Out: &history}

@@ -9,9 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// UnreadableWithout counts the chunks that can be read now, and could not if the DataNodes of
-// stopping were stopped. Down names others that are not to be relied on, although the leader may
-// not miss them yet.
+// UnreadableWithout counts the chunks that are readable now, and would become unreadable if the DataNodes listed in
+// stopping were stopped. The DataNodes listed in down count as down already, even if the leader has not noticed yet.
 func (c *Client) UnreadableWithout(ctx context.Context, stopping, down []string) (int64, error) {
 	query := url.Values{protocol.QueryNodes: {strings.Join(stopping, ",")}}
 	if len(down) > 0 {

@@ -12,10 +12,10 @@ import (
 // This file issues, lists and revokes credentials that expire, like those of AWS STS. All of it needs a secured
 // cluster.
 
-// Session is what is asked of a temporary credential for S3.
+// Session holds the options of a temporary credential for S3.
 type Session struct {
 	TTL     time.Duration // in whole seconds; 0 means an hour
-	Policy  string        // unless "", it must allow a request too; at most 2 KiB
+	Policy  string        // an IAM policy of at most 2 KiB that narrows the key's rights; "" for none
 	Buckets string        // the directory of the buckets that Policy names; "" means the cluster's s3-root
 	Name    string        // for the audit log; at most 64 bytes
 }
@@ -39,19 +39,19 @@ type TemporaryCredential struct {
 	Key           string    `json:"key"`
 	Created       time.Time `json:"created"`
 	Expires       time.Time `json:"expires"`
-	Login         bool      `json:"login,omitempty"` // it is accepted wherever a key is; else by S3 only
+	Login         bool      `json:"login,omitempty"` // all protocols accept it, and not only S3
 	SessionPolicy bool      `json:"session_policy,omitempty"`
 	SessionName   string    `json:"session_name,omitempty"`
 
-	Rights *CredentialRights `json:"rights,omitempty"` // in TemporaryCredentials
+	Rights *CredentialRights `json:"rights,omitempty"` // set only by Client.TemporaryCredentials
 }
 
 // CredentialRights is what a temporary credential has at present. A session policy narrows it.
 type CredentialRights struct {
 	Groups []string `json:"groups,omitempty"`
 	Grants []string `json:"grants,omitempty"`
-	// SharedGroups marks the credential of a workload from before feature level 9. Its groups are
-	// those of the subject's last token before then, which may have been another job's.
+	// SharedGroups marks a workload's credential that was issued below feature level 9, where all credentials of one
+	// subject shared their groups. Groups then comes from the subject's last token, which may have been another job's.
 	SharedGroups bool `json:"shared_groups,omitempty"`
 }
 
@@ -60,7 +60,7 @@ type Issued struct {
 	TemporaryCredential
 	SecretAccessKey string `json:"secret_access_key"`
 	SessionToken    string `json:"session_token"`
-	Text            string `json:"text,omitempty"` // of a login: its holder's client.Config.Credential
+	Text            string `json:"text,omitempty"` // only for a login: the value for client.Config.Credential
 	User            *User  `json:"user,omitempty"`
 	Audience        string `json:"audience,omitempty"` // for which the token was accepted
 }
@@ -74,7 +74,7 @@ func (c *Client) AssumeRole(ctx context.Context, session Session) (issued Issued
 }
 
 // AssumeRoleWithToken issues a credential for S3 to the user of a JWT that an identity provider has
-// signed. The client needs no key; one that it has must be an admin's. Errors: client.ErrUnauthenticated
+// signed. The client needs no key, but if it has one, that must be an admin's. Errors: client.ErrUnauthenticated
 // for an invalid token, client.ErrTooLate for an expired one, client.ErrForbidden if no rule matches.
 func (c *Client) AssumeRoleWithToken(ctx context.Context, jwt string, session Session) (issued Issued, err error) {
 	err = c.call(ctx, protocol.LoginWithToken, leader.Request{Body: protocol.JWTRequest{Session: session.request(), Token: jwt}, Out: &issued})
@@ -89,8 +89,8 @@ func (c *Client) LoginWithToken(ctx context.Context, jwt string, ttl time.Durati
 	return issued, err
 }
 
-// TemporaryCredentials returns, by ID, those of a key that have not expired. For "" it returns all that
-// the caller may end: those of its own key, and of the keys that it may change.
+// TemporaryCredentials returns the unexpired temporary credentials of a key, sorted by ID. If key is "", it returns all
+// that the caller may revoke: those of the caller's own key, and of the keys that the caller may change.
 func (c *Client) TemporaryCredentials(ctx context.Context, key string) ([]TemporaryCredential, error) {
 	var reply struct {
 		Credentials []TemporaryCredential `json:"credentials"`

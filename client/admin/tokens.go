@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// Token lets machines join the cluster with 'dfs server --join', which gives them its secret.
+// Token lets machines join the cluster with 'dfs server --join', and so obtain the cluster's secret.
 type Token struct {
 	ID      string    `json:"id"`
 	Expires time.Time `json:"expires"`
@@ -38,9 +38,13 @@ func (c *Client) AddToken(ctx context.Context, life time.Duration) (Token, error
 	}
 	var hosts []string // those that respond come first
 	for _, m := range group.Members {
-		if _, host, found := strings.Cut(m.URL, "://"); found && m.Problem == "" {
+		_, host, found := strings.Cut(m.URL, "://")
+		if !found {
+			continue
+		}
+		if m.Problem == "" {
 			hosts = slices.Insert(hosts, 0, host)
-		} else if found {
+		} else {
 			hosts = append(hosts, host)
 		}
 	}
@@ -48,7 +52,10 @@ func (c *Client) AddToken(ctx context.Context, life time.Duration) (Token, error
 		return Token{}, c.session.Result(dfs.Errorf(dfs.Unavailable, "the cluster does not know its addresses yet; try again"))
 	}
 	token.Text = credential.Token{
-		Secret: secret, Cluster: dfs.ClusterID(group.ClusterID), CA: dfs.Fingerprint(fingerprints[0]), Hosts: hosts[:min(len(hosts), credential.MaxTokenHosts)],
+		Secret:  secret,
+		Cluster: dfs.ClusterID(group.ClusterID),
+		CA:      dfs.Fingerprint(fingerprints[0]), // of the secret in use
+		Hosts:   hosts[:min(len(hosts), credential.MaxTokenHosts)],
 	}.Text()
 	return token, nil
 }

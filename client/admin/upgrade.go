@@ -9,10 +9,10 @@ import (
 
 // Upgrade is how far the daemons of a cluster are with an upgrade.
 type Upgrade struct {
-	Level      uint64   `json:"level"`       // of the cluster
-	Next       uint64   `json:"next"`        // that all members support; Level when there is nothing to raise
-	Obstacle   string   `json:"obstacle"`    // why the level cannot be raised to the leader's own; "" when it can, or is there
-	FinalizeIn int64    `json:"finalize_ms"` // until the leader raises it by itself; -1 when it will not
+	Level      uint64   `json:"level"`       // the feature level of the cluster
+	Next       uint64   `json:"next"`        // the level that all members support; Level if none is higher
+	Obstacle   string   `json:"obstacle"`    // why Level cannot rise to the leader's highest; "" if nothing prevents it
+	FinalizeIn int64    `json:"finalize_ms"` // milliseconds until the leader raises Level by itself; -1 for never
 	Members    []Daemon `json:"members"`
 	DataNodes  []Daemon `json:"datanodes"`
 }
@@ -20,7 +20,7 @@ type Upgrade struct {
 // Daemon is a NameNode or DataNode, and the levels that it supports.
 type Daemon struct {
 	ID       string `json:"id"`
-	Version  string `json:"version"` // "" of an earlier one that does not say
+	Version  string `json:"version"` // "" if the daemon is too old to report it
 	MinLevel uint64 `json:"min_level"`
 	MaxLevel uint64 `json:"max_level"`
 	Problem  string `json:"problem,omitempty"` // why it could not be asked
@@ -34,9 +34,8 @@ func (c *Client) Upgrade(ctx context.Context) (Upgrade, error) {
 	return reply, err
 }
 
-// Finalize raises the level of the cluster as far as all NameNodes allow, after
-// which there is no way back to earlier versions. The error is client.ErrConflict, and says why,
-// when they do not.
+// Finalize raises the feature level of the cluster as far as all NameNodes allow. After that, there is no way back to
+// earlier versions. If the NameNodes do not allow it, the error is client.ErrConflict, and says why.
 func (c *Client) Finalize(ctx context.Context) (Upgrade, error) {
 	var reply Upgrade
 	err := c.call(ctx, protocol.Finalize, leader.Request{Out: &reply})
