@@ -30,9 +30,9 @@ func Read(file string) (urls []string) {
 	return urls
 }
 
-// Update returns what to remember of a Raft group. A leader that is still replaying its log after a
-// restart lists the other members without their URLs. The known URLs then stay: they may be the
-// only way back to the cluster if that leader fails next.
+// Update returns the URLs to remember: those of the members of a Raft group. A leader that is still replaying its log
+// after a restart lists the other members without their URLs. In that case Update also keeps the URLs in known, which
+// may be the only way back to the cluster if that leader fails next.
 func Update(known []string, group admin.Group) (urls []string) {
 	for _, m := range group.Members {
 		if m.URL != "" {
@@ -53,8 +53,8 @@ func Update(known []string, group admin.Group) (urls []string) {
 // Format returns the content of a file.
 func Format(urls []string) []byte { return []byte(strings.Join(urls, "\n") + "\n") }
 
-// CacheFile returns the file of this user for a cluster, which is known by its CA and by the
-// addresses that were given for it. It is "" for a user without a home.
+// CacheFile returns the path at which this user's list for a cluster is cached. The cluster is identified by its CA and
+// by the addresses that the user gave. The path is "" if the user has no cache directory.
 func CacheFile(ca dfs.Fingerprint, given []string) string {
 	dir, err := os.UserCacheDir()
 	if err != nil {
@@ -64,21 +64,22 @@ func CacheFile(ca dfs.Fingerprint, given []string) string {
 	return filepath.Join(dir, "dfs", "members", fmt.Sprintf("%x", name[:12]))
 }
 
-// Cache replaces a CacheFile. Several processes may do that at once.
+// Cache atomically replaces the content of a CacheFile with urls. Several processes may do that at once.
 func Cache(file string, urls []string) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}
-	next, err := os.CreateTemp(filepath.Dir(file), "new-")
+	temp, err := os.CreateTemp(filepath.Dir(file), "new-")
 	if err != nil {
 		return err
 	}
-	_, err = next.Write(Format(urls))
-	if err = errors.Join(err, next.Close()); err == nil {
-		err = os.Rename(next.Name(), file)
+	_, err = temp.Write(Format(urls))
+	err = errors.Join(err, temp.Close())
+	if err == nil {
+		err = os.Rename(temp.Name(), file)
 	}
 	if err != nil {
-		return errors.Join(err, os.Remove(next.Name()))
+		return errors.Join(err, os.Remove(temp.Name()))
 	}
 	return nil
 }
