@@ -29,18 +29,18 @@ type Removal struct {
 	Client  *admin.Client
 	Name    string            // of the server
 	Lose    *int64            // how many chunks may be lost with a dead server; nil for none
-	Timeout time.Duration     // for which the cluster may not respond
+	Timeout time.Duration     // how long transient errors are retried
 	Tell    func(step string) // gets a line for the user when the step changes
-	// WaitDrained returns once the drain has ended or the server is down, and may say why that takes
-	// long. Without it, Tell gets the number of chunks that are left.
+	// WaitDrained blocks until the drain has ended or the server is down, and may show the user why that takes long.
+	// If it is nil, the removal polls, and Tell gets the number of chunks that are left.
 	WaitDrained func(context.Context) error
 
-	drained   bool      // by this removal
-	lockedOut bool      // by this removal
-	vacated   time.Time // when its vote became vacant
-	voters    int       // how many voters there were before that
-	remaining []string  // the voters at the end
-	told      string    // the last text for Tell, which is not repeated
+	drainBegun   bool      // this removal has started the drain, or has found it running
+	lockedOut    bool      // this removal has revoked the DataNode's key
+	vacatedAt    time.Time // when this removal took the server's vote; zero if it has not
+	votersBefore int       // how many voters there were just before vacatedAt
+	votersAfter  []string  // the result of Run
+	lastTold     string    // the last text for Tell, which is not repeated
 }
 
 // Run removes the server, and returns the names of those that vote afterwards.
@@ -49,8 +49,8 @@ func (r *Removal) Run(ctx context.Context) (voters []string, _ error) {
 		done, err := r.step(ctx)
 		transient := slices.Contains([]dfs.Code{dfs.Unavailable, dfs.Timeout, dfs.NotLeader, dfs.UnknownOutcome}, dfs.CodeOf(err))
 		switch {
-		case done:
-			return r.remaining, err
+		case done: // err is set if there is no such server
+			return r.votersAfter, err
 		case err == nil:
 			progressed = time.Now()
 		case !transient || time.Since(progressed) > r.Timeout:
@@ -63,8 +63,8 @@ func (r *Removal) Run(ctx context.Context) (voters []string, _ error) {
 }
 
 func (r *Removal) tell(text string) {
-	if text != r.told {
-		r.told = text
+	if text != r.lastTold {
+		r.lastTold = text
 		r.Tell(text)
 	}
 }
@@ -95,10 +95,14 @@ func (r *Removal) step(ctx context.Context) (done bool, err error) {
 	switch {
 	case node == nil: // only its NameNode is left
 		return false, r.takeVote(ctx, s, servers)
-	case node.State == admin.StateDown && s.NameNode != nil && s.NameNode.ID != s.Name:
-		return false, r.takeVote(ctx, s, servers) // first: only the DataNode links the server's name to this NameNode
-	case node.State == admin.StateDown: // dead
-		return false, r.forget(ctx) // before its vote is taken, because the leader may refuse to forget it
+	case node.State == admin.StateDown:
+		// If the NameNode has another ID than the server, only the DataNode's record links the two. So the vote must
+		// be taken before that record is forgotten.
+		if s.NameNode != nil && s.NameNode.ID != s.Name {
+			return false, r.takeVote(ctx, s, servers)
+		}
+		// Otherwise forget first: the leader may refuse that, and the server should then keep its vote.
+		return false, r.forget(ctx)
 	case node.State == admin.StateSuspect && node.Service != admin.StateDrained:
 		r.tell("it does not respond; waiting until it is back or counts as down")
 		return false, nil
@@ -111,7 +115,8 @@ func (r *Removal) step(ctx context.Context) (done bool, err error) {
 	return false, r.lockOut(ctx)
 }
 
-// checkQuorumWithout refuses, before anything is changed, what the leader would refuse after the drain.
+// checkQuorumWithout returns an error if the other voters would have no quorum without s. The leader checks this too,
+// but only when the vote is taken, after the drain.
 func checkQuorumWithout(s *health.ServerStatus, servers []health.ServerStatus) error {
 	if !s.Votes() {
 		return nil
@@ -127,11 +132,12 @@ func checkQuorumWithout(s *health.ServerStatus, servers []health.ServerStatus) e
 			unresponsive = append(unresponsive, other.Name)
 		}
 	}
+	responding := others - len(unresponsive)
 	switch {
 	case others == 0:
 		return dfs.Errorf(dfs.Conflict, "%s cannot be removed: it is the only voter, and the namespace would be lost with it; first add a server that votes", s.Name)
-	case others-len(unresponsive) <= others/2:
-		return dfs.Errorf(dfs.Conflict, "%s cannot be removed: only %d of the other %d voters respond, which is no quorum; first bring back or remove %s", s.Name, others-len(unresponsive), others, strings.Join(unresponsive, ", "))
+	case responding <= others/2:
+		return dfs.Errorf(dfs.Conflict, "%s cannot be removed: only %d of the other %d voters respond, which is no quorum; first bring back or remove %s", s.Name, responding, others, strings.Join(unresponsive, ", "))
 	}
 	return nil
 }
@@ -139,14 +145,14 @@ func checkQuorumWithout(s *health.ServerStatus, servers []health.ServerStatus) e
 // drain begins the drain, unless it is running, and waits for it or reports its progress.
 func (r *Removal) drain(ctx context.Context, node *health.DataNode) error {
 	if node.Service == admin.InService {
-		if r.drained {
+		if r.drainBegun {
 			return dfs.Errorf(dfs.Conflict, "%s has been put back into service by someone else", r.Name)
 		}
 		if _, err := r.Client.DrainChecked(ctx, r.Name); err != nil {
 			return err
 		}
 	}
-	r.drained = true
+	r.drainBegun = true
 	if r.WaitDrained == nil {
 		r.tell(fmt.Sprintf("draining; chunks left: %d", node.Chunks))
 		return nil
@@ -161,14 +167,16 @@ func (r *Removal) takeVote(ctx context.Context, s *health.ServerStatus, servers 
 	if err := r.Client.RemoveMember(ctx, s.NameNode.ID); err != nil {
 		return err
 	}
-	r.vacated, r.voters = time.Now(), len(votersOf(servers))
+	r.vacatedAt = time.Now()
+	r.votersBefore = len(votersOf(servers))
 	return nil
 }
 
+// forget deletes the record of a DataNode that is down, and locks the DataNode out.
 func (r *Removal) forget(ctx context.Context) error {
 	r.tell("it is down; forgetting it")
 	err := r.Client.Forget(ctx, r.Name, r.Lose)
-	if err != nil && !errors.Is(err, client.ErrNotFound) { // the leader forgets a drained one by itself
+	if err != nil && !errors.Is(err, client.ErrNotFound) { // the leader forgets a drained DataNode by itself
 		return err
 	}
 	return r.lockOut(ctx)
@@ -185,31 +193,34 @@ func (r *Removal) lockOut(ctx context.Context) error {
 	return err
 }
 
-// finish is the last step, when the cluster lists the server no more.
+// finish is the last step, when the cluster no longer lists the server. It makes sure that the server is locked out,
+// and waits a while for another server to take the vacant vote.
 func (r *Removal) finish(ctx context.Context, servers []health.ServerStatus, votes *health.Votes) (done bool, err error) {
-	if err := r.lockOut(ctx); errors.Is(err, client.ErrNotFound) {
-		if r.vacated.IsZero() { // no DataNode has the name, and this removal has taken no vote
+	switch err := r.lockOut(ctx); {
+	case errors.Is(err, client.ErrNotFound): // no DataNode has the name
+		if r.vacatedAt.IsZero() { // nor has this removal found a NameNode with it
 			return true, dfs.Errorf(dfs.NotFound, "there is no server %s; 'dfs admin server ls' lists them", r.Name)
 		}
-	} else if err != nil {
+	case err != nil:
 		return false, err
 	}
 	voters := votersOf(servers)
-	if len(voters) < r.voters && r.expectsSuccessor(servers, votes) {
+	if len(voters) < r.votersBefore && r.expectsSuccessor(servers, votes) {
 		r.tell("waiting for another server to take its vote")
 		return false, nil
 	}
-	r.remaining = voters
+	r.votersAfter = voters
 	return true, nil
 }
 
 // expectsSuccessor tells whether to keep waiting for another server to take the vacant vote. A server that is
 // invited or catching up gets longer than one that is merely up.
 func (r *Removal) expectsSuccessor(servers []health.ServerStatus, votes *health.Votes) bool {
-	waited := time.Since(r.vacated)
+	waited := time.Since(r.vacatedAt)
 	return slices.ContainsFunc(servers, func(s health.ServerStatus) bool {
 		if s.NameNode != nil {
-			return !s.Votes() && s.NameNode.Reachable && waited < successorWait+r.Timeout // it is catching up
+			catchingUp := !s.Votes() && s.NameNode.Reachable
+			return catchingUp && waited < successorWait+r.Timeout
 		}
 		if votes != nil && votes.Invited == s.Name {
 			return waited < successorWait+r.Timeout
