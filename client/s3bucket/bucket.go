@@ -19,7 +19,9 @@ func Create(ctx context.Context, c *client.Client, root, name string) error {
 	if !s3meta.IsNewBucketName(name) {
 		return dfs.Errorf(dfs.Invalid, "%.80q cannot be the name of a bucket: write it like a host name, with 3 to 63 lower-case letters, digits, dots and hyphens", name)
 	}
-	return admin.New(c).CreateBucket(ctx, path.Join(root, name), map[string]string{s3meta.AttrCreated: dfs.FormatTime(time.Now())}, "", "")
+	attributes := map[string]string{s3meta.AttrCreated: dfs.FormatTime(time.Now())}
+	const defaultOwnership, defaultACL = "", ""
+	return admin.New(c).CreateBucket(ctx, path.Join(root, name), attributes, defaultOwnership, defaultACL)
 }
 
 // Stat returns the entry of a bucket's directory.
@@ -31,8 +33,8 @@ func Stat(ctx context.Context, c *client.Client, dir string) (client.Entry, erro
 	return bucket, err
 }
 
-// Created returns when a bucket or a multipart upload was made. That stays when somebody sets the
-// time of its directory.
+// Created returns when a bucket or a multipart upload was made. The time is stored in an attribute, because
+// users can set the modification time of the directory, which is only the fallback.
 func Created(e client.Entry) time.Time {
 	text, _ := e.Attributes.Get(s3meta.AttrCreated)
 	if at, err := time.Parse(time.RFC3339Nano, text); err == nil {
@@ -47,11 +49,11 @@ var (
 	ErrHasVersions = errors.New("it has versions of objects")
 )
 
-// Remove deletes an empty bucket with what S3 does not show: multipart uploads, and empty
-// directories. It removes those one by one, so that an object that arrives meanwhile stays.
-// It calls reserve, unless that is nil, for the memory that their names take.
+// Remove deletes a bucket without objects, together with what S3 does not show in it: multipart uploads, and empty
+// directories. It deletes the directories one by one, so that an object that arrives meanwhile stays. It holds their
+// paths in memory, and calls reserve, unless that is nil, with the bytes that each path takes.
 func Remove(ctx context.Context, c *client.Client, dir string, reserve func(context.Context, int64) error) error {
-	// Any result means that it is not empty.
+	// The first result, if there is any, proves that the bucket is not empty.
 	for o, err := range c.Bucket(dir).List(ctx, client.ListObjectsOptions{Versions: true, Page: 1}) {
 		if err != nil {
 			return err
@@ -61,7 +63,8 @@ func Remove(ctx context.Context, c *client.Client, dir string, reserve func(cont
 		}
 		return ErrHasObjects
 	}
-	empty, hasUploads := []string{dir}, false // empty: the directories to remove, parents first
+	emptyDirs := []string{dir} // parents first
+	hasUploads := false
 	for e, err := range c.Walk(ctx, dir, client.WalkOptions{}) {
 		if strings.HasPrefix(e.Name, dfs.MultipartDir+"/") {
 			hasUploads = true
@@ -76,22 +79,24 @@ func Remove(ctx context.Context, c *client.Client, dir string, reserve func(cont
 		if !e.IsDir() {
 			return ErrHasObjects
 		}
-		empty = append(empty, e.Path)
+		emptyDirs = append(emptyDirs, e.Path)
 	}
-	if hasUploads { // else a caller who may delete only buckets would be refused
+	// Call RemoveAll only when it is needed, because it is refused to a caller who may delete only buckets.
+	if hasUploads {
 		err := c.RemoveAll(ctx, dir+"/"+dfs.MultipartDir)
 		gone := errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotDirectory) || errors.Is(err, client.ErrIsSymlink)
 		if err != nil && !gone {
 			return err
 		}
 	}
-	for _, name := range slices.Backward(empty) {
+	for _, name := range slices.Backward(emptyDirs) {
 		e, err := c.Lstat(ctx, name)
 		if err != nil {
 			return err
 		}
-		// A directory with an ETag is the object "dir/".
-		if etag, _ := e.Attributes.Get(dfs.AttrETag); !e.IsDir() || name != dir && etag != "" {
+		etag, _ := e.Attributes.Get(dfs.AttrETag)
+		isFolderObject := name != dir && etag != "" // a directory with an ETag is the S3 object "name/"
+		if !e.IsDir() || isFolderObject {
 			return ErrHasObjects
 		}
 		if err := c.Delete(ctx, name, client.DeleteOptions{Permanent: true, If: client.Condition{Version: e.Version}}); err != nil {
@@ -101,12 +106,15 @@ func Remove(ctx context.Context, c *client.Client, dir string, reserve func(cont
 	return nil
 }
 
-// Grants returns the grants on a bucket and in it, by key, of the keys that the caller manages. They
-// outlast the bucket, and open the next one of its name.
+// Grants returns the grants on a bucket or on paths in it, by key ID, for the keys that the caller manages. Such grants
+// outlast the bucket, and would apply to a new bucket of the same name.
 func Grants(ctx context.Context, c *client.Client, dir string) (map[string][]string, error) {
 	who, err := admin.New(c).Whoami(ctx, admin.Current)
-	if err != nil || who.Role == "" && who.Key == nil { // there are no keys
+	if err != nil {
 		return nil, err
+	}
+	if who.Role == "" && who.Key == nil { // the cluster has no keys
+		return nil, nil
 	}
 	if who.Key != nil { // grants name full paths, and dir is relative to the key's root
 		dir = path.Join(who.Key.Root, dir)
@@ -115,10 +123,12 @@ func Grants(ctx context.Context, c *client.Client, dir string) (map[string][]str
 	if dfs.Hidden(err) { // the caller may not list keys
 		return nil, nil
 	}
+	bucketPrefix := path.Join("/", dir) + "/"
 	grants := make(map[string][]string)
 	for _, k := range keys {
 		for _, grant := range k.Grants {
-			if _, name, onPath := strings.Cut(grant, ":"); onPath && strings.HasPrefix(name+"/", path.Join("/", dir)+"/") {
+			_, grantPath, hasPath := strings.Cut(grant, ":") // like "read:/pub"
+			if hasPath && strings.HasPrefix(grantPath+"/", bucketPrefix) {
 				grants[k.ID] = append(grants[k.ID], grant)
 			}
 		}

@@ -14,7 +14,7 @@ func CORS(bucket client.Entry) []s3meta.CORSRule {
 	return s3meta.DecodeCORS(text)
 }
 
-// SetCORS replaces the CORS rules of a bucket, which the caller has checked. No rules remove them.
+// SetCORS replaces the CORS rules of a bucket, which the caller has checked. An empty list removes them.
 func SetCORS(ctx context.Context, c *client.Client, bucket client.Entry, rules []s3meta.CORSRule) error {
 	text := ""
 	if len(rules) > 0 {
@@ -24,5 +24,6 @@ func SetCORS(ctx context.Context, c *client.Client, bucket client.Entry, rules [
 	if err != nil {
 		return err
 	}
+	// Remove is applied before Set, and Stored drops an empty value. So without rules, the attribute is deleted.
 	return c.SetAttributes(ctx, bucket.Path, client.AttributeChange{Set: set, Remove: []string{dfs.AttrCORS}, Inode: bucket.Inode})
 }

@@ -23,14 +23,18 @@ func Policy(ctx context.Context, c *client.Client, dir string) (string, error) {
 	return access.Value, err
 }
 
-// SetPolicy replaces the policy of a bucket; "" removes it. Like S3's PutBucketPolicy, it refuses
-// one that promises uploads without a key. The NameNodes check the rest.
+// SetPolicy replaces the policy of a bucket; "" removes it. Like the gateway's PutBucketPolicy, it refuses
+// a policy that allows uploads without a key. The NameNodes check the rest.
 func SetPolicy(ctx context.Context, c *client.Client, dir, text string) error {
-	if !utf8.ValidString(text) { // the request would replace those bytes, and a deny would miss its keys
+	// The JSON encoding of the request would replace invalid bytes, so that a Deny could miss the objects that it names.
+	if !utf8.ValidString(text) {
 		return dfs.Errorf(dfs.Invalid, "the policy is not in UTF-8; save it in that encoding")
 	}
-	if compact := new(bytes.Buffer); len(text) > iam.MaxBucketPolicy && json.Compact(compact, []byte(text)) == nil {
-		text = compact.String() // it may fit without its indentation
+	if len(text) > iam.MaxBucketPolicy { // it may fit without its indentation
+		var compact bytes.Buffer
+		if json.Compact(&compact, []byte(text)) == nil {
+			text = compact.String()
+		}
 	}
 	cluster := admin.New(c)
 	if policy, err := iam.ParseBucketPolicy(text, path.Base(dir)); err == nil && policy.AsksAnonymousUploads() {
@@ -82,16 +86,17 @@ func WithoutPublic(policy string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	with := func(statements ...any) string { // the policy with only these statements
-		document["Statement"] = statements
+	policyWithOnly := func(kept ...any) string {
+		document["Statement"] = kept
 		text, _ := json.Marshal(document) // it has come from JSON
 		return string(text)
 	}
-	statements = slices.DeleteFunc(statements, func(statement any) bool { return iam.IsPublicPolicy(with(statement)) })
+	isPublic := func(statement any) bool { return iam.IsPublicPolicy(policyWithOnly(statement)) }
+	statements = slices.DeleteFunc(statements, isPublic)
 	if len(statements) == 0 {
 		return "", nil
 	}
-	return with(statements...), nil
+	return policyWithOnly(statements...), nil
 }
 
 // WithPublicRead adds the statement PublicRead to a policy if public is set, and otherwise removes it. It keeps the
@@ -102,30 +107,33 @@ func WithPublicRead(policy, bucket, prefix string, public, ifExists bool) (strin
 	if err != nil {
 		return "", err
 	}
-	own := PublicRead(bucket, prefix)
-	isOwn := func(statement any) bool { return reflect.DeepEqual(statement, own) }
-	if public && slices.ContainsFunc(statements, isOwn) {
+	publicRead := PublicRead(bucket, prefix)
+	isPublicRead := func(statement any) bool { return reflect.DeepEqual(statement, publicRead) }
+	if public && slices.ContainsFunc(statements, isPublicRead) {
 		return policy, nil // a repetition does not reorder the statements
 	}
 	before := len(statements)
-	statements = slices.DeleteFunc(statements, isOwn)
+	statements = slices.DeleteFunc(statements, isPublicRead)
 	if public {
-		statements = append(statements, own)
+		statements = append(statements, publicRead)
 	}
 	document["Statement"] = statements
 	text, err := json.Marshal(document)
+	if public || err != nil {
+		return string(text), err
+	}
+	nothingRemoved := len(statements) == before
 	switch {
-	case public || err != nil: // only a removal needs the checks below
 	case Publishes(string(text), bucket, prefix):
 		return "", dfs.Errorf(dfs.Conflict, "%s/%s* stays public through another statement, so nothing is changed; 'dfs bucket policy %[1]s' shows it; remove that one first", bucket, prefix)
-	case len(statements) == before && ifExists: // there was nothing to remove
+	case nothingRemoved && ifExists:
 		return policy, nil
-	case len(statements) == before:
+	case nothingRemoved:
 		return "", dfs.Errorf(dfs.NotFound, "the policy has no statement of --public for %s/%s*, so nothing is changed; 'dfs bucket policy %[1]s' shows it", bucket, prefix)
 	case len(statements) == 0: // the last statement is gone, and so is the policy
 		return "", nil
 	}
-	return string(text), err
+	return string(text), nil
 }
 
 // Publishes tells whether a policy allows everybody to download all keys with a prefix.

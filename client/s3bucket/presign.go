@@ -30,8 +30,8 @@ type Link struct {
 	Signer   string // the text of a key; "" in a cluster without keys
 }
 
-// Presign returns the URL. The client must act as the signer: a link that cannot work is refused
-// now. It calls no gateway.
+// Presign returns the presigned URL for a link, without calling a gateway. c must use the signer's key: Presign looks
+// the object up with c, in order to refuse a link that could not work.
 func Presign(ctx context.Context, c *client.Client, link Link) (string, error) {
 	if link.Seconds < 1 || link.Seconds > maxLinkSeconds {
 		return "", dfs.Errorf(dfs.Invalid, "a link is valid for one second to seven days")
@@ -48,17 +48,18 @@ func Presign(ctx context.Context, c *client.Client, link Link) (string, error) {
 		return "", err
 	}
 	// A default port is not part of the host that is signed.
-	object.Host = strings.TrimSuffix(object.Host, map[string]string{"http": ":80", "https": ":443"}[object.Scheme])
+	defaultPorts := map[string]string{"http": ":80", "https": ":443"}
+	object.Host = strings.TrimSuffix(object.Host, defaultPorts[object.Scheme])
 	object.Path = "/" + path.Base(link.Dir) + "/" + link.Key
-	accessKey, secret := string(dfs.Anonymous), "" // without a secret, a gateway takes any
+	accessKey, secret := string(dfs.Anonymous), "" // in a cluster without keys, a gateway accepts any signature
 	if key, err := credential.ParseKey(credential.Clean(link.Signer)); err == nil {
 		accessKey, secret = string(key.ID), key.Text()
 	}
 	return s3client.Presign(ctx, object, link.Version, cmp.Or(link.Region, "us-east-1"), accessKey, secret, link.Seconds)
 }
 
-// WorkingGateway returns the first server that serves S3, nil if there is none. The URL of its
-// gateway has the address of the cluster, if that has one.
+// WorkingGateway returns the first server that serves S3, or nil, and its S3 gateway. If the cluster has a shared
+// address, the gateway's URL has that address as its host.
 func WorkingGateway(status *health.Status) (*health.Server, health.Gateway) {
 	for _, n := range status.DataNodes {
 		if n.Server == nil || n.State == admin.StateDown || n.State == admin.StateSuspect {
@@ -88,7 +89,7 @@ func (s Settings) Endpoint(status *health.Status) (url, region string) {
 	return gateway.URL, gateway.Region
 }
 
-// Shared returns the URL of a server's gateway at the address of the cluster, if that has one.
+// Shared returns the URL of a server's gateway with the cluster's shared address as its host, if the settings have one.
 func (s Settings) Shared(baseURL string) string {
 	return atSharedAddress(baseURL, clusterconfig.Hosts(s.value(clusterconfig.Address)))
 }

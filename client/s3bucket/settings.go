@@ -9,10 +9,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Settings are the settings of a cluster. They are nil, and so the defaults, if the caller may not read them.
+// Settings are the settings of a cluster. The methods of nil Settings return the defaults.
 type Settings []health.Setting
 
-// ReadSettings asks the leader.
+// ReadSettings returns the settings from the leader, or nil if the caller may not read them.
 func ReadSettings(ctx context.Context, cluster *admin.Client) (Settings, error) {
 	config, err := cluster.Config(ctx)
 	if dfs.Hidden(err) {

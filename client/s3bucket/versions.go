@@ -6,8 +6,8 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 )
 
-// LostByRestore returns the version of a key that the restore of another would destroy, or nil. While
-// versioning is suspended, each write replaces the version null.
+// LostByRestore returns the version of a key that restoring the given version would destroy, or nil. A restore is a
+// write, and while versioning is suspended, each write replaces the version with the ID "null".
 func LostByRestore(ctx context.Context, bucket client.Bucket, key, version string) (*client.Object, error) {
 	const null = "null"
 	config, err := bucket.Config(ctx)
