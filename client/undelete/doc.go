@@ -14,8 +14,9 @@ import (
 // atOnce is how many requests run side by side, so that they share log entries.
 const atOnce = 32
 
-// concernsOne tells a rejection of one file from a failure that the others would meet, too.
-func concernsOne(err error) bool {
+// isFileRejection tells whether an error concerns only one file, so that the run can go on with the others. It is false
+// for nil.
+func isFileRejection(err error) bool {
 	return slices.Contains([]dfs.Code{
 		dfs.Exists, dfs.NotDirectory, dfs.IsSymlink, dfs.CrossDevice, dfs.Invalid,
 		dfs.Forbidden, dfs.NotFound, dfs.Locked, dfs.Conflict, dfs.Retained,

@@ -33,15 +33,15 @@ func IsEmptyDirectory(item client.Trashed) bool {
 	return item.Type == client.TypeDirectory && item.Files == 0 && item.Snapshots == 0
 }
 
-// Newest returns the newest item of each path, in the order of paths. Where a name was a file at one
-// time and a directory at another, the later one counts.
+// Newest returns the most recently deleted item of each path, sorted by path. If a name was a file at one time and a
+// directory at another, the later deletion wins, and the items that conflict with it are left out.
 func Newest(items []client.Trashed) []client.Trashed {
 	items = slices.Clone(items)
 	// IDs sort by time: the newest first.
 	slices.SortFunc(items, func(a, b client.Trashed) int { return strings.Compare(b.ID, a.ID) })
 	chosen := make(map[string]client.Trashed)
-	parents := make(map[string]bool)   // of what is chosen
-	inFile := func(name string) bool { // a directory above name has been chosen as a file
+	parents := make(map[string]bool) // the directories above the chosen items
+	belowChosenFile := func(name string) bool {
 		for dir := range Above(name) {
 			if above, found := chosen[dir]; found && above.Type != client.TypeDirectory {
 				return true
@@ -51,7 +51,8 @@ func Newest(items []client.Trashed) []client.Trashed {
 	}
 	for _, item := range items {
 		_, taken := chosen[item.Path]
-		if taken || inFile(item.Path) || parents[item.Path] && item.Type != client.TypeDirectory {
+		fileAboveChosen := parents[item.Path] && item.Type != client.TypeDirectory
+		if taken || belowChosenFile(item.Path) || fileAboveChosen {
 			continue
 		}
 		chosen[item.Path] = item
@@ -77,10 +78,12 @@ func (f *Folder) Target(item client.Trashed) string {
 	return path.Join(f.To, strings.TrimPrefix(item.Path, f.From))
 }
 
-// Restore goes down level by level, so that each directory comes back itself, with its attributes and its quota,
-// before the restore of a file would create it as a plain parent. It returns only an error that has stopped it.
+// Restore brings the items back. It goes down level by level, so that each directory comes back itself, with its
+// attributes and its quota, before the restore of a file would create it as a plain parent. It returns only an error
+// that has stopped the run; rejections of single items go to Report.
 func (f *Folder) Restore(ctx context.Context, c *client.Client) error {
-	ctx = client.WithoutLinks(ctx) // a link that has taken a name must not lead an admin's restore elsewhere
+	// A symbolic link that somebody has put at a deleted path must not lead an admin's restore elsewhere.
+	ctx = client.WithoutLinks(ctx)
 	levels := make(map[int][]client.Trashed)
 	for _, item := range f.Items {
 		depth := strings.Count(item.Path, "/")
@@ -125,75 +128,93 @@ type folderRun struct {
 // conflict is reported, and the item stays in the trash.
 func (r *folderRun) restore(ctx context.Context, item client.Trashed) error {
 	blocked, superseded, inOlderTree := r.evaluate(item)
-	if blocked { // it would make a plain directory in the place of the one that is in the trash
+	if blocked { // restoring the item would create a plain parent in the place of a directory that stays in the trash
 		return nil
 	}
 	to := r.Target(item)
 	err := r.client.Restore(ctx, item.ID, to)
-	if code := dfs.CodeOf(err); superseded && (code == dfs.Exists || code == dfs.NotDirectory) {
+	code := dfs.CodeOf(err)
+	pathTaken := code == dfs.Exists || code == dfs.NotDirectory
+	if superseded && pathTaken {
 		return nil
 	}
 	mayEnter := false // a directory is at the path, so the items below it can still come back
-	if dfs.CodeOf(err) == dfs.Exists {
-		now, failure := r.client.Lstat(ctx, to)
-		if failure != nil && !concernsOne(failure) {
-			return failure
+	if code == dfs.Exists {
+		present, errStat := r.client.Lstat(ctx, to)
+		if errStat != nil && !isFileRejection(errStat) {
+			return errStat
 		}
-		mayEnter = now.IsDir()
-		if mayEnter && IsEmptyDirectory(item) {
+		mayEnter = present.IsDir()
+		switch {
+		case mayEnter && IsEmptyDirectory(item):
 			return nil
-		}
-		err = dfs.Errorf(dfs.Exists, "%s exists", to)
-		if inOlderTree && failure == nil { // an older copy has just come back, and returns to the trash
-			err = r.client.Delete(ctx, to, client.DeleteOptions{Recursive: true, If: client.Condition{Version: now.Version}})
-			if err == nil {
-				err = r.client.Restore(ctx, item.ID, to)
-			}
-		} else if mayEnter && item.Type == client.TypeDirectory {
+		case inOlderTree && errStat == nil:
+			err = r.replaceOlder(ctx, item, to, present)
+		case mayEnter && item.Type == client.TypeDirectory:
 			if err = r.merge(ctx, item, to); err == nil {
-				return nil
+				return nil // merge has reported the parts
 			}
+		default:
+			err = dfs.Errorf(dfs.Exists, "%s exists", to)
 		}
 	}
-	if err != nil && !concernsOne(err) {
+	if err != nil && !isFileRejection(err) {
 		return err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err == nil && item.Type == client.TypeDirectory && item.Files > 0 {
-		r.trees[item.Path] = item.ID
-	}
-	if err != nil && item.Type == client.TypeDirectory && !mayEnter {
-		r.blocked[item.Path] = true
+	if item.Type == client.TypeDirectory {
+		if err == nil && item.Files > 0 {
+			r.trees[item.Path] = item.ID
+		}
+		if err != nil && !mayEnter {
+			r.blocked[item.Path] = true
+		}
 	}
 	r.Report(item, to, err)
 	return nil
 }
 
-// evaluate looks at what has already happened to the directories at and above an item. blocked says that one of
-// them was refused. superseded says that one has come back that was deleted later than the item: if the item's path
-// is now taken, the item is an earlier version. inOlderTree says that one has come back that was deleted earlier
-// than the item. Trash IDs sort by the time of deletion.
+// replaceOlder returns to the trash an older copy that this run has restored, and restores item in its place.
+func (r *folderRun) replaceOlder(ctx context.Context, item client.Trashed, to string, older client.Entry) error {
+	ifUnchanged := client.DeleteOptions{Recursive: true, If: client.Condition{Version: older.Version}}
+	if err := r.client.Delete(ctx, to, ifUnchanged); err != nil {
+		return err
+	}
+	return r.client.Restore(ctx, item.ID, to)
+}
+
+// evaluate tells what this run has already done with the directories at and above an item:
+//
+//   - blocked: such a directory was refused.
+//   - superseded: a restored directory was deleted after the item. If the item's path is taken, the item is outdated.
+//   - inOlderTree: a restored directory was deleted before the item. What it has at the item's path is outdated.
 func (r *folderRun) evaluate(item client.Trashed) (blocked, superseded, inOlderTree bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, dir := range append(slices.Collect(Above(item.Path)), item.Path) {
-		blocked = blocked || r.blocked[dir]
-		superseded = superseded || r.trees[dir] > item.ID
-		if id, back := r.trees[dir]; back && id < item.ID {
+		if r.blocked[dir] {
+			blocked = true
+		}
+		id, restored := r.trees[dir] // trash IDs sort by the time of deletion
+		if restored && id > item.ID {
+			superseded = true
+		}
+		if restored && id < item.ID {
 			inOlderTree = true
 		}
 	}
 	return blocked, superseded, inOlderTree
 }
 
-// Displace replaces a file under a quota that has no space for both versions, and so for no staged copy. It moves
-// the file to the trash, which no quota counts, and calls write. If that fails, it brings the file back.
+// Displace replaces a file whose quota has no space for the old and the new version at once. It moves the file to the
+// trash, which no quota counts, and calls write. If write fails, it brings the file back.
 func Displace(ctx context.Context, c *client.Client, name string, write func() error) error {
-	steady := context.WithoutCancel(ctx) // a canceled request could still take effect
+	// A canceled deletion could still take effect unnoticed, and the file must come back even after a cancellation.
+	uncanceled := context.WithoutCancel(ctx)
 	file, err := c.Lstat(ctx, name)
 	if err == nil {
-		err = c.Delete(steady, file.Path, client.DeleteOptions{If: client.Condition{Version: file.Version}})
+		err = c.Delete(uncanceled, file.Path, client.DeleteOptions{If: client.Condition{Version: file.Version}})
 	}
 	if err != nil {
 		return err
@@ -201,13 +222,14 @@ func Displace(ctx context.Context, c *client.Client, name string, write func() e
 	if err = write(); err == nil {
 		return nil
 	}
-	newest := ""
-	for item, failure := range c.Trash(steady, file.Path, false) {
+	newest := "" // the trash ID of the file; Trash yields the oldest first
+	const everybody = false
+	for item, failure := range c.Trash(uncanceled, file.Path, everybody) {
 		if failure == nil && item.Path == file.Path {
 			newest = item.ID
 		}
 	}
-	if failure := c.Restore(steady, newest, file.Path); failure != nil {
+	if failure := c.Restore(uncanceled, newest, file.Path); failure != nil {
 		return fmt.Errorf("%w; the previous version of %s is in the trash", err, file.Path)
 	}
 	return err

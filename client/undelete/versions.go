@@ -27,44 +27,48 @@ type marker struct {
 	version uint64
 }
 
-// Objects yields the objects that were deleted at or after a time. It takes a listing of versions, and yields a key
-// only when the listing has left it: the caller may change the key then. It leaves out the temporary names under
-// which a transfer has written files.
+// Objects yields the objects that were deleted at or after the time since. It reads a listing of versions, and yields
+// an object only after the listing has passed all its versions, so the caller may then change the object. It leaves out
+// the temporary names under which a transfer has written files.
 func Objects(versions iter.Seq2[client.Object, error], since time.Time) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
-		var key Object          // the one whose versions are being listed
-		hasContent := false     // its newest version with content has been seen
-		finish := func() bool { // yields key if it qualifies, and tells whether to go on
-			return !hasContent || len(key.markers) == 0 || key.Deleted.Before(since) || client.IsPartial(key.Key) || yield(key, nil)
+		var current Object  // the object whose versions are being listed, the newest first
+		hasContent := false // a version of current that is no delete marker has been seen
+		yieldIfDeleted := func() (proceed bool) {
+			restorable := hasContent && len(current.markers) > 0
+			if !restorable || current.Deleted.Before(since) || client.IsPartial(current.Key) {
+				return true
+			}
+			return yield(current, nil)
 		}
 		for v, err := range versions {
 			if err != nil {
 				yield(Object{}, err)
 				return
 			}
-			if v.Key != key.Key {
-				if !finish() {
+			if v.Key != current.Key {
+				if !yieldIfDeleted() {
 					return
 				}
-				key = Object{Key: v.Key}
+				current = Object{Key: v.Key}
 				hasContent = false
 			}
 			switch {
 			case hasContent: // older versions do not matter
 			case v.DeleteMarker:
-				key.markers = append(key.markers, marker{v.VersionID, v.Version})
-				key.Deleted = v.MTime // the oldest marker has deleted it; a later one found nothing
+				current.markers = append(current.markers, marker{v.VersionID, v.Version})
+				current.Deleted = v.MTime // ends as the time of the oldest marker, which did the deleting
 			default:
-				key.Size = v.Size
+				current.Size = v.Size
 				hasContent = true
 			}
 		}
-		finish()
+		yieldIfDeleted()
 	}
 }
 
-// Unmark removes the delete markers of objects. That copies nothing, so it needs no space in a quota. Report gets
-// each object with its rejection or nil; calls do not overlap. Unmark returns only an error that has stopped it.
+// Unmark removes the delete markers of objects. That copies nothing, so it needs no space in a quota. It calls report
+// with each object and its rejection or nil, one call at a time. Unmark returns only an error that has stopped it.
 func Unmark(ctx context.Context, bucket client.Bucket, objects iter.Seq2[Object, error], report func(Object, error)) error {
 	var reporting sync.Mutex
 	group, stopped := errgroup.WithContext(ctx)
@@ -75,7 +79,7 @@ func Unmark(ctx context.Context, bucket client.Bucket, objects iter.Seq2[Object,
 		}
 		group.Go(func() error {
 			err := o.unmark(ctx, bucket)
-			if err != nil && !concernsOne(err) {
+			if err != nil && !isFileRejection(err) {
 				return err
 			}
 			reporting.Lock()
@@ -89,7 +93,7 @@ func Unmark(ctx context.Context, bucket client.Bucket, objects iter.Seq2[Object,
 
 func (o Object) unmark(ctx context.Context, bucket client.Bucket) error {
 	for _, m := range o.markers {
-		// While versioning is suspended, a new object may have taken over the ID "null".
+		// While versioning is suspended, a new object may have taken over the ID "null". Match protects it.
 		options := client.DeleteObjectOptions{VersionID: m.id, Match: client.ObjectMatch{Version: m.version}}
 		if _, err := bucket.Delete(ctx, o.Key, options); err != nil {
 			return err
