@@ -32,8 +32,9 @@ type CompareOptions struct {
 	OneWay bool       // ignore what only the target has
 	Report func(Step) // is called one at a time, and may be nil
 
-	// Metadata also compares what Options.Preserve keeps, but for times. NoOwner, NoXattrs and HardLinks are as in
-	// Options. Of a plain upload, which stores no metadata, only the mode counts, and only if its source is private.
+	// Metadata also compares what Options.Preserve keeps, except times. NoOwner, NoXattrs and HardLinks are as in
+	// Options. A file that was uploaded without Preserve has no stored metadata. It differs only if its source is
+	// private, that is, not readable by everybody.
 	Metadata, NoOwner, NoXattrs, HardLinks bool
 }
 
@@ -53,20 +54,7 @@ func (c Comparison) Equal() bool { return c == Comparison{Same: c.Same} }
 // equal size in full and compares their SHA-256, whatever their times. A difference is
 // no error.
 func Compare(ctx context.Context, c *client.Client, from, to Location, o CompareOptions) (result Comparison, err error) {
-	kept := Options{Preserve: o.Metadata, NoOwner: o.NoOwner, NoXattrs: o.NoXattrs}
-	open := func(l Location, other Location) tree { // makes the tree for l
-		here := newLocal(l.Path, kept)
-		here.scope.Exact = !o.OneWay // Exact: extended attributes that only the target has are a difference
-		if !l.Remote {
-			return here
-		}
-		there := newRemote(ctx, c, l.Path, kept, nil)
-		if there.scope.Exact = !o.OneWay; !other.Remote {
-			there.facing(here)
-		}
-		return there
-	}
-	source, target := open(from, to), open(to, from)
+	source, target := o.treeAt(ctx, c, from, to), o.treeAt(ctx, c, to, from)
 	counters := map[string]*int64{Differs: &result.Differ, Missing: &result.Missing, Extra: &result.Extra, Failed: &result.Failed}
 	r := &reporter{callback: func(step Step) {
 		if counter := counters[step.Action]; counter != nil {
@@ -84,29 +72,33 @@ func Compare(ctx context.Context, c *client.Client, from, to Location, o Compare
 	}
 	var small, large []*item // the files whose content has to be read
 	links := newHardLinks()
-	for _, key := range slices.Sorted(maps.Keys(l.wanted)) {
-		it, old := l.wanted[key], l.found[key]
+	for _, key := range slices.Sorted(maps.Keys(l.inSource)) {
+		it, old := l.inSource[key], l.inTarget[key]
 		if old == nil {
 			r.report(Step{Action: Missing, Path: target.path(key)})
 			continue
 		}
-		var what []string
-		upload := !from.Remote && old.metadata().Bare // old is a plain upload, which stores no metadata
+		var what []string                                  // the ways in which the two differ
+		plainUpload := !from.Remote && old.metadata().Bare // uploaded without metadata and without hard links
+		sameType := it.isKindOf(old)
 		switch {
-		case it.mode.Type() != old.mode.Type():
+		case !sameType:
 			what = append(what, "type")
 		case o.Metadata && !it.unlisted:
-			if d := metadataDifference(target, it, old, upload); d != 0 {
+			if d := metadataDifference(target, it, old, plainUpload); d != 0 {
 				what = append(what, d.String())
 			}
 		}
-		if o.HardLinks && !upload && !it.mode.IsDir() && it.isKindOf(old) {
-			// The links differ if the target joins two files of the source, or separates two names of one.
-			if leader, joined := links.add(it, old); joined || leader != nil && l.found[leader.key].id != old.id {
+		comparesLinks := o.HardLinks && !plainUpload
+		if comparesLinks && sameType && !it.mode.IsDir() {
+			// The links differ if the target joins two files of the source, or separates two names of one file.
+			leader, joined := links.add(it, old)
+			separated := leader != nil && l.inTarget[leader.key].id != old.id
+			if joined || separated {
 				what = append(what, "hard links")
 			}
 		}
-		if it.mode.Type() == old.mode.Type() && !mayBeSame(it, old) {
+		if sameType && !mayBeSame(it, old) {
 			what = append(what, "content")
 		}
 		switch {
@@ -120,48 +112,70 @@ func Compare(ctx context.Context, c *client.Client, from, to Location, o Compare
 			result.Same++
 		}
 	}
-	for _, key := range slices.Sorted(maps.Keys(l.found)) {
-		if old := l.found[key]; l.wanted[key] == nil && !o.OneWay && !old.isSkipped(o.Metadata) && !l.protected[key] {
+	for _, key := range slices.Sorted(maps.Keys(l.inTarget)) {
+		leftOut := l.inTarget[key].isSkipped(o.Metadata) || l.protected[key]
+		if !o.OneWay && l.inSource[key] == nil && !leftOut {
 			r.report(Step{Action: Extra, Path: target.path(key)})
 		}
 	}
-	compare := func(it *item) error {
-		var a, b string
+	compareContent := func(it *item) error {
+		var sourceSum, targetSum string
 		var errSource, errTarget error
 		var both sync.WaitGroup
-		both.Go(func() { a, errSource = source.sha256(ctx, it.key) })
-		b, errTarget = target.sha256(ctx, it.key)
+		both.Go(func() { sourceSum, errSource = source.sha256(ctx, it.key) })
+		targetSum, errTarget = target.sha256(ctx, it.key)
 		both.Wait()
 		switch {
 		case errSource != nil:
 			r.fail(ctx, source.path(it.key), errSource)
 		case errTarget != nil:
 			r.fail(ctx, target.path(it.key), errTarget)
-		case a != b:
+		case sourceSum != targetSum:
 			r.report(Step{Action: Differs, Path: target.path(it.key), What: "content"})
 		default:
 			r.count(&result.Same, 1)
 		}
 		return cmp.Or(errSource, errTarget)
 	}
-	r.parallel(ctx, small, manySmall, compare)
-	r.parallel(ctx, large, manyLarge, compare)
+	r.parallel(ctx, small, manySmall, compareContent)
+	r.parallel(ctx, large, manyLarge, compareContent)
 	if ctx.Err() != nil {
 		return result, dfs.Errorf(dfs.Unavailable, "the comparison has stopped before its end: %w", context.Cause(ctx))
 	}
 	return result, nil
 }
 
-// metadataDifference compares an item with old, which is in the target and may be a plain upload of it.
-func metadataDifference(target tree, it, old *item, upload bool) posix.Difference {
+// treeAt returns the tree at l, for a comparison with the tree at other.
+func (o CompareOptions) treeAt(ctx context.Context, c *client.Client, l, other Location) tree {
+	options := Options{Preserve: o.Metadata, NoOwner: o.NoOwner, NoXattrs: o.NoXattrs}
+	exact := !o.OneWay // extended attributes that only the target has are a difference
+	localTree := newLocal(l.Path, options)
+	localTree.scope.Exact = exact
+	if !l.Remote {
+		return localTree
+	}
+	remoteTree := newRemote(ctx, c, l.Path, options, nil) // no bandwidth limit
+	remoteTree.scope.Exact = exact
+	if !other.Remote {
+		remoteTree.facing(localTree) // takes only the scope, which does not depend on the path
+	}
+	return remoteTree
+}
+
+// metadataDifference returns in which metadata old differs from the source item. plainUpload says that old was
+// uploaded without metadata.
+func metadataDifference(target tree, it, old *item, plainUpload bool) posix.Difference {
 	source, copied := it.metadata(), old.metadata()
-	if upload && source.Private() { // a plain upload does not keep it private
-		return posix.InMode
-	} else if upload {
+	if plainUpload {
+		if source.Private() { // the upload has not kept it private
+			return posix.InMode
+		}
 		return 0
 	}
 	d := target.differences(it, old)
-	if _, inCluster := target.(*remote); inCluster && source.Bare { // a transfer would leave these alone
+	// For a source without stored permissions, differences ignores the mode and ACL of the copy, because a transfer
+	// would leave them alone. A comparison still reports them.
+	if _, inCluster := target.(*remote); inCluster && source.Bare {
 		d |= source.Compare(copied) & (posix.InMode | posix.InACL)
 	}
 	return d

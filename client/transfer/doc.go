@@ -21,6 +21,7 @@ package transfer
 //   - A staging key is a temporary name beside an entry. Its successor is written there, and then swapped in.
 //   - To stamp an entry is to give it the metadata and the time of its source.
 //   - Metadata is private if some user may not read the entry, and bare if no permissions are stored.
+//   - The leader is the first name of a source file with hard links. Its other names are followers.
 //   - An isolated error concerns only its own entry, and so does not hold back deletions.
 //
 // The files by topic:
@@ -30,6 +31,7 @@ package transfer
 //   - scan.go, plan.go, run.go, remove.go: the phases of a transfer; report.go: steps and failures
 //   - tree.go, local.go, remote.go: the two kinds of trees; predict.go: what a dry run checks
 //   - locations.go: the stored entries from which a user's upload takes permissions
+//   - hardlinks.go, sparse.go, policy.go: hard links, files with holes, and the storage policies of directories
 //   - limiter.go: the bandwidth limit
 //   - quota.go: how a file is replaced when a quota is nearly full
 //   - notes.go: state that is kept for the next try

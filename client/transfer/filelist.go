@@ -35,42 +35,47 @@ func newFileList(f Filter) (*fileList, error) {
 		if line == "" || key == ".." || strings.HasPrefix(key, "../") {
 			return nil, dfs.Errorf(dfs.Invalid, "%.200q in the list of files is not a path within the source", line)
 		}
-		far := itself
+		lineReach := itself
 		if f.RecurseFiles {
-			far = subtree
+			lineReach = subtree
 		} else if strings.HasSuffix(line, "/") || strings.HasSuffix(line, "/.") || key == top {
-			far = entries
+			lineReach = entries
 		}
-		for l.listed[key] = max(l.listed[key], far); key != top; key = path.Dir(key) {
-			l.parents[path.Dir(key)] = true
+		l.listed[key] = max(l.listed[key], lineReach)
+		for key != top {
+			key = path.Dir(key)
+			l.parents[key] = true
 		}
 	}
 	return l, nil
 }
 
-// names tells whether an entry is listed, or leads to something that is.
-func (l *fileList) names(it *item) bool {
-	return l != nil && (l.listed[it.key] != nothing || l.parents[it.key] && it.mode.IsDir())
+// leadsTo tells whether an entry is listed, or is a directory above a listed path. It is false for the nil fileList.
+func (l *fileList) leadsTo(it *item) bool {
+	if l == nil {
+		return false
+	}
+	return l.listed[it.key] != nothing || (l.parents[it.key] && it.mode.IsDir())
 }
 
-// contains tells whether a key is part of the content of a listed directory.
+// contains tells whether a key is part of the content of a listed directory. It is true for the nil fileList.
 func (l *fileList) contains(key string) bool {
 	if l == nil || l.listed[path.Dir(key)] == entries {
 		return true
 	}
 	for key != top {
-		if key = path.Dir(key); l.listed[key] == subtree {
+		key = path.Dir(key)
+		if l.listed[key] == subtree {
 			return true
 		}
 	}
 	return false
 }
 
-// isHollow tells whether a directory is listed without anything in it.
-func (l *fileList) isHollow(key string) bool { return l.listed[key] == itself && !l.parents[key] }
+// omitsContent tells whether a directory is listed, but nothing in it is.
+func (l *fileList) omitsContent(key string) bool { return l.listed[key] == itself && !l.parents[key] }
 
-// missing returns the listed paths that a scan neither found nor skipped, by itself or with a
-// directory above it.
+// missing returns the listed paths that a scan has not found, except those at or below a key that it has skipped.
 func (l *fileList) missing(found map[string]*item, skipped map[string]bool) (keys []string) {
 	if l == nil {
 		return nil

@@ -13,14 +13,16 @@ import (
 
 // Filter chooses the entries of a transfer. What it leaves out is neither copied nor deleted.
 //
-// Patterns are those of rsync. One matches the end of a path, at any depth, unless it starts with
-// / or ./, which is the top of the tree. A trailing slash matches only directories. * and ? match
-// within a name, ** also matches slashes, and dir/*** is a directory with all that is in it.
-// Beyond rsync, {a,b} matches either, a/**/b also matches a/b, and a pattern matches its own text.
+// Patterns are those of rsync. A pattern matches the end of a path, at any depth, unless it starts with / or ./, which
+// is the top of the tree. A trailing slash matches only directories. * and ? match within a name, ** also matches
+// slashes, and dir/*** is a directory with all that is in it. Beyond rsync, {a,b} matches a or b, a/**/b also matches
+// a/b, and a pattern also matches its own literal text.
 //
-// Includes have two uses. If one is an exception to a later exclude, as in include keep.log,
-// exclude *.log, then the first rule that matches decides, and what matches none is copied, as
-// in rsync. Otherwise they select: only files that match an include and no exclude are copied.
+// Includes work in one of two ways:
+//
+//   - If any include is an exception to a later exclude, as in "include keep.log, exclude *.log", the rules work as in
+//     rsync: the first rule that matches decides, and an entry that matches no rule is copied.
+//   - Otherwise the includes select: only files that match an include and no exclude are copied.
 type Filter struct {
 	Exclude []string // files, and directories with all that is in them
 	Include []string // files; "docs" and "docs/" select all that is in such a directory
@@ -55,15 +57,16 @@ type matcher struct {
 	pruned  bool // the pattern * has excluded a directory
 }
 
+// rule is a compiled Rule.
 type rule struct {
 	Rule
 	*pattern
 	matched bool // it has matched some entry
 
-	// The pattern without a common mistake, if it may have one.
-	correction string
-	corrected  *pattern
-	mistaken   bool // the correction has matched
+	// If the pattern looks like a common mistake, guessCorrections sets what was probably meant.
+	correction        string
+	corrected         *pattern // correction, compiled; nil for none
+	correctionMatched bool     // corrected has matched some entry
 }
 
 func newMatcher(f Filter) (*matcher, error) {
@@ -108,17 +111,24 @@ func newMatcher(f Filter) (*matcher, error) {
 }
 
 // coveredBy returns an exclude among rules that leaves out whatever r matches, or nil. As an approximation, it
-// matches the excludes against the text of r's pattern as if that were a path: "*.log" covers "keep.log". Each * in
-// that text is lengthened first, so that a ? in an exclude does not match it.
+// matches the excludes against the text of r's pattern as if that were a path: "*.log" covers "keep.log".
 func (r *rule) coveredBy(rules []*rule) *rule {
+	// A * stands for a name of any length. Lengthen it, so that an exclude like "?.log" does not seem to cover "*.log".
 	sample := strings.ReplaceAll(r.body, "*", "****************")
-	// Try the sample, and each directory above it.
-	for key, isDir := sample, r.dirsOnly || r.subtree; key != top; key, isDir = path.Dir(key), true {
+	isDir := r.dirsOnly || r.subtree
+	for key := sample; key != top; key = path.Dir(key) { // the sample, and then each directory above it
 		for _, other := range rules {
-			if !other.Include && (other.matches(key, isDir) || r.isLiteral() && other.matches(key, true)) {
+			if other.Include {
+				continue
+			}
+			if other.matches(key, isDir) {
+				return other
+			}
+			if r.isLiteral() && other.matches(key, true) { // a literal like "docs" may also name a directory
 				return other
 			}
 		}
+		isDir = true
 	}
 	return nil
 }
@@ -130,7 +140,8 @@ func (r *rule) selectsFile(key string) bool {
 	if r.matches(key, false) {
 		return true
 	}
-	if r.body == "*" || !r.dirsOnly && !r.isLiteral() { // only "docs" or a pattern with a final slash names a directory
+	namesDirectory := r.dirsOnly || r.isLiteral() // like "docs/" or "docs"
+	if !namesDirectory || r.body == "*" {         // "*/" only enters all directories, and selects no file
 		return false
 	}
 	for dir := path.Dir(key); dir != top; dir = path.Dir(dir) {
@@ -146,7 +157,9 @@ func (r *rule) selectsFile(key string) bool {
 func (m *matcher) excludes(key string, isDir bool) bool {
 	var first, exclude *rule // the first rule that matches, and any exclude that does
 	for _, r := range m.rules {
-		r.mistaken = r.mistaken || r.corrected != nil && r.corrected.matches(key, isDir)
+		if r.corrected != nil && !r.correctionMatched {
+			r.correctionMatched = r.corrected.matches(key, isDir)
+		}
 		var matches bool
 		if m.selects && r.Include && !isDir {
 			matches = r.selectsFile(key)
@@ -156,35 +169,41 @@ func (m *matcher) excludes(key string, isDir bool) bool {
 		if !matches {
 			continue
 		}
-		if r.matched, first = true, cmp.Or(first, r); !r.Include {
+		r.matched = true
+		first = cmp.Or(first, r)
+		if !r.Include {
 			exclude = r
 		}
 	}
 	if m.selects {
-		return exclude != nil || first == nil && !isDir // a file needs an include; a directory is entered without one
+		lacksInclude := first == nil && !isDir // a file needs an include; a directory is entered without one
+		return exclude != nil || lacksInclude
 	}
 	if first == nil || first.Include {
 		return false
 	}
-	m.pruned = m.pruned || isDir && first.Pattern == "*"
+	if isDir && first.Pattern == "*" {
+		m.pruned = true
+	}
 	return true
 }
 
-// suspect guesses a corrected form for each pattern that starts with the path of a tree, or has backslashes for
-// slashes or stray spaces. For example, with the root /data, "/data/tmp" becomes "/tmp". roots are the ways to
+// guessCorrections guesses a corrected form for each pattern that starts with the path of a tree, or has backslashes
+// for slashes or stray spaces. For example, with the root /data, "/data/tmp" becomes "/tmp". roots are the ways to
 // write the paths of the trees. After the scan, mistake reports a pattern if only its correction has matched.
-func (m *matcher) suspect(roots []string) {
+func (m *matcher) guessCorrections(roots []string) {
 	home, _ := os.UserHomeDir() // without one, ~ stays undetected
 	for _, r := range m.rules {
 		text := strings.TrimSpace(r.Pattern)
-		if !strings.ContainsAny(text, "[{") {
+		if !strings.ContainsAny(text, "[{") { // with brackets or braces, a backslash may be an escape
 			text = strings.ReplaceAll(text, `\`, "/")
 		}
 		if rest, ok := strings.CutPrefix(text, "~/"); ok {
 			text = home + "/" + rest
 		}
 		for _, root := range roots {
-			if rest, ok := strings.CutPrefix(strings.TrimPrefix(text, "./"), root+"/"); ok && root != "" && rest != "" {
+			rest, belowRoot := strings.CutPrefix(strings.TrimPrefix(text, "./"), root+"/")
+			if belowRoot && root != "" && rest != "" {
 				text = "/" + rest
 				break
 			}
@@ -198,7 +217,7 @@ func (m *matcher) suspect(roots []string) {
 // mistake returns an error for a pattern that has matched nothing, while its correction has.
 func (m *matcher) mistake() error {
 	for _, r := range m.rules {
-		if r.mistaken && !r.matched {
+		if r.correctionMatched && !r.matched {
 			return dfs.Errorf(dfs.Invalid, "the pattern '%s' matches nothing, but '%s' does: patterns match the path within the tree; correct or remove it", r.Pattern, r.correction)
 		}
 	}
@@ -207,13 +226,15 @@ func (m *matcher) mistake() error {
 
 // warnings describes includes that may not do what was meant, once a directory has been scanned.
 func (m *matcher) warnings() (all []error) {
-	var include *rule
-	mixed := false // an exclude follows an include
+	var include *rule // the last include so far
+	mixed := false    // an exclude follows an include
 	for _, r := range m.rules {
-		if mixed = mixed || include != nil && !r.Include; !r.Include {
-			continue
+		if r.Include {
+			include = r
+		} else if include != nil {
+			mixed = true
 		}
-		if include = r; !r.matched {
+		if r.Include && !r.matched {
 			all = append(all, fmt.Errorf("--include '%s' matches nothing in the source", r.Pattern))
 		}
 	}

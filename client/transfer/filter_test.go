@@ -97,7 +97,7 @@ func TestRules(t *testing.T) {
 		m, err := newMatcher(filter)
 		said := []error{err}
 		if err == nil {
-			m.suspect([]string{"/home/me/src", "src"})
+			m.guessCorrections([]string{"/home/me/src", "src"})
 			entered := map[string]bool{top: true}
 			for entry := range strings.SplitSeq(tree, " ") {
 				key, isDir := strings.CutSuffix(entry, "/")

@@ -17,7 +17,8 @@ import (
 // This file keeps hard links, for Options.HardLinks. The first name of a source file is its leader, and is copied. Its
 // other names are followers, and become hard links to that copy.
 
-// hardLinks knows the first name of each file that has several: in the source, and in the target.
+// hardLinks records the files that have several names. source maps the ID of a source file to its leader. target maps
+// the ID of a target file to the first source item that has this file as its counterpart.
 type hardLinks struct{ source, target map[fileID]*item }
 
 func newHardLinks() hardLinks { return hardLinks{make(map[fileID]*item), make(map[fileID]*item)} }
@@ -27,12 +28,13 @@ func newHardLinks() hardLinks { return hardLinks{make(map[fileID]*item), make(ma
 // inode with the counterpart of a different source file, so the two must be separated.
 func (h hardLinks) add(it, old *item) (leader *item, joined bool) {
 	if it.linked {
-		if leader = h.source[it.id]; leader == nil {
-			h.source[it.id] = it
+		if first := h.source[it.id]; first != nil {
+			return first, false
 		}
+		h.source[it.id] = it
 	}
-	if old == nil || !old.linked || leader != nil {
-		return leader, false
+	if old == nil || !old.linked {
+		return nil, false
 	}
 	if h.target[old.id] == nil {
 		h.target[old.id] = it
@@ -40,10 +42,10 @@ func (h hardLinks) add(it, old *item) (leader *item, joined bool) {
 	return nil, h.target[old.id] != it
 }
 
-// follows tells whether an item is a follower. It records the item in p.links, and sets the item's leader and parted.
-func (r *run) follows(p *plan, it *item) bool {
+// registerLinks records an item in p.links, and sets its fields leader and mustSplit.
+func (r *run) registerLinks(p *plan, it *item) (isFollower bool) {
 	if r.HardLinks {
-		it.leader, it.parted = p.links.add(it, r.found[it.key])
+		it.leader, it.mustSplit = p.links.add(it, r.inTarget[it.key])
 	}
 	return it.leader != nil
 }
@@ -61,15 +63,18 @@ func refusesLinks(err error) bool {
 func (r *run) follow(ctx context.Context, it *item) error {
 	oldLeader, leaderKey := r.counterpart(it.leader)
 	old, key := r.counterpart(it)
-	// r.led has the leaders that are up to date.
-	if _, done := r.led.Load(it.leader); !done || r.Existing != Overwrite && (old != nil || oldLeader != nil) {
-		return r.file(ctx, it)
+	_, leaderReady := r.linkable.Load(it.leader)
+	eitherExists := old != nil || oldLeader != nil
+	if !leaderReady || (eitherExists && r.Existing != Overwrite) {
+		return r.syncFile(ctx, it)
 	}
-	if same, err := r.linkedAlready(ctx, it.leader, leaderKey, old); err != nil || same {
-		if same {
-			r.count(&r.summary.Skipped, 1)
-		}
+	linked, err := r.linkedAlready(ctx, it.leader, leaderKey, old)
+	if err != nil {
 		return err
+	}
+	if linked {
+		r.count(&r.summary.Skipped, 1)
+		return nil
 	}
 	if r.DryRun {
 		err := r.target.predictChange(ctx, it, old)
@@ -81,18 +86,18 @@ func (r *run) follow(ctx context.Context, it *item) error {
 	if old != nil { // link under a staging key, and swap the link in below
 		key = stagingKey(r.target, it.key)
 	}
-	err := r.prepareStaging(ctx, it, key)
+	err = r.prepareStaging(ctx, it, key)
 	if err == nil {
 		err = r.target.hardLink(ctx, leaderKey, key)
 	}
-	if refusesLinks(err) {
-		if err := r.file(ctx, it); err != nil {
+	if refusesLinks(err) { // copy the file instead, and report that the link is not kept
+		if err := r.syncFile(ctx, it); err != nil {
 			return err
 		}
 		return posix.NotKept("%s is a copy of %s, and no hard link: %v; --hard-links=false accepts that", r.target.path(it.key), r.target.path(it.leader.key), err)
 	}
 	if err == nil {
-		err = r.target.name(ctx, key, it) // stores the full form of a name that is too long for the cluster
+		err = r.target.storeLongName(ctx, key, it)
 	}
 	if err != nil {
 		return err
@@ -113,14 +118,15 @@ func (r *run) linkedAlready(ctx context.Context, leader *item, key string, old *
 		return false, nil
 	}
 	if r.DryRun { // a leader that would be copied anew would get another inode
-		found := r.found[leader.key]
+		found := r.inTarget[leader.key]
 		return !leader.copied && found != nil && found.id == old.id, nil
 	}
 	id, err := r.target.identify(ctx, key)
 	return err == nil && id == old.id, err
 }
 
-// identify, hardLink and name implement destination, here for both kinds of trees.
+// The rest of this file implements the methods of destination that concern hard links, for both kinds of trees.
+
 func (t *local) identify(_ context.Context, key string) (fileID, error) {
 	info, err := os.Lstat(t.path(key))
 	if err != nil {
@@ -137,7 +143,7 @@ func (t *local) hardLink(_ context.Context, existing, key string) error {
 	return nil
 }
 
-func (t *local) name(context.Context, string, *item) error { return nil }
+func (t *local) storeLongName(context.Context, string, *item) error { return nil }
 
 func (t *remote) identify(ctx context.Context, key string) (fileID, error) {
 	e, err := t.c.Lstat(ctx, t.path(key))
@@ -148,7 +154,7 @@ func (t *remote) hardLink(ctx context.Context, existing, key string) error {
 	return t.c.Link(ctx, t.path(existing), t.path(key), client.LinkOptions{})
 }
 
-func (t *remote) name(ctx context.Context, key string, it *item) error {
+func (t *remote) storeLongName(ctx context.Context, key string, it *item) error {
 	attribute, value := posix.LongName(path.Base(it.key))
 	if attribute == "" {
 		return nil

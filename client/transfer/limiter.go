@@ -8,12 +8,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// limiter bounds the average bandwidth of all files of a transfer. The nil limiter does not.
+// limiter bounds the average bandwidth of all files of a transfer. A nil limiter means no limit.
 type limiter struct {
 	bytesPerSecond float64
 
-	mu   sync.Mutex
-	paid time.Time // when the bytes reserved so far will have been sent, at the allowed rate
+	mu        sync.Mutex
+	busyUntil time.Time // when the bytes reserved so far will have been sent, at the allowed rate
 }
 
 func newLimiter(bytesPerSecond int64) *limiter {
@@ -27,20 +27,20 @@ func newLimiter(bytesPerSecond int64) *limiter {
 // takes would be added to each wait.
 const catchUp = 250 * time.Millisecond
 
-// reserve returns how long to wait for so many bytes.
+// reserve books the time that a number of bytes takes, and returns how long to wait until that time is over.
 func (l *limiter) reserve(now time.Time, bytes int64) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.paid.IsZero() {
-		l.paid = now
-	} else if now.Sub(l.paid) > catchUp {
-		l.paid = now.Add(-catchUp)
+	if l.busyUntil.IsZero() {
+		l.busyUntil = now
+	} else if now.Sub(l.busyUntil) > catchUp {
+		l.busyUntil = now.Add(-catchUp)
 	}
-	l.paid = l.paid.Add(time.Duration(float64(bytes) / l.bytesPerSecond * float64(time.Second)))
-	return max(0, l.paid.Sub(now))
+	l.busyUntil = l.busyUntil.Add(time.Duration(float64(bytes) / l.bytesPerSecond * float64(time.Second)))
+	return max(0, l.busyUntil.Sub(now))
 }
 
-// wait fails only when ctx ends.
+// wait sleeps until a number of bytes is within the limit. It fails only when ctx ends.
 func (l *limiter) wait(ctx context.Context, bytes int64) error {
 	if l == nil {
 		return nil

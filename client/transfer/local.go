@@ -28,9 +28,9 @@ type local struct {
 	rootID   fileID      // as scanned
 	preserve bool        // Options.Preserve
 	scope    posix.Scope // which metadata is kept
-	receives bool        // it is the target of a download
+	isTarget bool        // it is the target of a download
 
-	opening sync.Mutex // held while remove has made a directory writable
+	forcing sync.Mutex // held while forceRemove has made a directory writable
 }
 
 // fileID identifies a file, to recognize hard links and replaced files. In a cluster, device holds the file's
@@ -49,7 +49,7 @@ func newLocal(root string, o Options) *local {
 func (t *local) path(key string) string { return filepath.Join(t.root, key) }
 
 func (t *local) spellings() []string {
-	absolute, _ := filepath.Abs(t.root) // "" is ignored
+	absolute, _ := filepath.Abs(t.root) // after an error it is "", a spelling that the matcher ignores
 	real, _ := filepath.EvalSymlinks(absolute)
 	return []string{absolute, real, filepath.Clean(t.root)}
 }
@@ -76,8 +76,11 @@ func (t *local) scan(ctx context.Context, follow bool, visit func(*item) bool, f
 		}
 		if key == top {
 			t.rootID = it.id
-		} else { // files are not asked for their device: on overlayfs they have another
-			it.parent, it.mounted = parent.id, parent.mounted || it.mode.IsDir() && it.id.device != t.rootID.device
+		} else {
+			it.parent = parent.id
+			// Only directories are compared, because on overlayfs a file has another device than its directory.
+			onOtherDevice := it.mode.IsDir() && it.id.device != t.rootID.device
+			it.mounted = parent.mounted || onOtherDevice
 		}
 		if !visit(it) || !it.mode.IsDir() || ctx.Err() != nil {
 			return
@@ -110,7 +113,7 @@ func (t *local) itemOf(key string, info fs.FileInfo) (it *item, err error) {
 	case 0: // a regular file
 		it.size = info.Size()
 	case fs.ModeSymlink:
-		it.target, err = os.Readlink(t.path(key))
+		it.linkTarget, err = os.Readlink(t.path(key))
 	case fs.ModeDir: // has neither size nor target
 	default: // a pipe, a socket or a device
 		device := uint64(info.Sys().(*syscall.Stat_t).Rdev)
@@ -120,7 +123,9 @@ func (t *local) itemOf(key string, info fs.FileInfo) (it *item, err error) {
 		return it, err
 	}
 	metadata, err := posix.Read(t.path(key), info, t.scope)
-	if err != nil && !(t.receives && errors.Is(err, fs.ErrPermission)) { // what its owner may not read is set anew
+	// In a target, metadata that may not be read is no failure: it counts as different, and is set anew.
+	tolerated := t.isTarget && errors.Is(err, fs.ErrPermission)
+	if err != nil && !tolerated {
 		return nil, err
 	}
 	all, err := metadata.Stored()
@@ -141,16 +146,20 @@ func isGone(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is
 // vanished is true if the entry is missing now, or was missing when err occurred and is back. The root must still be
 // the one that was scanned; otherwise the whole tree is gone, as after an unmount.
 func (t *local) vanished(_ context.Context, key string, err error) bool {
-	if _, now := os.Lstat(t.path(key)); key == top || !isGone(now) && !(errors.Is(err, syscall.ENOENT) && now == nil) {
+	_, errNow := os.Lstat(t.path(key))
+	cameBack := errors.Is(err, syscall.ENOENT) && errNow == nil
+	wasGone := isGone(errNow) || cameBack
+	if key == top || !wasGone {
 		return false
 	}
 	root, err := os.Lstat(t.root)
 	return err == nil && idOf(root) == t.rootID
 }
 
-// open opens a file that the scan has seen, or the one that an editor has since saved in its
-// place, and describes it as it is now. Whoever can write to the tree might instead have put a
-// link to a secret there or further up, or a pipe that never ends.
+// open opens a source file for an upload, and returns it with a fresh item that describes it as it is now. It accepts
+// the file that the scan has seen, or a regular file that an editor has since saved in its place. Anything else is
+// refused: whoever can write to the tree might have swapped in a pipe that never ends, or a symbolic link to a secret,
+// at the file's name or at a directory above it.
 func (t *local) open(ctx context.Context, c *client.Client, it *item) (*client.Source, *item, error) {
 	name := t.path(it.key)
 	replaced := &dfs.Error{Code: dfs.Conflict, Message: name + " was replaced during the transfer; run it again", Cause: localfile.ErrChanged}
@@ -159,16 +168,21 @@ func (t *local) open(ctx context.Context, c *client.Client, it *item) (*client.S
 		return nil, nil, err
 	}
 	id := idOf(info)
-	// Another file is accepted only in the directory that was scanned.
-	if !info.Mode().IsRegular() || id != it.id && it.key != top && !isEntryOf(it.parent, name, id) {
+	if !info.Mode().IsRegular() {
+		return nil, nil, replaced
+	}
+	// Below the top, another file than the scanned one is accepted only in the directory that was scanned.
+	isAnother := id != it.id && it.key != top
+	if isAnother && !isEntryOf(it.parent, name, id) {
 		return nil, nil, replaced
 	}
 	file, err := c.OpenSource(ctx, name)
 	if err != nil {
 		return nil, nil, err
 	}
-	if info, err = file.Stat(); err == nil && (idOf(info) != id || !info.Mode().IsRegular()) {
-		err = replaced
+	info, err = file.Stat()
+	if err == nil && (idOf(info) != id || !info.Mode().IsRegular()) {
+		err = replaced // between Lstat and OpenSource
 	}
 	if err == nil {
 		it, err = t.itemOf(it.key, info)
@@ -187,8 +201,10 @@ func isEntryOf(parent fileID, name string, id fileID) bool {
 	}
 	defer unix.Close(fd) // only read from
 	var dir, file unix.Stat_t
-	return unix.Fstat(fd, &dir) == nil && unix.Fstatat(fd, filepath.Base(name), &file, unix.AT_SYMLINK_NOFOLLOW) == nil &&
-		parent == fileID{uint64(dir.Dev), dir.Ino} && id == fileID{uint64(file.Dev), file.Ino}
+	if unix.Fstat(fd, &dir) != nil || unix.Fstatat(fd, filepath.Base(name), &file, unix.AT_SYMLINK_NOFOLLOW) != nil {
+		return false
+	}
+	return parent == fileID{uint64(dir.Dev), dir.Ino} && id == fileID{uint64(file.Dev), file.Ino}
 }
 
 func (t *local) fingerprint(ctx context.Context, key string) (fingerprint, error) {
@@ -201,7 +217,7 @@ func (t *local) fingerprint(ctx context.Context, key string) (fingerprint, error
 		return fingerprint{}, cmp.Or(err, fmt.Errorf("%s is no longer a regular file", t.path(key)))
 	}
 	weak, strong := dfs.NewHash(), sha256.New()
-	for err == nil && ctx.Err() == nil {
+	for err == nil && ctx.Err() == nil { // in pieces, to notice a cancellation
 		_, err = io.CopyN(io.MultiWriter(weak, strong), f, dfs.DefaultChunkSize)
 	}
 	if err != io.EOF {
@@ -227,32 +243,43 @@ func (t *local) accepts(it *item) error {
 // enter creates a directory, or prepares an existing one, for the files that follow. The owner gets full access
 // until leave sets the final mode. Others get no more access than the source gives them, even before leave.
 func (t *local) enter(_ context.Context, key string, it, old *item) error {
-	source := it.metadata()
-	permissions := fs.ModePerm // for a source without a mode; the umask applies
-	if !source.Bare && !it.unlisted {
-		permissions = source.LocalPerm() | 0o700
-		if t.preserve && source.Private() { // its group and its ACL are still to come
-			permissions = 0o700
-		} else if t.preserve {
-			permissions &^= 0o022 // only the owner may write until leave
-		}
-		if t.preserve && old != nil {
-			meanwhile := old.mode | 0o700 // the mode of the existing directory until leave
-			if source.Private() && t.differences(it, old)&^posix.InXattrs != 0 {
-				meanwhile &^= 0o077 // shut out all but the owner while its permissions are not the source's
-			}
-			if meanwhile != old.mode {
-				return os.Chmod(t.path(key), meanwhile)
-			}
-		}
-	}
 	if old != nil {
-		return nil
+		return t.enterExisting(key, it, old)
 	}
 	if err := t.prepare(key); err != nil {
 		return err
 	}
-	return os.Mkdir(t.path(key), permissions)
+	return os.Mkdir(t.path(key), t.initialMode(it))
+}
+
+// initialMode returns the mode with which enter creates a directory. The umask applies to it.
+func (t *local) initialMode(it *item) fs.FileMode {
+	source := it.metadata()
+	switch {
+	case source.Bare || it.unlisted: // there is no mode to copy
+		return fs.ModePerm
+	case !t.preserve:
+		return source.LocalPerm() | 0o700
+	case source.Private(): // its group and its ACL are still to come
+		return 0o700
+	}
+	return (source.LocalPerm() | 0o700) &^ 0o022 // only the owner may write until leave
+}
+
+// enterExisting gives an existing directory the mode that it has until leave.
+func (t *local) enterExisting(key string, it, old *item) error {
+	source := it.metadata()
+	if !t.preserve || source.Bare || it.unlisted { // there is no mode to copy
+		return nil
+	}
+	mode := old.mode | 0o700
+	if source.Private() && t.differences(it, old)&^posix.InXattrs != 0 {
+		mode &^= 0o077 // shut out all but the owner while its permissions are not the source's
+	}
+	if mode == old.mode {
+		return nil
+	}
+	return os.Chmod(t.path(key), mode)
 }
 
 func (t *local) leave(ctx context.Context, it, old *item) error {
@@ -260,11 +287,12 @@ func (t *local) leave(ctx context.Context, it, old *item) error {
 	if err != nil || t.stamped(it, now) {
 		return err
 	}
+	// stamp checks the inode. Pass the scanned directory if there was one, so that a swap since the scan is noticed.
 	return t.stamp(ctx, it, cmp.Or(old, now))
 }
 
-// prepare makes the parents of the top, and makes sure that a new entry replaces nothing that the
-// scan has not seen.
+// prepare is called before a new entry is written at key. It makes sure that the entry replaces nothing that the scan
+// has not seen. If key is the top, it also creates the missing parent directories.
 func (t *local) prepare(key string) error {
 	if _, err := os.Lstat(t.path(key)); err == nil {
 		return dfs.Errorf(dfs.Exists, "%s has just appeared, or this file system takes it for a name that differs only in case or Unicode form; rename one of them", t.path(key))
@@ -282,10 +310,10 @@ func (t *local) create(ctx context.Context, key string, it *item, _ bool) error 
 	if it.isSpecial() {
 		return t.makePipe(ctx, key, it)
 	}
-	if err := os.Symlink(it.target, t.path(key)); err != nil || !t.preserve {
+	if err := os.Symlink(it.linkTarget, t.path(key)); err != nil || !t.preserve {
 		return err
 	}
-	return t.give(key, it, 0) // a symbolic link needs no inode
+	return t.setMetadata(key, it, 0) // a symbolic link needs no inode
 }
 
 func (t *local) makePipe(ctx context.Context, key string, it *item) error {
@@ -296,7 +324,7 @@ func (t *local) makePipe(ctx context.Context, key string, it *item) error {
 	if err != nil {
 		return err
 	}
-	return t.give(key, it, id.inode)
+	return t.setMetadata(key, it, id.inode)
 }
 
 func (t *local) differences(it, old *item) posix.Difference {
@@ -312,16 +340,17 @@ func (t *local) stamp(_ context.Context, it, old *item) error {
 	if err := t.accepts(it); err != nil {
 		return isolated{err}
 	}
-	return t.give(it.key, it, old.id.inode)
+	return t.setMetadata(it.key, it, old.id.inode)
 }
 
-// give gives the metadata and the time of an item to a symbolic link, or to the file or directory with an inode.
-func (t *local) give(key string, it *item, inode uint64) (err error) {
+// setMetadata sets the metadata and the time of the source item on the entry at key. Unless the entry is a symbolic
+// link, it must still have the given inode.
+func (t *local) setMetadata(key string, it *item, inode uint64) (err error) {
 	name := t.path(key)
-	if it.target != "" {
+	if it.linkTarget != "" {
 		err = it.metadata().GiveLink(name, t.scope)
 	} else {
-		err = t.giveOpened(name, it, inode)
+		err = t.setOnDescriptor(name, it, inode)
 	}
 	if errors.Is(err, posix.ErrNotKept) { // some metadata could not be set; the time still is
 		err = dfs.Errorf(dfs.Invalid, "%s is copied, but %w", t.path(it.key), err)
@@ -334,28 +363,36 @@ func (t *local) give(key string, it *item, inode uint64) (err error) {
 	return err
 }
 
-// giveOpened sets the metadata through an open descriptor, after checking its inode and type. Otherwise the owner
-// of the directory could swap in another file, and have root change that file's owner or mode.
-func (t *local) giveOpened(name string, it *item, inode uint64) error {
+// setOnDescriptor sets the metadata through an open descriptor, after checking its inode and type. Otherwise the
+// owner of the directory could swap in another file, and have root change that file's owner or mode.
+func (t *local) setOnDescriptor(name string, it *item, inode uint64) error {
 	const flags = os.O_RDONLY | unix.O_NOFOLLOW | unix.O_NONBLOCK
 	f, err := os.OpenFile(name, flags, 0)
-	if errors.Is(err, fs.ErrPermission) && !it.metadata().Bare && os.Chmod(name, 0o700) == nil { // its owner may not read it
-		f, err = os.OpenFile(name, flags, 0)
+	if errors.Is(err, fs.ErrPermission) && !it.metadata().Bare {
+		// Even its owner may not read it. Change the mode for now, since the source has a mode to set afterwards.
+		if os.Chmod(name, 0o700) == nil {
+			f, err = os.OpenFile(name, flags, 0)
+		}
 	}
 	if err != nil {
 		return err
 	}
 	defer f.Close() // nothing is written through it
-	if info, err := f.Stat(); err != nil || idOf(info).inode != inode || info.Mode().Type() != it.mode.Type() {
-		return cmp.Or(err, dfs.Errorf(dfs.Conflict, "%s was replaced during the transfer; run it again", name))
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	if idOf(info).inode != inode || info.Mode().Type() != it.mode.Type() {
+		return dfs.Errorf(dfs.Conflict, "%s was replaced during the transfer; run it again", name)
 	}
 	return it.metadata().Give(f, t.scope)
 }
 
-// overwrites accepts a regular file, which a download replaces by a rename of its own, and a
-// device or pipe that was named as the target.
+// overwrites is true if a regular file replaces a regular file, which a download does atomically by itself. It is also
+// true if the user has named a device or a pipe as the target, which the download writes into.
 func (t *local) overwrites(it, old *item) bool {
-	return it.mode.IsRegular() && (old.mode.IsRegular() || it.key == top && old.isSpecial())
+	namedDevice := it.key == top && old.isSpecial()
+	return it.mode.IsRegular() && (old.mode.IsRegular() || namedDevice)
 }
 
 // swap renames the staged entry over old. If one of them is a directory, a rename cannot replace it, so old is first
@@ -378,7 +415,7 @@ func (t *local) swap(ctx context.Context, staged string, it, old *item) error {
 	return t.remove(ctx, aside)
 }
 
-// remove makes read-only directories writable, as those of a mirror may be.
+// remove deletes an entry with all below it, even in read-only directories, which a mirror may have.
 func (t *local) remove(_ context.Context, key string) error {
 	name := t.path(key)
 	if localfile.IsPartial(name) && localfile.InUse(name) { // another download is writing it
@@ -387,11 +424,19 @@ func (t *local) remove(_ context.Context, key string) error {
 	if err := os.RemoveAll(name); !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
-	t.opening.Lock()
-	defer t.opening.Unlock()
+	return t.forceRemove(name)
+}
+
+// forceRemove deletes name after making its directories writable. Its parent is made writable only meanwhile.
+func (t *local) forceRemove(name string) error {
+	t.forcing.Lock()
+	defer t.forcing.Unlock()
+	dir := filepath.Dir(name)
 	restore := func() error { return nil }
-	if parent, err := os.Lstat(filepath.Dir(name)); err == nil && parent.Mode()&0o200 == 0 && os.Chmod(filepath.Dir(name), parent.Mode()|0o200) == nil {
-		restore = func() error { return os.Chmod(filepath.Dir(name), parent.Mode()) }
+	if parent, err := os.Lstat(dir); err == nil && parent.Mode()&0o200 == 0 {
+		if os.Chmod(dir, parent.Mode()|0o200) == nil {
+			restore = func() error { return os.Chmod(dir, parent.Mode()) }
+		}
 	}
 	err := filepath.WalkDir(name, func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.IsDir() {
@@ -399,7 +444,7 @@ func (t *local) remove(_ context.Context, key string) error {
 		}
 		return err
 	})
-	return cmp.Or(err, os.RemoveAll(name), restore())
+	return cmp.Or(err, os.RemoveAll(name), restore()) // both calls run even after an error
 }
 
 func (t *local) discard(ctx context.Context, key string) error { return t.remove(ctx, key) }

@@ -15,9 +15,9 @@ import (
 // noteLife is how long a note is kept that nobody comes back for.
 const noteLife = 7 * 24 * time.Hour
 
-// NotePath returns the name of a file in the user's cache directory, in which a transfer can leave
-// a note for its next try. The same words, in the same working directory, give the same name. It
-// is "" when there is no such directory: then nothing is remembered.
+// NotePath returns the name of a file in the user's cache directory, in which a transfer can leave a note for its next
+// try. The same words, in the same working directory, give the same name. Without a cache directory the name is "", and
+// nothing is remembered. NotePath also deletes the notes that are older than a week.
 func NotePath(words ...string) string {
 	cache, errCache := os.UserCacheDir()
 	here, errHere := os.Getwd()
@@ -35,7 +35,7 @@ func NotePath(words ...string) string {
 }
 
 // Journal returns a name for UploadOptions.Journal, or "" for a file that is too small to resume.
-// A file that was changed gets another.
+// The name depends on the file's modification time, so the upload of a changed file is not resumed.
 func Journal(local, remote string, options client.UploadOptions) string {
 	if options.Size <= cmp.Or(options.ChunkSize, dfs.DefaultChunkSize) {
 		return ""

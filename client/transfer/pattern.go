@@ -22,8 +22,10 @@ type pattern struct {
 // compilePattern turns a pattern, whose syntax Filter describes, into a regular expression over keys.
 func compilePattern(text string) (*pattern, error) {
 	invalid := func(why string) error { return dfs.Errorf(dfs.Invalid, "%.200q is not a pattern: %s", text, why) }
-	p, anchored := new(pattern), false
-	if p.body, anchored = strings.CutPrefix(text, "./"); !anchored {
+	p := new(pattern)
+	var anchored bool // the pattern matches only from the top of the tree
+	p.body, anchored = strings.CutPrefix(text, "./")
+	if !anchored {
 		p.body, anchored = strings.CutPrefix(text, "/")
 	}
 	p.body, p.dirsOnly = strings.CutSuffix(p.body, "/")
@@ -38,16 +40,20 @@ func compilePattern(text string) (*pattern, error) {
 	}
 	expression, ok := translate([]rune(p.body))
 	// A name like "Holiday [2024]" also matches itself.
-	expression = "(?:" + expression + "|" + regexp.QuoteMeta(string([]rune(p.body))) + ")"
+	literal := regexp.QuoteMeta(string([]rune(p.body))) // the conversion replaces invalid UTF-8, which regexp refuses
+	expression = "(?:" + expression + "|" + literal + ")"
 	if p.subtree {
 		expression += "/.*"
 	}
-	start := "(?:^|/)" // unless it is anchored, it matches from the start of any name
-	if p.nameOnly = !anchored && !p.subtree && !strings.Contains(p.body, "/") && !strings.Contains(p.body, "**"); anchored || p.nameOnly {
+	spansNames := p.subtree || strings.Contains(p.body, "/") || strings.Contains(p.body, "**")
+	p.nameOnly = !anchored && !spansNames
+	start := "(?:^|/)" // the start of any name in the key
+	if anchored || p.nameOnly {
 		start = "^"
 	}
 	var err error
-	if p.re, err = regexp.Compile("(?s)" + start + expression + "$"); err != nil || !ok {
+	p.re, err = regexp.Compile("(?s)" + start + expression + "$")
+	if err != nil || !ok {
 		return nil, invalid(`its brackets or braces are not valid; write a literal [ as \[`)
 	}
 	return p, nil
@@ -65,13 +71,15 @@ func (p *pattern) matches(key string, isDir bool) bool {
 	return p.re.MatchString(key)
 }
 
-// translate turns wildcards into a regular expression, whose matching takes linear time.
+// translate turns wildcards into a regular expression, whose matching takes linear time. ok is false if a character
+// class does not end.
 func translate(glob []rune) (expression string, ok bool) {
 	text := string(glob)
 	// Braces are literal unless they are balanced and the pattern has a comma.
 	alternatives := strings.Contains(text, ",") && strings.Count(text, "{") == strings.Count(text, "}")
 	var out strings.Builder
-	for i, depth := 0, 0; i < len(glob); i++ {
+	depth := 0 // of open braces
+	for i := 0; i < len(glob); i++ {
 		switch c := glob[i]; {
 		case c == '\\' && i+1 < len(glob):
 			i++
@@ -83,11 +91,12 @@ func translate(glob []rune) (expression string, ok bool) {
 			for i+1 < len(glob) && glob[i+1] == '*' {
 				i++
 			}
+			startsName := first == 0 || glob[first-1] == '/'
+			slashFollows := i+1 < len(glob) && glob[i+1] == '/'
 			switch {
 			case i == first: // a single * stays within a name
 				out.WriteString("[^/]*")
-			// **/ as a whole name: any number of directories, or none.
-			case (first == 0 || glob[first-1] == '/') && i+1 < len(glob) && glob[i+1] == '/':
+			case startsName && slashFollows: // **/ matches any number of directories, or none
 				i++
 				out.WriteString("(?:.*/)?")
 			default: // any other ** also matches slashes
@@ -120,18 +129,22 @@ var namedClass = regexp.MustCompile(`^\[:[a-z]+:\]`)
 // translateClass translates the character class at the start of glob. The length is 0 if the
 // class does not end.
 func translateClass(glob []rune) (class string, length int) {
-	class, first := "[", 1
+	class = "["
+	first := 1 // the index of the first member
 	if len(glob) > 1 && (glob[1] == '!' || glob[1] == '^') {
-		class, first = "[^/", 2 // negated; first is the index of its first member
+		class = "[^/" // a negated class does not match a slash either
+		first = 2
 	}
 	for i := first; i < len(glob); i++ {
 		c := glob[i]
 		// The longest named class, [:xdigit:], has 10 characters.
-		switch named := namedClass.FindString(string(glob[i:min(len(glob), i+10)])); {
+		named := namedClass.FindString(string(glob[i:min(len(glob), i+10)]))
+		switch {
 		case c == ']' && i > first: // a ] in the first place is literal
 			return class + "]", i + 1
 		case named != "":
-			class, i = class+named, i+len(named)-1
+			class += named
+			i += len(named) - 1
 			continue
 		case c == '-' && i > first: // a range
 			class += "-"
@@ -140,7 +153,8 @@ func translateClass(glob []rune) (class string, length int) {
 			i++
 			c = glob[i]
 		}
-		if class += regexp.QuoteMeta(string(c)); c == '-' { // QuoteMeta does not escape a literal hyphen
+		class += regexp.QuoteMeta(string(c))
+		if c == '-' { // QuoteMeta has not escaped this literal hyphen
 			class = strings.TrimSuffix(class, "-") + `\-`
 		}
 	}

@@ -25,13 +25,16 @@ func (t *remote) directoryAttributes(ctx context.Context, it, old *item) (client
 	switch redundancy := sourcePolicy[dfs.SettingRedundancy]; redundancy {
 	case targetPolicy[dfs.SettingRedundancy]: // both have the same setting, or none
 		return attributes, nil
-	case "": // only the target sets a redundancy, and keeps it below
+	case "": // only the target sets a redundancy; the code after the switch keeps it
 	default: // the source sets another redundancy, which is taken unless it is weaker
 		name := t.path(it.key)
 		floor, err := client.RedundancyAt(ctx, t.c, name) // what holds at the target now, set there or inherited
-		// A new directory may go below the cluster's default, which nobody has chosen for it.
-		if err != nil || floor.Default && old == nil || !sourcePolicy.Weakens(dfs.StoragePolicy{dfs.SettingRedundancy: floor.Value}) {
+		if err != nil {
 			return attributes, err
+		}
+		exempt := floor.Default && old == nil // a new directory may go below the default, which nobody chose for it
+		if exempt || !sourcePolicy.Weakens(dfs.StoragePolicy{dfs.SettingRedundancy: floor.Value}) {
+			return attributes, nil
 		}
 		t.notice(name, fmt.Errorf("%s keeps the redundancy %s, and its source has %s; 'dfs policy set --allow-weaker' lowers it", name, floor.Value, redundancy))
 	}
@@ -47,6 +50,6 @@ func (t *remote) directoryAttributes(ctx context.Context, it, old *item) (client
 // policyIn returns the storage policy among the attributes of a directory, or nil.
 func policyIn(attributes client.Attributes) dfs.StoragePolicy {
 	text, _ := attributes.Get(dfs.AttrStorage)
-	policy, _ := dfs.ParseStoragePolicy(text) // what is no policy has no effect
+	policy, _ := dfs.ParseStoragePolicy(text) // an invalid text counts as no policy
 	return policy
 }

@@ -16,13 +16,14 @@ const allWriters = 1 << 30
 
 func overQuota(err error) bool { return client.CodeOf(err) == client.ErrOverQuota }
 
+// staged tells whether the job writes to a staging key, from which the file has to be swapped in.
 func (j job) staged() bool { return j.replaced != nil && j.to != j.key }
 
-// put writes a file, and moves it from its staging key to its place if it has one. An error
-// with posix.ErrNotKept leaves it in place.
+// put writes a file, and moves it from its staging key to its place if it has one. With the error
+// posix.ErrNotKept, the file is in its place all the same.
 func (r *run) put(ctx context.Context, j job) (moved int64, err error) {
 	moved, err = r.write(ctx, j)
-	if err != nil && !errors.Is(err, posix.ErrNotKept) || !j.staged() || r.DryRun {
+	if !contentWritten(err) || !j.staged() || r.DryRun {
 		return moved, err
 	}
 	if err := r.target.swap(ctx, j.to, j.item, j.replaced); err != nil {
@@ -58,16 +59,24 @@ func (r *run) putWithinQuota(ctx context.Context, j job) (moved int64, err error
 	if err != nil {
 		return 0, err
 	}
-	if err := t.c.Preflight(ctx).Put(name, t.amountOf(j.item), false); err != nil {
+	checkPut := func(name string) error {
+		const permanent = false
+		return t.c.Preflight(ctx).Put(name, t.amountOf(j.item), permanent)
+	}
+	if err := checkPut(name); err != nil { // the file does not fit even in the place of the old version
 		return 0, err
 	}
-	if !j.staged() || !overQuota(t.c.Preflight(ctx).Put(path.Join(path.Dir(name), path.Base(t.path(j.to))), t.amountOf(j.item), false)) {
+	stagedName := path.Join(path.Dir(name), path.Base(t.path(j.to)))
+	mustDisplace := j.staged() && overQuota(checkPut(stagedName))
+	if !mustDisplace {
 		return r.put(ctx, j)
 	}
-	j.to, j.overwrite = j.key, false
-	var notKept error
+	j.to = j.key
+	j.overwrite = false // Displace frees the path
+	var notKept error   // hidden from Displace, which would otherwise try to bring the old file back
 	err = undelete.Displace(ctx, t.c, name, func() (err error) {
-		if moved, err = r.put(ctx, j); errors.Is(err, posix.ErrNotKept) {
+		moved, err = r.put(ctx, j)
+		if errors.Is(err, posix.ErrNotKept) {
 			notKept, err = err, nil
 		}
 		return err
@@ -75,6 +84,8 @@ func (r *run) putWithinQuota(ctx context.Context, j job) (moved int64, err error
 	return moved, cmp.Or(err, notKept)
 }
 
+// amountOf returns what the copy of a file counts in a quota.
 func (t *remote) amountOf(it *item) client.Amount {
-	return client.Amount{Bytes: it.size, Raw: it.size * int64(cmp.Or(it.replication, t.replication)), Files: 1}
+	replication := cmp.Or(it.replication, t.replication)
+	return client.Amount{Bytes: it.size, Raw: it.size * int64(replication), Files: 1}
 }

@@ -26,8 +26,8 @@ type remote struct {
 	root                string
 	limit               *limiter                     // of the bandwidth
 	preserve, permanent bool                         // as in Options
-	partial             bool                         // the scan may skip what the caller may not read; never with Delete
-	receives            bool                         // it is the target of an upload
+	skipsForbidden      bool                         // the scan may skip what the caller may not read; never with Delete
+	isTarget            bool                         // it is the target of an upload
 	scope               posix.Scope                  // which metadata is kept
 	facesLocal          bool                         // the other tree is local
 	preflight           *client.Preflight            // asks whether a change would be accepted
@@ -38,11 +38,13 @@ type remote struct {
 }
 
 func newRemote(ctx context.Context, c *client.Client, root string, o Options, limit *limiter) *remote {
-	t := &remote{c: c, root: root, limit: limit, preserve: o.Preserve, permanent: o.Permanent, partial: !o.Delete, preflight: c.Preflight(ctx)}
+	t := &remote{c: c, root: root, limit: limit, preserve: o.Preserve, permanent: o.Permanent, skipsForbidden: !o.Delete, preflight: c.Preflight(ctx)}
 	t.scope = o.scope()
 	t.writers = semaphore.NewWeighted(allWriters)
 	resolve := sync.OnceValues(func() (string, error) { return t.resolveRoot(ctx) })
-	var resolving iolock.Mutex // others wait for the request on this lock, not on the sync.Mutex inside resolve
+	// Callers queue on this lock, and so never wait on the sync.Mutex inside OnceValues while it makes a request.
+	// Waiting there would stop the clock of testing/synctest.
+	var resolving iolock.Mutex
 	t.realRoot = func() (string, error) {
 		resolving.Lock()
 		defer resolving.Unlock()
@@ -61,7 +63,7 @@ func (t *remote) facing(other *local) *remote {
 
 func (t *remote) path(key string) string { return path.Join("/", t.root, posix.EscapePath(key)) }
 
-// realPath is path without symbolic links above the tree.
+// realPath is like the method path, but with the symbolic links above the tree resolved.
 func (t *remote) realPath(key string) (string, error) {
 	root, err := t.realRoot()
 	return path.Join(root, posix.EscapePath(key)), err
@@ -73,12 +75,15 @@ func (t *remote) spellings() []string {
 
 func (t *remote) itemOf(key string, e *client.Entry) *item {
 	it := &item{
-		key: key, mode: e.Mode(), size: e.Size, mtime: e.MTime, target: posix.UnescapeTarget(e.Target(), e.Attributes), stored: e.Attributes,
+		key: key, mode: e.Mode(), size: e.Size, mtime: e.MTime, stored: e.Attributes,
+		linkTarget:  posix.UnescapeTarget(e.Target(), e.Attributes),
 		replication: e.Replication, id: fileID{e.Version, e.Inode}, linked: e.Links > 1,
 	}
 	// A pipe or a device is stored as an empty file with this attribute. Within a cluster it is copied as that file.
 	text, _ := e.Attributes.Get(dfs.AttrNode)
-	if node, special := dfs.ParseNode(text); special && t.facesLocal && e.Type == client.TypeFile && e.Size == 0 {
+	node, special := dfs.ParseNode(text)
+	emptyFile := e.Type == client.TypeFile && e.Size == 0
+	if special && emptyFile && t.facesLocal {
 		it.mode |= node.Type
 		it.node = text
 	}
@@ -94,13 +99,17 @@ func (t *remote) scan(ctx context.Context, follow bool, visit func(*item) bool, 
 	if err != nil {
 		return err
 	}
-	if t.root = entry.Path; !visit(t.itemOf(top, &entry)) || !entry.IsDir() {
+	t.root = entry.Path
+	if !visit(t.itemOf(top, &entry)) || !entry.IsDir() {
 		return nil
 	}
+	// An S3 policy may allow uploads but no listing. The target then counts as empty, and the uploads replace nothing.
+	mayUploadUnseen := t.isTarget && t.skipsForbidden && !entry.Closed
+	// In the walk, e.Name is the escaped path below the top, and ends in a slash for a directory.
 	skipped := "/"                     // the last directory that visit has declined; no name begins with "/"
-	escaped := make(map[string]string) // the keys of directories, where they differ from their names in the walk
-	for e, err := range t.c.Walk(ctx, t.root, client.WalkOptions{GrantedOnly: t.partial, PastClosed: true}) {
-		if t.receives && t.partial && errors.Is(err, client.ErrForbidden) && !entry.Closed { // a policy may allow only uploads, which then replace nothing
+	dirKeys := make(map[string]string) // by e.Name, the key and a slash of each directory whose name is escaped
+	for e, err := range t.c.Walk(ctx, t.root, client.WalkOptions{GrantedOnly: t.skipsForbidden, PastClosed: true}) {
+		if mayUploadUnseen && errors.Is(err, client.ErrForbidden) {
 			return nil
 		}
 		if err != nil {
@@ -110,13 +119,16 @@ func (t *remote) scan(ctx context.Context, follow bool, visit func(*item) bool, 
 			continue
 		}
 		dir, name := path.Split(strings.TrimSuffix(e.Name, "/"))
-		key := cmp.Or(escaped[dir], dir) + posix.UnescapeName(name, e.Attributes)
+		key := cmp.Or(dirKeys[dir], dir) + posix.UnescapeName(name, e.Attributes)
 		if e.IsDir() && key+"/" != e.Name {
-			escaped[e.Name] = key + "/"
+			dirKeys[e.Name] = key + "/"
 		}
-		if !visit(t.itemOf(key, &e)) && e.IsDir() {
+		descend := visit(t.itemOf(key, &e))
+		switch {
+		case !e.IsDir():
+		case !descend:
 			skipped = e.Name
-		} else if e.Closed && e.IsDir() { // the caller may not list it
+		case e.Closed: // the caller may not list it
 			failed(key, e.Refusal())
 		}
 	}
@@ -136,6 +148,7 @@ func (t *remote) vanished(ctx context.Context, key string, err error) bool {
 	return isMissing(errEntry) && errRoot == nil
 }
 
+// fingerprint combines the checksums of a file's chunks, which the namespace has, and so usually reads no content.
 func (t *remote) fingerprint(ctx context.Context, key string) (fingerprint, error) {
 	layout, err := t.c.Layout(ctx, t.path(key))
 	if layout.Mapped { // edited in place
@@ -154,11 +167,11 @@ func (t *remote) fingerprint(ctx context.Context, key string) (fingerprint, erro
 	return fingerprint{crc: uint32(sum), chunks: chunks.String()}, err
 }
 
-// readFingerprint is for a file with extents, of which the namespace knows no checksum.
+// readFingerprint downloads a file to hash it. That is needed for a file with extents, whose checksum the namespace
+// does not know.
 func (t *remote) readFingerprint(ctx context.Context, key string) (fingerprint, error) {
 	weak, strong := dfs.NewHash(), sha256.New()
-	_, err := t.c.Download(ctx, t.path(key), io.MultiWriter(weak, strong), client.DownloadOptions{Progress: func(bytes int64) { t.limit.pause(ctx, bytes) }})
-	if err != nil {
+	if err := t.download(ctx, key, io.MultiWriter(weak, strong)); err != nil {
 		return fingerprint{}, err // a write to the hashes may still be running
 	}
 	return fingerprint{crc: weak.Sum32(), sha256: string(strong.Sum(nil))}, nil
@@ -166,18 +179,24 @@ func (t *remote) readFingerprint(ctx context.Context, key string) (fingerprint, 
 
 func (t *remote) sha256(ctx context.Context, key string) (string, error) {
 	sum := sha256.New()
-	_, err := t.c.Download(ctx, t.path(key), sum, client.DownloadOptions{Progress: func(bytes int64) { t.limit.pause(ctx, bytes) }})
-	if err != nil {
+	if err := t.download(ctx, key, sum); err != nil {
 		return "", err // a write to sum may still be running
 	}
 	return string(sum.Sum(nil)), nil
+}
+
+// download writes the content of a file to w, within the bandwidth limit.
+func (t *remote) download(ctx context.Context, key string, w io.Writer) error {
+	throttle := func(bytes int64) { t.limit.pause(ctx, bytes) }
+	_, err := t.c.Download(ctx, t.path(key), w, client.DownloadOptions{Progress: throttle})
+	return err
 }
 
 func (t *remote) accepts(it *item) error {
 	name, err := dfs.ParsePath(t.path(it.key))
 	switch {
 	case err != nil:
-		err = cmp.Or(errors.Unwrap(err), err) // without the path once more
+		err = cmp.Or(errors.Unwrap(err), err) // only the cause, because the message below names the path
 	case name.Name() == dfs.SnapshotDir:
 		err = errors.New("the cluster reserves this name for snapshots")
 	default:
@@ -188,7 +207,7 @@ func (t *remote) accepts(it *item) error {
 
 func (t *remote) enter(ctx context.Context, key string, it, old *item) error {
 	if old != nil {
-		return t.close(ctx, it, old)
+		return t.restrict(ctx, it, old)
 	}
 	attributes, err := t.directoryAttributes(ctx, it, nil)
 	if err != nil {
@@ -197,29 +216,31 @@ func (t *remote) enter(ctx context.Context, key string, it, old *item) error {
 	return t.c.MkdirWith(ctx, t.path(key), client.MkdirOptions{Parents: true, Attributes: attributes})
 }
 
-// close restricts an existing directory whose source is private, before its files arrive. A key that may only add
-// files cannot do that, and fails here rather than expose them.
-func (t *remote) close(ctx context.Context, it, old *item) error {
+// restrict gives an existing directory the permissions of its source, if that is private, before the files arrive. A
+// caller who may only add files cannot do that, and fails here rather than expose them.
+func (t *remote) restrict(ctx context.Context, it, old *item) error {
 	if !t.preserve || it.unlisted || !it.metadata().Private() {
 		return nil
 	}
 	differs := t.differences(it, old) &^ posix.InXattrs
-	// Another owner alone is accepted if the key may not change it.
-	if differs == 0 || differs == posix.InOwner && t.denied(toEdit, it.key) != nil {
+	if differs == 0 {
+		return nil
+	}
+	if differs == posix.InOwner && t.denied(toEdit, it.key) != nil { // accepted, since the caller cannot change it
 		return nil
 	}
 	return t.leave(ctx, it, old)
 }
 
 func (t *remote) leave(ctx context.Context, it, old *item) error {
-	if old == nil || t.stamped(it, old) {
+	if old == nil || t.stamped(it, old) { // enter has created a new directory with its attributes
 		return nil
 	}
 	attributes, err := t.directoryAttributes(ctx, it, old)
 	if err != nil {
 		return err
 	}
-	return t.c.SetAttributes(ctx, t.path(it.key), client.AttributeChange{Set: attributes, Remove: t.surplus(it, old)})
+	return t.c.SetAttributes(ctx, t.path(it.key), client.AttributeChange{Set: attributes, Remove: t.lostAttributes(it, old)})
 }
 
 func (t *remote) create(ctx context.Context, key string, it *item, overwrite bool) error {
@@ -231,32 +252,38 @@ func (t *remote) create(ctx context.Context, key string, it *item, overwrite boo
 		_, err := t.c.Upload(ctx, t.path(key), strings.NewReader(""), client.UploadOptions{Overwrite: overwrite, Attributes: attributes})
 		return err
 	}
-	target, _ := posix.EscapeTarget(it.target)
+	target, _ := posix.EscapeTarget(it.linkTarget)
 	return t.c.Symlink(ctx, target, t.path(key), client.SymlinkOptions{Overwrite: overwrite, Attributes: attributes})
 }
 
 func (t *remote) differences(it, old *item) posix.Difference {
 	now := old.metadata()
-	return it.replacing(old, t.scope).Over(now, t.scope).Compare(now)
+	return it.uploadedMetadata(old, t.scope).Over(now, t.scope).Compare(now)
 }
 
-// stamped also compares the attributes that a copy takes unchanged; see isOpaque.
+// stamped compares the metadata, the time, and the attributes that a copy takes unchanged; see isOpaque.
 func (t *remote) stamped(it, old *item) bool {
 	for name, value := range it.stored.All() {
-		if has, _ := old.stored.Get(name); has != value && isOpaque(name) && name != dfs.AttrOwnerKey { // the target may have another owner key
+		if name == dfs.AttrOwnerKey { // the target may have another owner key
+			continue
+		}
+		if oldValue, _ := old.stored.Get(name); oldValue != value && isOpaque(name) {
 			return false
 		}
 	}
 	return it.mtime.Equal(old.mtime) && t.differences(it, old) == 0
 }
 
-// surplus returns the ACLs and extended attributes that old loses when it gets the attributes of the source item.
-func (t *remote) surplus(it, old *item) (names []string) {
-	want := it.replacing(old, t.scope).Over(old.metadata(), t.scope)
+// lostAttributes returns the ACLs and extended attributes that old loses when it is stamped from the source item.
+func (t *remote) lostAttributes(it, old *item) (names []string) {
+	want := it.uploadedMetadata(old, t.scope).Over(old.metadata(), t.scope)
 	for name := range old.stored.All() {
 		xattr, extended := posix.XattrOf(name)
 		_, wanted := want.Xattrs[xattr]
-		if extended && !wanted || name == dfs.AttrAccessACL && want.ACL == nil || name == dfs.AttrDefaultACL && want.DefaultACL == nil {
+		switch {
+		case extended && !wanted,
+			name == dfs.AttrAccessACL && want.ACL == nil,
+			name == dfs.AttrDefaultACL && want.DefaultACL == nil:
 			names = append(names, name)
 		}
 	}
@@ -264,11 +291,12 @@ func (t *remote) surplus(it, old *item) (names []string) {
 }
 
 func (t *remote) stamp(ctx context.Context, it, old *item) error {
-	attributes, err := it.attributes(old, true, t.scope)
+	const preserve = true // only a transfer with Preserve stamps
+	attributes, err := it.attributes(old, preserve, t.scope)
 	if err != nil {
 		return err
 	}
-	return t.c.SetAttributes(ctx, t.path(it.key), client.AttributeChange{Set: attributes, Remove: t.surplus(it, old)})
+	return t.c.SetAttributes(ctx, t.path(it.key), client.AttributeChange{Set: attributes, Remove: t.lostAttributes(it, old)})
 }
 
 // overwrites is true only if the trash is not wanted, because the cluster permanently deletes a file that an upload
@@ -277,7 +305,8 @@ func (t *remote) overwrites(_, _ *item) bool { return t.permanent }
 
 // swap is atomic.
 func (t *remote) swap(ctx context.Context, staged string, it, _ *item) error {
-	from, to, how := t.path(staged), t.path(it.key), client.Placing{ReplaceAll: true}
+	from, to := t.path(staged), t.path(it.key)
+	how := client.Placing{ReplaceAll: true}
 	if t.permanent {
 		return t.c.RenameWith(ctx, from, to, how)
 	}

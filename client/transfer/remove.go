@@ -31,15 +31,22 @@ type replacement struct {
 func (p *replacement) hold(it *item, step Step) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.begun, p.steps = p.begun || it.key == p.key, append(p.steps, step)
+	if it.key == p.key {
+		p.begun = true
+	}
+	p.steps = append(p.steps, step)
 }
 
-// removeObsolete is the last phase of a run, and the only one that deletes.
+// removeObsolete swaps the replacements in, and deletes the surplus items and the leftovers of killed runs. It is the
+// only phase of a run that deletes.
 func (r *run) removeObsolete(ctx context.Context, p *plan) {
-	// What could not be read looks deleted, and what was renamed may have its last good copy here.
-	safe := func() bool { return !r.unsafe || r.IgnoreErrors }
+	// Deleting is unsafe after a failure: a source entry that could not be read looks deleted, and the old name of a
+	// renamed file may be its last good copy.
+	safe := func() bool { return !r.unsafeToDelete || r.IgnoreErrors }
 	if safe() {
-		r.each(ctx, p.replacements, manySmall, func(ctx context.Context, it *item) error { return r.replace(ctx, it, p.files[it.key]) })
+		r.forEachReady(ctx, p.replacements, manySmall, func(ctx context.Context, it *item) error {
+			return r.replace(ctx, it, p.removedFiles[it.key])
+		})
 	}
 	for _, it := range p.replacements {
 		if it.replacement.begun && !it.replacement.inPlace {
@@ -53,19 +60,21 @@ func (r *run) removeObsolete(ctx context.Context, p *plan) {
 		}
 		return
 	}
-	for key := range r.protected { // each works only below entered directories, and these may hold surplus items
-		if old := r.found[key]; old != nil && r.wanted[key] == nil {
+	// A protected directory that the source lacks was never entered, but may hold surplus items. Mark it as entered, or
+	// forEachReady would skip those items.
+	for key := range r.protected {
+		if old := r.inTarget[key]; old != nil && r.inSource[key] == nil {
 			r.entered.Store(key, old)
 		}
 	}
-	r.each(ctx, p.surplus, manySmall, func(ctx context.Context, old *item) (err error) {
+	r.forEachReady(ctx, p.surplus, manySmall, func(ctx context.Context, old *item) (err error) {
 		if r.DryRun {
 			err = r.target.predictChange(ctx, nil, old)
 		} else {
 			err = r.target.remove(ctx, old.key)
 		}
 		if err == nil {
-			r.deleted(old.key, p.files[old.key])
+			r.deleted(old.key, p.removedFiles[old.key])
 		}
 		return err
 	})
@@ -84,7 +93,7 @@ func (r *run) replace(ctx context.Context, it *item, files int64) error {
 		return nil
 	}
 	if !r.DryRun {
-		if err := r.target.swap(ctx, p.staged, it, r.found[it.key]); err != nil {
+		if err := r.target.swap(ctx, p.staged, it, r.inTarget[it.key]); err != nil {
 			return err
 		}
 	}
@@ -96,17 +105,21 @@ func (r *run) replace(ctx context.Context, it *item, files int64) error {
 	return nil
 }
 
-// prepareStaging is called before an item is written to a key. If that is a staging key, it
-// removes what a killed run has left there; the scan has not looked beside the top.
+// prepareStaging is called before an item is written to a key. If that is a staging key, it checks the caller's rights,
+// and removes what a killed run has left there.
 func (r *run) prepareStaging(ctx context.Context, it *item, key string) error {
-	if key == it.key || r.found[it.key] == nil { // not staged, or inside a staged directory
+	if key == it.key || r.inTarget[it.key] == nil { // not staged, or inside a staged directory
 		return nil
 	}
-	// A key that may only add files could neither put the staged entry in place nor remove it.
-	if err := r.target.denied(toStage, it.key); err != nil || r.leftovers[key] == nil && it.key != top {
+	// A caller who may only add files could neither put the staged entry in place nor remove it.
+	if err := r.target.denied(toStage, it.key); err != nil {
 		return err
 	}
-	return r.target.discard(ctx, key)
+	// The staging key of the top lies outside the tree, where the scan has not looked for leftovers.
+	if r.leftovers[key] != nil || it.key == top {
+		return r.target.discard(ctx, key)
+	}
+	return nil
 }
 
 // abandon removes a staged entry that is not put in place.
@@ -125,12 +138,12 @@ func (r *run) removeLeftovers(ctx context.Context) {
 		return
 	}
 	staged := make(map[string]bool)
-	for key := range r.wanted {
-		if key := stagingKey(r.target, key); r.leftovers[key] != nil {
-			staged[key] = true
+	for key := range r.inSource {
+		if staging := stagingKey(r.target, key); r.leftovers[staging] != nil {
+			staged[staging] = true
 		}
 	}
-	r.each(ctx, slices.Collect(maps.Values(r.leftovers)), manySmall, func(ctx context.Context, old *item) error {
+	r.forEachReady(ctx, slices.Collect(maps.Values(r.leftovers)), manySmall, func(ctx context.Context, old *item) error {
 		switch {
 		case staged[old.key]:
 			return r.target.discard(ctx, old.key)

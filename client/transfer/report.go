@@ -23,9 +23,9 @@ type reporter struct {
 	callback func(Step) // may be nil
 	stop     context.CancelCauseFunc
 
-	mu      sync.Mutex // held for the callbacks and what follows
-	summary Summary
-	unsafe  bool // after a failure, the target may have the only good copy of something
+	mu             sync.Mutex // held for the callbacks and what follows
+	summary        Summary
+	unsafeToDelete bool // after a failure, the target may have the only good copy of something
 }
 
 func (r *reporter) report(step Step) {
@@ -37,13 +37,20 @@ func (r *reporter) report(step Step) {
 		r.summary.Bytes += step.Bytes
 	case Failed:
 		r.summary.Failed++
-		// Three failures are harmless: an isolated one, metadata that was not kept, and a private entry that the
-		// caller may not read.
-		r.unsafe = r.unsafe || !errors.As(step.Err, new(isolated)) && !errors.Is(step.Err, posix.ErrNotKept) && dfs.ReasonOf(step.Err) != dfs.Closed
+		if blocksDeletion(step.Err) {
+			r.unsafeToDelete = true
+		}
 	}
 	if r.callback != nil {
 		r.callback(step)
 	}
+}
+
+// blocksDeletion tells whether a failure makes deleting unsafe. Three failures do not: an isolated one, metadata that
+// was not kept, and a private entry that the caller may not read.
+func blocksDeletion(err error) bool {
+	harmless := errors.As(err, new(isolated)) || errors.Is(err, posix.ErrNotKept) || dfs.ReasonOf(err) == dfs.Closed
+	return !harmless
 }
 
 func (r *reporter) notice(where string, what error) {
@@ -68,17 +75,23 @@ func (r *reporter) fail(ctx context.Context, where string, err error) {
 	r.report(Step{Action: Failed, Path: where, Err: err})
 }
 
-// parallel works on items with several goroutines. Work reports its own errors; when they say
-// again and again that the cluster does not respond, the run stops.
+// parallel calls work for each item, on several goroutines. work must report its own errors. parallel only watches
+// them, and stops the run if the cluster has not responded for many items in a row.
 func (r *reporter) parallel(ctx context.Context, items []*item, workers int, work func(*item) error) {
-	var next, silences atomic.Int64 // silences counts the items in a row that got no response
+	var taken atomic.Int64 // how many items the workers have taken
+	var unansweredInARow atomic.Int64
 	var all sync.WaitGroup
 	for range min(workers, len(items)) {
 		all.Go(func() {
-			for i := next.Add(1); i <= int64(len(items)) && ctx.Err() == nil; i = next.Add(1) {
-				if err := work(items[i-1]); !unanswered(err) {
-					silences.Store(0)
-				} else if silences.Add(1) >= 2*int64(workers) { // about two for each worker
+			for {
+				i := taken.Add(1) - 1
+				if i >= int64(len(items)) || ctx.Err() != nil {
+					return
+				}
+				err := work(items[i])
+				if !unanswered(err) {
+					unansweredInARow.Store(0)
+				} else if unansweredInARow.Add(1) >= 2*int64(workers) { // about two for each worker
 					r.stop(err)
 				}
 			}

@@ -17,7 +17,7 @@ import (
 
 const (
 	smallFile = 256 << 10 // bytes
-	manySmall = 128       // in flight at once: one batch fills while another travels
+	manySmall = 128       // small files in flight at once: one batch fills while another travels
 	manyLarge = 4         // files beyond smallFile in flight at once
 )
 
@@ -40,9 +40,9 @@ type run struct {
 	copy         func(context.Context, job) (moved int64, err error) // uploads, downloads or copies one regular file
 	sharesChunks bool                                                // copy moves no bytes
 
-	entered     sync.Map  // the directories that are ready: key to the *item that was there
-	led         sync.Map  // the items with hard links that are up to date
-	timesDenied sync.Once // for the notice that directories keep their times
+	entered     sync.Map  // the directories that are ready for their content: key to the counterpart, an *item or nil
+	linkable    sync.Map  // the set of hard-linked *items whose copy is up to date, so that followers can link to it
+	timesDenied sync.Once // for the notice that the times of directories are not updated
 }
 
 func newRun(o Options, source tree, target destination, copy func(context.Context, job) (int64, error)) *run {
@@ -68,22 +68,23 @@ func (r *run) do(ctx context.Context) (_ Summary, err error) {
 		r.Start(p.bytes)
 	}
 	for _, level := range p.directories {
-		r.each(ctx, level, manySmall, r.enter)
+		r.forEachReady(ctx, level, manySmall, r.enter)
 	}
-	small, large := manySmall, manyLarge
-	if r.BandwidthLimit > 0 { // what is in flight at once is a burst
-		// Four small files, and as many more as the limit allows in one second.
-		small, large = int(min(manySmall, 4+r.BandwidthLimit/smallFile)), 1
+	smallWorkers, largeWorkers := manySmall, manyLarge
+	if r.BandwidthLimit > 0 {
+		// Fewer files in flight make smaller bursts: four small files, plus as many as the limit allows in one second.
+		smallWorkers = int(min(manySmall, 4+r.BandwidthLimit/smallFile))
+		largeWorkers = 1
 	}
-	var others sync.WaitGroup
-	others.Go(func() { r.each(ctx, p.large, large, r.file) })
-	r.each(ctx, p.small, small, r.file)
-	others.Wait()
-	r.each(ctx, p.lookalikes, 1, r.file)
-	r.each(ctx, p.followers, small, r.follow)
+	var largeFiles sync.WaitGroup
+	largeFiles.Go(func() { r.forEachReady(ctx, p.large, largeWorkers, r.syncFile) })
+	r.forEachReady(ctx, p.small, smallWorkers, r.syncFile)
+	largeFiles.Wait()
+	r.forEachReady(ctx, p.lookalikes, 1, r.syncFile)
+	r.forEachReady(ctx, p.followers, smallWorkers, r.follow)
 	r.removeObsolete(ctx, p)
 	for _, level := range slices.Backward(p.directories) {
-		r.each(ctx, level, manySmall, r.leave)
+		r.forEachReady(ctx, level, manySmall, r.leave)
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -94,9 +95,9 @@ func (r *run) do(ctx context.Context) (_ Summary, err error) {
 	return r.summary, nil
 }
 
-// each works on the items whose directory is ready. So nothing is written through a link, or
-// below what has failed.
-func (r *run) each(ctx context.Context, items []*item, workers int, work func(context.Context, *item) error) {
+// forEachReady calls work, in parallel, for each item whose directory has been entered, and reports the errors. It
+// skips the other items, so that nothing is written through a symbolic link or below a directory that has failed.
+func (r *run) forEachReady(ctx context.Context, items []*item, workers int, work func(context.Context, *item) error) {
 	r.parallel(ctx, items, workers, func(it *item) error {
 		if _, ready := r.entered.Load(path.Dir(it.key)); !ready && it.key != top {
 			return nil
@@ -105,7 +106,7 @@ func (r *run) each(ctx context.Context, items []*item, workers int, work func(co
 		if err != nil && it.replacement != nil {
 			it.replacement.failed.Store(true)
 		}
-		r.fail(ctx, r.target.path(it.key), err)
+		r.fail(ctx, r.target.path(it.key), err) // ignores nil
 		return err
 	})
 }
@@ -116,7 +117,7 @@ func (r *run) counterpart(it *item) (old *item, key string) {
 	if it.replacement != nil {
 		return nil, it.replacement.staged + strings.TrimPrefix(it.key, it.replacement.key)
 	}
-	return r.found[it.key], it.key
+	return r.inTarget[it.key], it.key
 }
 
 // done reports a step, or holds it back until its replacement is in place.
@@ -138,12 +139,13 @@ func (r *run) enter(ctx context.Context, it *item) (err error) {
 			err = r.target.enter(ctx, key, it, old)
 		}
 	case old == nil: // a dry run checks only directories that it would make
-		err = r.target.predictChange(ctx, it, r.found[it.key])
+		err = r.target.predictChange(ctx, it, r.inTarget[it.key])
 	}
 	if err != nil {
 		return err
 	}
-	if r.entered.Store(it.key, old); old == nil {
+	r.entered.Store(it.key, old)
+	if old == nil {
 		r.done(it, Made, 0)
 	}
 	return nil
@@ -151,15 +153,20 @@ func (r *run) enter(ctx context.Context, it *item) (err error) {
 
 // leave gives a directory its metadata and time, after its content is written.
 func (r *run) leave(ctx context.Context, it *item) error {
-	there, entered := r.entered.Load(it.key)
-	if !entered || !r.Preserve || it.unlisted || it.replacement != nil && !it.replacement.inPlace {
+	counterpart, entered := r.entered.Load(it.key)
+	if !entered || !r.Preserve || it.unlisted {
 		return nil
 	}
-	old := there.(*item)
+	if it.replacement != nil && !it.replacement.inPlace { // the directory has not reached its key
+		return nil
+	}
+	old := counterpart.(*item)
 	differs := old != nil && !r.target.stamped(it, old)
+	differsHarmlessly := differs && r.target.differences(it, old)&(posix.InMode|posix.InACL) == 0 // same permissions
 	switch {
-	case differs && r.target.differences(it, old)&(posix.InMode|posix.InACL) == 0 && r.target.denied(toEdit, it.key) != nil:
-		// Each new file changes the time of its directory, and a key that may add files should not fail for that.
+	case differsHarmlessly && r.target.denied(toEdit, it.key) != nil:
+		// Each new file changes the time of its directory. A caller who may only add files cannot set that time back,
+		// and should not fail for it.
 		r.timesDenied.Do(func() {
 			r.notice(r.target.path(top), fmt.Errorf("the times of directories in %s are not updated, because the key has no write grant on them; nor are their owners and extended attributes", r.target.path(top)))
 		})
@@ -173,48 +180,63 @@ func (r *run) leave(ctx context.Context, it *item) error {
 
 // mayBeSame compares what the scan already knows: type, size, link target and device.
 func mayBeSame(it, old *item) bool {
-	return old != nil && it.mode.Type() == old.mode.Type() && it.size == old.size && it.target == old.target && it.node == old.node
+	return it.isKindOf(old) && it.size == old.size && it.linkTarget == old.linkTarget && it.node == old.node
 }
 
 // forced tells whether a file is copied without comparing it.
 func (r *run) forced(it *item) bool {
-	// An item is parted if its counterpart is hard-linked to another file.
-	return (r.IgnoreTimes && it.mode.IsRegular() || it.parted) && r.Existing != Refuse
+	if r.Existing == Refuse {
+		return false
+	}
+	return it.mustSplit || (r.IgnoreTimes && it.mode.IsRegular())
 }
 
 // looksSame tells whether a file counts as unchanged by its size and time alone.
 func (r *run) looksSame(it, old *item) bool {
-	return mayBeSame(it, old) && !r.forced(it) && (it.size == 0 || !r.Checksum && it.mtime.Equal(old.mtime))
+	if !mayBeSame(it, old) || r.forced(it) {
+		return false
+	}
+	if it.size == 0 { // there is no content to compare
+		return true
+	}
+	return !r.Checksum && it.mtime.Equal(old.mtime)
 }
 
 // same tells whether a file and its counterpart have the same content. It tries the cheap tests first: size and
 // time, then the CRC, then the chunk IDs, and only then the SHA-256.
 func (r *run) same(ctx context.Context, it, old *item) (bool, error) {
-	if same := r.looksSame(it, old); same || !mayBeSame(it, old) || r.forced(it) {
-		return same, nil
+	if !mayBeSame(it, old) || r.forced(it) {
+		return false, nil
 	}
-	a, err := r.source.fingerprint(ctx, it.key)
+	if r.looksSame(it, old) {
+		return true, nil
+	}
+	source, err := r.source.fingerprint(ctx, it.key)
 	if err != nil {
 		return false, err
 	}
-	b, err := r.target.fingerprint(ctx, it.key)
+	target, err := r.target.fingerprint(ctx, it.key)
 	switch {
-	case err != nil || a.crc != b.crc:
+	case err != nil:
 		return false, r.unlessReplaceable(err)
-	case a.chunks != "" && a.chunks == b.chunks:
+	case source.crc != target.crc:
+		return false, nil
+	case source.chunks != "" && source.chunks == target.chunks:
 		return true, nil
-	case a.sha256 == "":
-		if a.sha256, err = r.source.sha256(ctx, it.key); err != nil {
+	}
+	if source.sha256 == "" {
+		if source.sha256, err = r.source.sha256(ctx, it.key); err != nil {
 			return false, err
 		}
 	}
-	if b.sha256 == "" {
-		b.sha256, err = r.target.sha256(ctx, it.key)
+	if target.sha256 == "" {
+		target.sha256, err = r.target.sha256(ctx, it.key)
 	}
-	return a.sha256 == b.sha256, r.unlessReplaceable(err)
+	return source.sha256 == target.sha256, r.unlessReplaceable(err)
 }
 
-// unlessReplaceable drops the error of a copy that cannot be read, if a new one may replace it.
+// unlessReplaceable returns err, an error from reading a file of the target, or nil if that file may be replaced. The
+// unreadable file then simply counts as different.
 func (r *run) unlessReplaceable(err error) error {
 	if r.Existing != Refuse {
 		return nil
@@ -222,10 +244,11 @@ func (r *run) unlessReplaceable(err error) error {
 	return err
 }
 
-// meter returns the progress callback for an item. Its calls together report at most the item's size.
-func (r *run) meter(it *item) func(int64) {
+// progressOf returns the progress callback for an item. Its calls together report at most the item's size, and nothing
+// for an item that looks the same, whose bytes the plan has not counted.
+func (r *run) progressOf(it *item) func(int64) {
 	left := it.size
-	if r.Progress == nil || r.looksSame(it, r.found[it.key]) {
+	if r.Progress == nil || r.looksSame(it, r.inTarget[it.key]) {
 		return func(int64) {}
 	}
 	return func(bytes int64) {
@@ -237,31 +260,42 @@ func (r *run) meter(it *item) func(int64) {
 	}
 }
 
-// file brings a file or a link up to date.
-func (r *run) file(ctx context.Context, it *item) error {
-	progress := r.meter(it)
+// syncFile brings a file or a link up to date. It reports the progress, and skips a source that has vanished.
+func (r *run) syncFile(ctx context.Context, it *item) error {
+	progress := r.progressOf(it)
 	defer progress(it.size) // whatever was not copied counts as dealt with
 	err := r.update(ctx, it, progress)
 	if err != nil && ctx.Err() == nil && r.source.vanished(ctx, it.key, err) {
 		r.noticeVanished(r.source.path(it.key))
 		return nil
 	}
-	if (err == nil || errors.Is(err, posix.ErrNotKept)) && it.linked {
-		r.led.Store(it, nil) // its other names can now be linked to it
+	if it.linked && contentWritten(err) {
+		r.linkable.Store(it, nil) // its other names can now be linked to it
 	}
 	return err
 }
 
-// cannotStage tells whether the rights are missing to write a file beside its path, and to rename it there.
+// contentWritten tells whether a write with the result err has stored the content, though perhaps not all metadata.
+func contentWritten(err error) bool { return err == nil || errors.Is(err, posix.ErrNotKept) }
+
+// cannotStage tells whether the caller lacks the rights to write a file at its staging key and rename it to key.
 func cannotStage(target destination, key string) bool {
 	return target.denied(toStage, stagingKey(target, key)) != nil || target.denied(toStage, key) != nil
+}
+
+// keepsExisting tells whether Options.Existing says to leave old alone, whatever its content.
+func (r *run) keepsExisting(it, old *item) bool {
+	if r.Existing == IfNewer {
+		return !it.mtime.After(old.mtime)
+	}
+	return r.Existing == Skip
 }
 
 // update skips, restamps or copies one file or link. A file that cannot simply be overwritten is written to a
 // staging key and then swapped in.
 func (r *run) update(ctx context.Context, it *item, progress func(int64)) error {
 	old, key := r.counterpart(it)
-	if old != nil && (r.Existing == Skip || r.Existing == IfNewer && !it.mtime.After(old.mtime)) {
+	if old != nil && r.keepsExisting(it, old) {
 		r.count(&r.summary.Skipped, 1)
 		return nil
 	}
@@ -280,15 +314,18 @@ func (r *run) update(ctx context.Context, it *item, progress func(int64)) error 
 			r.notice(r.target.path(key), fmt.Errorf("the previous version of %s skips the trash, because the key may not rename files in its directory", r.target.path(key)))
 		}
 	}
-	moved, err := r.putWithinQuota(ctx, job{it, key, r.found[it.key] != nil, old, progress})
+	j := job{item: it, to: key, overwrite: r.inTarget[it.key] != nil, replaced: old, progress: progress}
+	moved, err := r.putWithinQuota(ctx, j)
 	var notKept error // the file is copied, but without some of its metadata
 	if errors.Is(err, posix.ErrNotKept) {
 		notKept, err = err, nil
 	}
+	// A caller who may only add files does not see the existing ones in the scan, and first learns of them here.
 	if old == nil && client.CodeOf(err) == client.ErrExists && r.target.denied(toStage, key) != nil {
 		err = &dfs.Error{Code: dfs.Exists, Message: r.target.path(key) + " exists; the key needs a read grant to compare it, and a write grant to replace it", Cause: err}
 	}
-	if it.copied = err == nil; it.copied {
+	it.copied = err == nil
+	if it.copied {
 		r.done(it, Copied, moved)
 	}
 	return cmp.Or(err, notKept)
@@ -319,7 +356,7 @@ func (r *run) write(ctx context.Context, j job) (moved int64, err error) {
 			err = r.source.predictRead(j.key)
 		}
 		if err == nil {
-			err = r.target.predictChange(ctx, j.item, r.found[j.key])
+			err = r.target.predictChange(ctx, j.item, r.inTarget[j.key])
 		}
 		if r.sharesChunks {
 			return 0, err

@@ -15,9 +15,9 @@ import (
 
 // listing is what the scans of both trees have found. It does not change afterwards.
 type listing struct {
-	wanted, found map[string]*item // in the source, in the target
-	// unknown has the keys of the source below which the scan could not look, or was not to.
-	unknown map[string]bool
+	inSource, inTarget map[string]*item // by key
+	// unscanned has the keys of the source whose content the scan could not read, or has left out on purpose.
+	unscanned map[string]bool
 	// protected has the keys of the target that are left out, or hold something that is.
 	protected map[string]bool
 	leftovers map[string]*item // temporary entries in the target
@@ -28,11 +28,11 @@ type scanner struct {
 	listing
 	*reporter
 	Options
-	source, target tree
-	rules          *matcher        // the patterns of the Filter
-	list           *fileList       // Filter.Files; nil if all paths take part
-	skipped        map[string]bool // keys of the file list that are left out for another reason
-	hollow         bool            // the user was told that listed directories are copied without their content
+	source, target  tree
+	rules           *matcher        // the patterns of the Filter
+	list            *fileList       // Filter.Files; nil if all paths take part
+	skipped         map[string]bool // keys of the file list that are left out for another reason
+	noticedOmission bool            // the user was told that listed directories are copied without their content
 }
 
 // scan reads both trees and applies the filter. It fails if a pattern seems to be a mistake.
@@ -43,14 +43,11 @@ func scan(ctx context.Context, source, target tree, o Options, r *reporter) (lis
 		return listing{}, err
 	}
 	s := &scanner{reporter: r, Options: o, source: source, target: target, rules: rules, list: list, skipped: make(map[string]bool)}
-	s.listing = listing{make(map[string]*item), make(map[string]*item), make(map[string]bool), make(map[string]bool), make(map[string]*item)}
-	roots := source.spellings() // a pattern that begins with one of these paths is suspect
-	name := path.Base(roots[0]) // rsync has it in every path, unless SRC ends in a slash
-	targets := target.spellings()
-	if !o.Delete { // the third, relative spelling is often a name in the tree too; suspect it only with Delete
-		targets = targets[:2]
+	s.listing = listing{
+		inSource: make(map[string]*item), inTarget: make(map[string]*item), leftovers: make(map[string]*item),
+		unscanned: make(map[string]bool), protected: make(map[string]bool),
 	}
-	rules.suspect(slices.Concat(roots, targets, []string{name, "/" + name}))
+	rules.guessCorrections(mistakenPrefixes(source, target, o))
 	if err := s.scanSource(ctx); err != nil {
 		return listing{}, err
 	}
@@ -60,27 +57,38 @@ func scan(ctx context.Context, source, target tree, o Options, r *reporter) (lis
 	if err := rules.mistake(); err != nil {
 		return listing{}, err
 	}
-	return s.listing, s.place(ctx) // place finds whose permissions an upload inherits
+	return s.listing, s.fillLocations(ctx)
 }
 
+// mistakenPrefixes returns the paths with which a user may begin a pattern by mistake, although patterns match only
+// the path within the tree.
+func mistakenPrefixes(source, target tree, o Options) []string {
+	sourcePaths, targetPaths := source.spellings(), target.spellings()
+	if !o.Delete { // the third, relative spelling is often a name in the tree too; suspect it only with Delete
+		targetPaths = targetPaths[:2]
+	}
+	name := path.Base(sourcePaths[0]) // rsync has the source's name in every path, unless SRC ends in a slash
+	return slices.Concat(sourcePaths, targetPaths, []string{name, "/" + name})
+}
+
+// scanSource fills inSource and unscanned, and reports the entries that cannot be read.
 func (s *scanner) scanSource(ctx context.Context) error {
 	var errTop error
 	err := s.source.scan(ctx, !s.SourceAsIs, s.visitSource, func(key string, err error) {
 		switch {
 		case key == top:
 			errTop = err
-		// It cannot be read, but the filter leaves it out anyway.
-		case s.wanted[key] == nil && (s.rules.excludes(key, true) || !s.list.contains(key) && !s.list.names(&item{key: key, mode: fs.ModeDir})):
-			s.unknown[key] = true
+		case s.inSource[key] == nil && s.filtersOutDirectory(key): // it cannot be read, but is not needed
+			s.unscanned[key] = true
 		case s.source.vanished(ctx, key, err):
-			s.unknown[key], s.skipped[key] = true, true
+			s.unscanned[key], s.skipped[key] = true, true
 			s.noticeVanished(s.source.path(key))
 		default:
-			s.unknown[key], s.skipped[key] = true, true
+			s.unscanned[key], s.skipped[key] = true, true
 			s.fail(ctx, s.source.path(key), err)
 		}
 	})
-	switch root := s.wanted[top]; {
+	switch root := s.inSource[top]; {
 	case err != nil || errTop != nil || root == nil:
 		return cmp.Or(err, errTop)
 	case root.isSpecial():
@@ -92,11 +100,19 @@ func (s *scanner) scanSource(ctx context.Context) error {
 			s.notice(s.source.path(top), warning)
 		}
 	}
-	for _, key := range s.list.missing(s.wanted, s.skipped) {
+	for _, key := range s.list.missing(s.inSource, s.skipped) {
 		name := s.source.path(key)
 		s.fail(ctx, name, isolated{dfs.Errorf(dfs.NotFound, "%s is in the list of files, but does not exist or is behind a symbolic link", name)})
 	}
 	return nil
+}
+
+// filtersOutDirectory tells whether the filter would leave out a source directory at key.
+func (s *scanner) filtersOutDirectory(key string) bool {
+	if s.rules.excludes(key, true) {
+		return true
+	}
+	return !s.list.contains(key) && !s.list.leadsTo(&item{key: key, mode: fs.ModeDir})
 }
 
 func (r *reporter) noticeVanished(name string) {
@@ -104,20 +120,21 @@ func (r *reporter) noticeVanished(name string) {
 	r.notice(name, fmt.Errorf("skipped %s: it has vanished", name))
 }
 
-// visitSource records an entry of the source as wanted, unless the filter leaves it out.
+// visitSource records an entry of the source, unless the filter leaves it out.
 func (s *scanner) visitSource(it *item) (descend bool) {
 	if it.key == top {
+		// The patterns apply to the top only if it is a file, and then to its name.
 		if it.mode.IsDir() || !s.rules.excludes(path.Base(s.source.path(top)), false) {
-			s.wanted[top] = it
+			s.inSource[top] = it
 		}
 		it.unlisted = s.list != nil && s.list.listed[top] == nothing
 		return true
 	}
-	named := s.list.names(it) // the file list has it, or something below it
+	named := s.list.leadsTo(it) // the file list has it, or something below it
 	switch name := s.source.path(it.key); {
 	case !named && !s.list.contains(it.key): // outside the file list
-		if dir := path.Dir(it.key); !s.hollow && s.list.isHollow(dir) {
-			s.hollow = true
+		if dir := path.Dir(it.key); !s.noticedOmission && s.list.omitsContent(dir) {
+			s.noticedOmission = true
 			s.notice(s.source.path(dir), fmt.Errorf("listed directories such as %s are copied without their content; -r copies that too", dir))
 		}
 	case client.IsPartial(it.key) || s.rules.excludes(it.key, it.mode.IsDir()): // temporary or excluded: left out silently
@@ -125,9 +142,10 @@ func (s *scanner) visitSource(it *item) (descend bool) {
 		s.count(&s.summary.Skipped, 1)
 		s.notice(name, fmt.Errorf("skipped %s: it is a device, a socket or a named pipe", name))
 	case s.OneFileSystem && it.mounted: // the mount point is copied, but not its content
-		s.wanted[it.key], s.unknown[it.key] = it, true
+		s.inSource[it.key] = it
+		s.unscanned[it.key] = true
 	default:
-		s.wanted[it.key] = it
+		s.inSource[it.key] = it
 		return true
 	}
 	if named {
@@ -136,21 +154,24 @@ func (s *scanner) visitSource(it *item) (descend bool) {
 	return false
 }
 
+// scanTarget fills inTarget, protected and leftovers. It runs after scanSource.
 func (s *scanner) scanTarget(ctx context.Context) error {
-	it := s.wanted[top]
+	it := s.inSource[top]
 	if it == nil { // a file that the filter leaves out
 		return nil
 	}
-	err := s.target.scan(ctx, !s.TargetAsIs && it.mode.IsDir(), s.visitTarget, func(key string, err error) {
+	follow := !s.TargetAsIs && it.mode.IsDir()
+	err := s.target.scan(ctx, follow, s.visitTarget, func(key string, err error) {
 		if s.target.vanished(ctx, key, err) {
 			return
 		}
 		// An unreadable entry is never deleted. It is a failure only if the run would have written or deleted it.
-		if s.protect(key); s.wanted[key] != nil || s.Delete && s.list.contains(key) && !s.rules.excludes(key, true) {
+		s.protect(key)
+		if s.wouldChange(key) {
 			s.fail(ctx, s.target.path(key), err)
 		}
 	})
-	switch old := s.found[top]; {
+	switch old := s.inTarget[top]; {
 	case old == nil && errors.Is(err, fs.ErrNotExist): // the target does not exist yet
 		return nil
 	case old != nil && it.mode.IsDir() != old.mode.IsDir():
@@ -159,36 +180,54 @@ func (s *scanner) scanTarget(ctx context.Context) error {
 	return err
 }
 
+// wouldChange tells whether the run would write or delete the target's directory at key.
+func (s *scanner) wouldChange(key string) bool {
+	if s.inSource[key] != nil {
+		return true
+	}
+	return s.Delete && s.list.contains(key) && !s.rules.excludes(key, true)
+}
+
 // visitTarget records an entry of the target. An entry that the filter leaves out, or whose source could not be
 // read, is protected from deletion, together with the directories above it.
 func (s *scanner) visitTarget(old *item) (descend bool) {
-	it := s.wanted[old.key]
+	it := s.inSource[old.key]
 	switch {
 	case old.key == top: // always recorded
 	case client.IsPartial(old.key):
 		s.leftovers[old.key] = old
 		return false
-	case it == nil && (s.unknown[old.key] || !s.list.contains(old.key) || s.leavesOut(old)):
+	case it == nil && s.sparesFromDeletion(old):
 		s.protect(old.key)
 		return false
-	case it != nil && it.mode.IsDir() != old.mode.IsDir() && s.leavesOut(old): // in the way, but excluded
-		s.found[old.key] = old
+	case it != nil && it.mode.IsDir() != old.mode.IsDir() && s.leavesOut(old):
+		// The entry is in the way of the source item, but is excluded. Record it, so that the plan refuses the item.
+		s.inTarget[old.key] = old
 		s.protect(old.key)
 		return false
 	}
-	s.found[old.key] = old
+	s.inTarget[old.key] = old
 	if it == nil || !it.mode.IsDir() {
 		return s.Delete // its content matters only if it is to be deleted
 	}
-	return !s.unknown[old.key]
+	return !s.unscanned[old.key]
 }
 
+// sparesFromDeletion tells whether an entry of the target must stay, although the scan has no source item for it.
+func (s *scanner) sparesFromDeletion(old *item) bool {
+	return s.unscanned[old.key] || !s.list.contains(old.key) || s.leavesOut(old)
+}
+
+// leavesOut tells whether the patterns or OneFileSystem exclude an entry of the target.
 func (s *scanner) leavesOut(old *item) bool {
-	return s.rules.excludes(old.key, old.mode.IsDir()) || s.OneFileSystem && old.mounted
+	return s.rules.excludes(old.key, old.mode.IsDir()) || (s.OneFileSystem && old.mounted)
 }
 
+// protect keeps an entry of the target, and the directories above it, from being deleted.
 func (s *scanner) protect(key string) {
-	for s.protected[key] = true; key != top; key = path.Dir(key) {
-		s.protected[path.Dir(key)] = true
+	s.protected[key] = true
+	for key != top {
+		key = path.Dir(key)
+		s.protected[key] = true
 	}
 }

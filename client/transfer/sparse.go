@@ -14,13 +14,16 @@ import (
 var errDense = errors.New("holes cannot be kept")
 
 // uploadSparse is Upload for a file with holes. It is written under a temporary name, so that it
-// appears whole. That takes a write grant; else the error is errDense.
+// appears whole. That takes a write grant; without one, the error is errDense.
 func (t *remote) uploadSparse(ctx context.Context, key string, file *client.Source, options client.UploadOptions) (sent int64, err error) {
 	staged := stagingKey(t, key)
 	if t.denied(toEdit, staged) != nil || t.denied(toStage, staged) != nil || t.denied(toStage, key) != nil {
 		return 0, errDense
 	}
-	empty := client.UploadOptions{Size: options.Size, Replication: options.Replication, ChunkSize: cmp.Or(options.ChunkSize, t.c.ChunkSize()), Overwrite: true, Attributes: options.Attributes}
+	empty := client.UploadOptions{
+		Size: options.Size, Replication: options.Replication, ChunkSize: cmp.Or(options.ChunkSize, t.c.ChunkSize()),
+		Overwrite: true, Attributes: options.Attributes,
+	}
 	if _, err := t.c.Upload(ctx, t.path(staged), strings.NewReader(""), empty); err != nil {
 		return 0, err
 	}
@@ -33,12 +36,15 @@ func (t *remote) uploadSparse(ctx context.Context, key string, file *client.Sour
 	return sent, err
 }
 
+// fillSparse fills the empty file at name in two commits. The first grows it to its full size, as one hole. The second
+// adds the ranges of data.
 func (t *remote) fillSparse(ctx context.Context, name string, file *client.Source, options client.UploadOptions) (sent int64, err error) {
 	entry, err := t.c.Lstat(ctx, name)
 	if err != nil {
 		return 0, err
 	}
-	draft, err := t.c.EditShared(ctx, entry, nil, client.NewScratch("", 0, 1)) // it is written in order
+	const diskBytes, streams = 0, 1 // a draft that is written in ascending order needs no local disk
+	draft, err := t.c.EditShared(ctx, entry, nil, client.NewScratch("", diskBytes, streams))
 	if err != nil {
 		return 0, err
 	}
@@ -52,19 +58,24 @@ func (t *remote) fillSparse(ctx context.Context, name string, file *client.Sourc
 		if err == io.EOF {
 			break
 		}
-		for end := data.Offset + data.Length; err == nil && data.Offset < end; {
-			some := buffer[:min(int64(len(buffer)), end-data.Offset)]
-			if _, err = io.ReadFull(file, some); err != nil {
-				return 0, cmp.Or(file.Check(), err)
-			}
-			if _, err = draft.WriteAt(some, data.Offset); err == nil {
-				err = options.Throttle(ctx, int64(len(some)))
-			}
-			options.Progress(int64(len(some)))
-			data.Offset, sent = data.Offset+int64(len(some)), sent+int64(len(some))
-		}
 		if err != nil {
 			return 0, err
+		}
+		for offset, end := data.Offset, data.Offset+data.Length; offset < end; {
+			length := min(int64(len(buffer)), end-offset)
+			if _, err := io.ReadFull(file, buffer[:length]); err != nil {
+				return 0, cmp.Or(file.Check(), err) // a change of the file is the better explanation
+			}
+			_, err := draft.WriteAt(buffer[:length], offset)
+			if err == nil {
+				err = options.Throttle(ctx, length)
+			}
+			options.Progress(length)
+			if err != nil {
+				return 0, err
+			}
+			offset += length
+			sent += length
 		}
 	}
 	if err := file.Check(); err != nil {

@@ -31,28 +31,28 @@ type Options struct {
 	// user.*, are kept within a cluster, and else only by root. Symbolic links stay links in any case.
 	Preserve bool
 	Checksum bool // compare the content by SHA-256 even if size and time are the same
-	Delete   bool // what the source does not have: into the trash of a cluster, locally for good
+	Delete   bool // delete what the source lacks: into the trash in a cluster, permanently on a local disk
 	DryRun   bool // only report what would be done
-	// A link that is named as a tree is followed, unless these say no. Set TargetAsIs when you have
-	// made up the last name of the target from what others control.
+	// If the path of the source or the target is itself a symbolic link, it is followed unless SourceAsIs or TargetAsIs
+	// is set. Set TargetAsIs if the last name of the target comes from input that others control.
 	SourceAsIs, TargetAsIs bool
 	Filter
-	Upload client.UploadOptions // of which Replication and ChunkSize count
+	Upload client.UploadOptions // only Replication and ChunkSize are used
 
 	// These are called one at a time, and may be nil.
-	Start    func(bytes int64) // with what may have to move, once both trees are read
-	Progress func(bytes int64) // with each further part of those bytes that is dealt with
+	Start    func(bytes int64) // gets the bytes that may have to move, once both trees are scanned
+	Progress func(bytes int64) // gets each further part of those bytes that is copied or skipped
 	Report   func(Step)
 
-	NoOwner        bool   // leave owners out of Preserve, from and to this machine
-	NoXattrs       bool   // likewise extended attributes; ACLs are kept all the same
+	NoOwner        bool   // Preserve leaves out owners; only for uploads and downloads
+	NoXattrs       bool   // the same for extended attributes; ACLs are still kept
 	HardLinks      bool   // names of one file in the source become names of one file in the target
 	IgnoreTimes    bool   // copy every file that may be replaced, without comparing it
 	Permanent      bool   // what is replaced or deleted in a cluster skips the trash
 	BandwidthLimit int64  // bytes per second of file content, on average; 0 for no limit
 	MaxDelete      *int64 // if Delete would remove more files than this, it removes none
 	// Delete removes nothing after a failure that may leave the target with the only good copy,
-	// unless IgnoreErrors is set. The copy of what could not be read stays in any case.
+	// unless IgnoreErrors is set. The target's copy of an unreadable source entry is never deleted.
 	IgnoreErrors bool
 	// Delete refuses a source without files, such as the mount point of a missing disk, unless
 	// AllowEmptySource is set.
@@ -95,7 +95,7 @@ type Summary struct {
 // told which.
 var ErrIncomplete = errors.New("some files could not be transferred")
 
-// A file of up to retrySize bytes that changes while it is read gets so many tries.
+// A file that changes while it is uploaded gets uploadTries tries, if it has at most retrySize bytes.
 const (
 	retrySize   = 16 << 20
 	uploadTries = 3
@@ -106,14 +106,16 @@ func UploadTree(ctx context.Context, c *client.Client, from, to string, o Option
 	limit := newLimiter(o.BandwidthLimit)
 	source := newLocal(from, o)
 	target := newRemote(ctx, c, to, o, limit).facing(source)
-	target.receives = true
+	target.isTarget = true
 	upload := func(ctx context.Context, j job) (int64, error) {
 		file, it, err := source.open(ctx, c, j.item)
 		if err != nil {
 			return 0, err
 		}
-		defer file.Close()                           // only read from
-		it.location, it.rewritten = j.location, true // it was read anew, so carry over what the scan has found
+		defer file.Close() // only read from
+		// open has described the file anew, so carry over the location that the scan has found.
+		it.location = j.location
+		it.rewritten = true
 		options := client.UploadOptions{
 			Size: file.Size(), ExactSize: true, Replication: o.Upload.Replication, ChunkSize: o.Upload.ChunkSize,
 			Overwrite: j.overwrite, Late: true, Check: file.Check, Progress: j.progress, Throttle: limit.wait,
@@ -123,31 +125,33 @@ func UploadTree(ctx context.Context, c *client.Client, from, to string, o Option
 			return 0, err
 		}
 		if file.HasHoles() {
-			// After errDense, upload it as any file.
-			if sent, err := target.uploadSparse(ctx, j.to, file, options); err != errDense {
+			sent, err := target.uploadSparse(ctx, j.to, file, options)
+			if err != errDense { // errDense asks for the plain upload below
 				return sent, err
 			}
 		}
 		result, err := c.Upload(ctx, target.path(j.to), file, options)
 		return min(result.Sent, result.Size-result.Resumed), err // a chunk that was sent twice counts once
 	}
-	return newRun(o, source, target, func(ctx context.Context, j job) (int64, error) {
+	uploadWithRetries := func(ctx context.Context, j job) (int64, error) {
 		for try := 1; ; try++ {
-			switch sent, err := target.keepingOwner(ctx, j, func() (int64, error) { return upload(ctx, j) }); {
-			case !errors.Is(err, localfile.ErrChanged):
+			sent, err := target.keepingOwner(ctx, j, func() (int64, error) { return upload(ctx, j) })
+			if !errors.Is(err, localfile.ErrChanged) {
 				return sent, err
-			case try == uploadTries || j.size > retrySize: // it keeps changing, or is too large to try again
+			}
+			if try == uploadTries || j.size > retrySize { // the file keeps changing, or is too large to try again
 				return 0, isolated{err}
 			}
 		}
-	}).do(ctx)
+	}
+	return newRun(o, source, target, uploadWithRetries).do(ctx)
 }
 
 // DownloadTree makes the local path a copy of a remote directory or file.
 func DownloadTree(ctx context.Context, c *client.Client, from, to string, o Options) (Summary, error) {
 	limit := newLimiter(o.BandwidthLimit)
 	target := newLocal(to, o)
-	target.receives = true
+	target.isTarget = true
 	source := newRemote(ctx, c, from, o, limit).facing(target)
 	return newRun(o, source, target, func(ctx context.Context, j job) (int64, error) {
 		if !j.overwrite {
@@ -171,8 +175,10 @@ func DownloadTree(ctx context.Context, c *client.Client, from, to string, o Opti
 // CopyTree makes one remote path a copy of another, file by file and without moving a byte.
 // Where nothing has to be merged or left out, Client.CopyAll does that at once.
 func CopyTree(ctx context.Context, c *client.Client, from, to string, o Options) (Summary, error) {
-	o.Checksum = true // files of one commit have the same time, and copies are recognized by their chunks
-	o.NoOwner, o.NoXattrs = false, false
+	// Equal times prove nothing here, because all files of one commit have the same time. Comparing the content is
+	// cheap, because a copy is recognized by its chunks.
+	o.Checksum = true
+	o.NoOwner, o.NoXattrs = false, false // they apply only to uploads and downloads
 	realFrom, errFrom := c.RealPath(ctx, from)
 	realTo, errTo := c.RealPath(ctx, to)
 	if err := cmp.Or(errFrom, errTo); err != nil {
@@ -195,7 +201,7 @@ func CopyTree(ctx context.Context, c *client.Client, from, to string, o Options)
 	return r.do(ctx)
 }
 
-// contains tells whether a walk of a directory comes to a path. None goes into a snapshot.
+// contains tells whether a walk of dir would visit path. A walk does not enter the snapshots of dir.
 func contains(dir, path string) bool {
 	rest, within := strings.CutPrefix(path+"/", strings.TrimSuffix(dir, "/")+"/")
 	return within && !strings.HasPrefix(rest, dfs.SnapshotDir+"/")

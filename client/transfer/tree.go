@@ -1,7 +1,6 @@
 package transfer
 
 import (
-	"cmp"
 	"context"
 	"io/fs"
 	"path"
@@ -19,21 +18,21 @@ const top = "."
 // item is a file, a link or a directory in a tree. Throughout the package, a variable named "it" is an item of the
 // source, and "old" is its counterpart: the item with the same key in the target.
 type item struct {
-	key    string // its path within the tree, with the names that it has on a local disk
-	mode   fs.FileMode
-	size   int64
-	mtime  time.Time
-	target string            // of a link
-	node   string            // of a pipe, a socket or a device: its dfs.AttrNode
-	stored client.Attributes // its attributes; of a local item, its metadata in that form
+	key        string // its path within the tree, with the names that it has on a local disk
+	mode       fs.FileMode
+	size       int64
+	mtime      time.Time
+	linkTarget string            // of a symbolic link
+	node       string            // of a pipe, a socket or a device: its dfs.AttrNode
+	stored     client.Attributes // its attributes; of a local item, its metadata in that form
 
 	replication int // of a file in a cluster
 
-	id     fileID
-	linked bool  // it has other names
-	copied bool  // by this run
-	parted bool  // it is copied anew, because its counterpart is hard-linked to a different file
-	leader *item // the first name of the same source file, if this item is to be a hard link to it
+	id        fileID
+	linked    bool  // it has other names (hard links)
+	copied    bool  // this run has copied it
+	mustSplit bool  // it is copied anew, because its counterpart shares an inode with the copy of a different file
+	leader    *item // the first name of the same source file, if this item is to be a hard link to it
 
 	// Of a local item.
 	parent    fileID // its directory, as scanned
@@ -41,15 +40,15 @@ type item struct {
 	location         // of an upload: the stored entry whose permissions it inherits
 	rewritten bool   // its content is being uploaded
 
-	unlisted    bool         // the top, if a list of files lacks it: its metadata and time are not copied
-	replacement *replacement // that it is a part of, or nil
+	unlisted    bool         // it is the top, and Filter.Files does not list it: its metadata and time are not copied
+	replacement *replacement // the replacement that it is a part of, or nil
 }
 
 // isSpecial tells whether it is a pipe, a socket or a device.
 func (it *item) isSpecial() bool { return it.mode.Type()&^(fs.ModeDir|fs.ModeSymlink) != 0 }
 
-// isSkipped tells whether a transfer leaves an item out. A socket is of use only to the program that has
-// made it. A pipe or a device is nothing but metadata.
+// isSkipped tells whether a transfer leaves an item out. A socket is always left out, because it is of use only to the
+// program that made it. A pipe or a device is nothing but metadata, so it is copied only with preserve.
 func (it *item) isSkipped(preserve bool) bool {
 	return it.isSpecial() && (!preserve || it.mode.Type() == fs.ModeSocket)
 }
@@ -61,10 +60,14 @@ func (it *item) isKindOf(other *item) bool {
 	return other != nil && other.mode.Type() == it.mode.Type()
 }
 
-// replacing returns the metadata of a copy in a cluster that updates or replaces old, which may be nil.
-func (it *item) replacing(old *item, scope posix.Scope) posix.Metadata {
+// uploadedMetadata returns the metadata that the item's copy gets in a cluster, where it updates or replaces old, which
+// may be nil. If the item has an origin, the origin counts instead of old.
+func (it *item) uploadedMetadata(old *item, scope posix.Scope) posix.Metadata {
 	p := posix.Location{OwnsOld: it.owned, Rewritten: it.rewritten, Shared: it.shared}
-	if old = cmp.Or(it.origin, old); it.isKindOf(old) {
+	if it.origin != nil {
+		old = it.origin
+	}
+	if it.isKindOf(old) {
 		p.Old = new(old.metadata())
 	}
 	return it.metadata().At(p, scope)
@@ -75,7 +78,7 @@ func (it *item) replacing(old *item, scope posix.Scope) posix.Metadata {
 func (it *item) attributes(old *item, preserve bool, scope posix.Scope) (_ client.Attributes, err error) {
 	all := make(map[string]string)
 	if preserve && !it.unlisted {
-		if all, err = it.replacing(old, scope).Stored(); err != nil {
+		if all, err = it.uploadedMetadata(old, scope).Stored(); err != nil {
 			return client.Attributes{}, err
 		}
 		for name, value := range it.stored.All() {
@@ -93,21 +96,30 @@ func (it *item) attributes(old *item, preserve bool, scope posix.Scope) (_ clien
 	if name, value := posix.LongName(path.Base(it.key)); name != "" {
 		all[name] = value
 	}
-	if _, long := posix.EscapeTarget(it.target); long != "" {
+	if _, long := posix.EscapeTarget(it.linkTarget); long != "" {
 		all[dfs.AttrLongTarget] = long
 	}
 	return client.NewAttributes(all)
 }
 
-// isOpaque tells whether a copy within a cluster takes an attribute as it is. Lifecycle rules are not copied: a
-// rule that was removed would come back from a snapshot, and delete objects again.
+// isOpaque tells whether a copy within a cluster takes an attribute as it is.
 func isOpaque(attribute string) bool {
-	_, extended := posix.XattrOf(attribute)
-	return !extended && (!dfs.IsPermission(attribute) || attribute == dfs.AttrOwnerKey) && attribute != dfs.AttrTarget && attribute != dfs.AttrLifecycle
+	if _, extended := posix.XattrOf(attribute); extended { // copied as a part of posix.Metadata
+		return false
+	}
+	switch attribute {
+	case dfs.AttrOwnerKey:
+		return true
+	case dfs.AttrTarget: // copied as item.linkTarget
+		return false
+	case dfs.AttrLifecycle: // a rule that was removed would come back from a snapshot, and delete objects again
+		return false
+	}
+	return !dfs.IsPermission(attribute) // permissions are a part of posix.Metadata too
 }
 
 // stagingKey is where the successor of an entry is written until it is complete. Every run uses
-// the same, so that a large file can be resumed and a leftover is recognized.
+// the same key, so that a large file can be resumed and a leftover is recognized.
 func stagingKey(t tree, key string) string {
 	return path.Join(key, "..", localfile.PartialName("staged/"+path.Base(t.path(key))))
 }
@@ -124,8 +136,9 @@ type tree interface {
 	path(key string) string
 	// spellings returns the ways in which a user may write the path of the top.
 	spellings() []string
-	// scan visits the top and all below it, a directory before what is in it, and that only if
-	// visit accepts it. It tells failed of what it cannot read. Errors: fs.ErrNotExist for the top.
+	// scan visits the top and all below it, each directory before its content. It enters a directory only if visit
+	// returns true, and calls failed for what it cannot read. follow says whether to follow a top that is a symbolic
+	// link. Errors: fs.ErrNotExist if the top is missing.
 	scan(ctx context.Context, follow bool, visit func(*item) bool, failed func(key string, err error)) error
 	// vanished tells whether err means that an entry is gone, while the tree is still there.
 	vanished(ctx context.Context, key string, err error) bool
@@ -143,25 +156,27 @@ type destination interface {
 	tree
 	// accepts returns why a new entry cannot be stored at all, or nil.
 	accepts(it *item) error
-	// predictChange is predictRead for a change from old to it, either of which may be nil.
+	// predictChange returns the error that writing the source item in the place of old would meet. old is nil for a
+	// new entry, and the source item is nil for a deletion.
 	predictChange(ctx context.Context, it, old *item) error
-	// predictStamp is predictRead for a change of the metadata and time of old.
+	// predictStamp returns the error that changing the metadata and time of old would meet.
 	predictStamp(ctx context.Context, old *item) error
-	// denied returns an error if the client lacks the rights for something.
+	// denied returns an error if the caller is known to lack the rights for an access to the entry at key.
 	denied(ask accessRequest, key string) error
 
 	// enter gets a directory ready for its files, and leave gives it its metadata and time afterwards.
-	// Old is nil when it was missing.
+	// old is nil if the target did not have the directory.
 	enter(ctx context.Context, key string, it, old *item) error
 	leave(ctx context.Context, it, old *item) error
 	// create makes what has no content: a symbolic link, a pipe or a device.
 	create(ctx context.Context, key string, it *item, overwrite bool) error
-	// hardLink gives the file at existing a key that is free, and identify tells which file a key is.
+	// hardLink makes key, which must be free, another name of the file at existing.
 	hardLink(ctx context.Context, existing, key string) error
+	// identify returns the ID of the file that is at key now.
 	identify(ctx context.Context, key string) (fileID, error)
-	// name stores the long form of the item's name (see posix.LongName), if it has one, on the new hard link at
-	// key.
-	name(ctx context.Context, key string, it *item) error
+	// storeLongName stores the full form of the item's name on the new hard link at key, if the name is too long for
+	// the tree; see posix.LongName.
+	storeLongName(ctx context.Context, key string, it *item) error
 	// stamped tells whether old has the metadata and time of the source item, and stamp gives them to old.
 	stamped(it, old *item) bool
 	stamp(ctx context.Context, it, old *item) error
@@ -171,7 +186,7 @@ type destination interface {
 	overwrites(it, old *item) bool
 	swap(ctx context.Context, staged string, it, old *item) error
 	// remove deletes an entry with all below it, and discard does so without using the trash.
-	// One that is missing is no error.
+	// A missing entry is no error.
 	remove(ctx context.Context, key string) error
 	discard(ctx context.Context, key string) error
 }
