@@ -49,7 +49,8 @@ removes "mtime", "etag", and attributes that begin with "content-" or "checksum-
 		Args: cobra.ExactArgs(3),
 	}
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return eachSetting(ctx, r, c, args[:1], attributesBy(ctx, c.Lstat), func(path string) error { return setAttribute(ctx, c, path, args[1], args[2]) })
+		set := func(path string) error { return setAttribute(ctx, c, path, args[1], args[2]) }
+		return eachSetting(ctx, r, c, args[:1], attributesBy(ctx, c.Lstat), set)
 	})
 	return command
 }
@@ -65,7 +66,9 @@ func attrRmCommand(r *subcommand.Run) *cobra.Command {
 		if slices.Contains(args[1:], "") {
 			return arguments.Errorf("a KEY is empty; name the attributes to remove")
 		}
-		return eachSetting(ctx, r, c, args[:1], attributesBy(ctx, c.Lstat), func(path string) error { return c.SetAttributes(ctx, path, client.AttributeChange{Remove: args[1:]}) })
+		change := client.AttributeChange{Remove: args[1:]}
+		remove := func(path string) error { return c.SetAttributes(ctx, path, change) }
+		return eachSetting(ctx, r, c, args[:1], attributesBy(ctx, c.Lstat), remove)
 	})
 	return command
 }
@@ -82,9 +85,12 @@ func setfattrCommand(r *subcommand.Run) *cobra.Command {
 	name := singleFlag(f, "name", "n", "`KEY` to set")
 	value := f.StringP("value", "v", "", "its `VALUE`")
 	remove := singleFlag(f, "remove", "x", "`KEY` to remove")
-	f.BoolVar(&r.Verbose, "verbose", false, "print the trace ID, error codes and retries") // hides the global one with -v
+	// Override the global --verbose with a flag that has no shorthand, because -v means --value here.
+	f.BoolVar(&r.Verbose, "verbose", false, "print the trace ID, error codes and retries")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		if (*name == "") == (*remove == "") || *remove != "" && f.Changed("value") {
+		onlySets := *name != "" && *remove == ""
+		onlyRemoves := *remove != "" && *name == "" && !f.Changed("value")
+		if !onlySets && !onlyRemoves {
 			return arguments.Errorf("give either -n KEY with -v VALUE, or -x KEY")
 		}
 		return eachSetting(ctx, r, c, args, attributesBy(ctx, c.Stat), func(path string) error {
@@ -136,10 +142,12 @@ func setAttribute(ctx context.Context, c *client.Client, path, name, value strin
 // printAttributes prints the value of the attribute name, or all attributes if name is "".
 func printAttributes(ctx context.Context, r *subcommand.Run, stat func(context.Context, string) (client.Entry, error), path dfs.Path, name string) error {
 	entry, err := stat(ctx, path.String())
-	switch value, there := entry.Attributes.Get(name); {
-	case err != nil:
+	if err != nil {
 		return err
-	case there:
+	}
+	value, found := entry.Attributes.Get(name)
+	switch {
+	case found:
 		return r.Show(map[string]string{name: value}, "%s", display.Quoted(value))
 	case name != "":
 		return dfs.Errorf(dfs.NotFound, "%s has no attribute %q; leave the key out to see all", path, name)

@@ -51,12 +51,15 @@ or "extra" (only DST has it). --verbose and --json say what differs. The exit co
 			return err
 		}
 		options.Metadata = !*contentOnly
-		options.HardLinks = options.HardLinks && options.Metadata
+		if *contentOnly {
+			options.HardLinks = false
+		}
 		var steps []transfer.Step
 		options.Report = func(s transfer.Step) { steps = append(steps, s) }
 		result, err := transfer.Compare(ctx, c, from.Location, to.Location, options)
-		if failed := showDifferences(r, steps); err != nil || failed != nil {
-			return errors.Join(err, failed)
+		printErr := showDifferences(r, steps) // also after a failure: what was found until then
+		if err != nil || printErr != nil {
+			return errors.Join(err, printErr)
 		}
 		if r.JSON {
 			if err := r.PrintLine(result); err != nil {
@@ -76,7 +79,7 @@ or "extra" (only DST has it). --verbose and --json say what differs. The exit co
 }
 
 // showDifferences prints the results of a comparison sorted by path, so that the output of two runs is
-// comparable.
+// comparable. The steps that have an error are reported last.
 func showDifferences(r *subcommand.Run, steps []transfer.Step) error {
 	slices.SortStableFunc(steps, func(a, b transfer.Step) int { return strings.Compare(a.Path, b.Path) })
 	for _, s := range steps {

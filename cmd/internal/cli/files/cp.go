@@ -1,7 +1,6 @@
 package files
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -31,15 +30,16 @@ to a new path without filters appears atomically, as a point-in-time copy.
 	}
 	flags.add(command)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		p := c.Preflight(ctx)
-		return eachPair(ctx, &bulk{r: r, c: c, dry: flags.DryRun}, args, func(r *subcommand.Run, from, _ dfs.Path, o operands) error {
+		preflight := c.Preflight(ctx)
+		b := &bulk{r: r, c: c, dry: flags.DryRun}
+		return eachPair(ctx, b, args, func(r *subcommand.Run, from, _ dfs.Path, o operands) error {
 			// placeTree chooses the target, so that a repetition of an interrupted command goes to the same place.
 			return placeTree(r, o, flags, func(text string, flags *treeFlags) error {
 				to, err := arguments.RemotePath(text)
 				if err != nil {
 					return err
 				}
-				return copyPath(ctx, r, c, p, from, to, flags)
+				return copyPath(ctx, r, c, preflight, from, to, flags)
 			})
 		})
 	})
@@ -49,16 +49,17 @@ to a new path without filters appears atomically, as a point-in-time copy.
 // eachPair calls f for each source of the arguments SRC... DST, with the path that the source goes to. All paths
 // are in the cluster.
 func eachPair(ctx context.Context, b *bulk, args []string, f func(r *subcommand.Run, from, to dfs.Path, o operands) error) error {
-	c := b.c
+	c, dst := b.c, args[len(args)-1]
 	sources, err := expandAll(ctx, b.r, c, args[:len(args)-1])
 	if err != nil {
 		return err
 	}
-	location, err := destination(ctx, c, args[len(args)-1], len(sources) > 1)
+	location, err := destination(ctx, c, dst, len(sources) > 1)
 	if err != nil {
 		return err
 	}
-	// look tells together which sources may be copied concurrently: regular files that replace nothing else.
+	// A source may run concurrently with others if it is a regular file, and so is the file that it replaces, if any.
+	// The prefix "./" keeps a file named "-" from being taken for standard input.
 	look := func(ctx context.Context, source string) (client.Entry, error) {
 		file, err := b.source(ctx, source)
 		if err != nil {
@@ -80,7 +81,7 @@ func eachPair(ctx context.Context, b *bulk, args []string, f func(r *subcommand.
 				return err
 			}
 		}
-		err = f(r, from, to, operands{source, args[len(args)-1], location.path.String(), to.String()})
+		err = f(r, from, to, operands{source: source, dst: dst, dstPath: location.path.String(), target: to.String()})
 		if len(sources) > 1 && dfs.CodeOf(err) == dfs.OverQuota { // its message names only the quota's directory
 			return fmt.Errorf("%s: %w", from, err)
 		}
@@ -88,47 +89,51 @@ func eachPair(ctx context.Context, b *bulk, args []string, f func(r *subcommand.
 	})
 }
 
-// copyPath copies one source. If no flag selects among files, it first tries one atomic copy of the whole
-// source. It copies file by file, with transfer.CopyTree, if flags select, if the target is /, if a directory
-// must be merged into an existing target, and to list the steps of a dry run.
-func copyPath(ctx context.Context, r *subcommand.Run, c *client.Client, p *client.Preflight, from, to dfs.Path, flags *treeFlags) error {
+// copyPath copies one source, in one atomic step where that is possible. It copies file by file instead if a filter,
+// --skip-existing or --if-newer is given, if the target is /, or if a directory must be merged into an existing
+// target. A dry run checks the atomic copy, and then goes file by file too, in order to list the steps.
+func copyPath(ctx context.Context, r *subcommand.Run, c *client.Client, preflight *client.Preflight, from, to dfs.Path, flags *treeFlags) error {
 	stat := c.Stat
 	if flags.SourceAsIs { // with -r a symbolic link is copied, not followed, as cp(1) does
 		stat = c.Lstat
 	}
 	source, err := stat(ctx, from.String())
-	if err != nil || source.IsDir() && !flags.recursive {
-		return cmp.Or(err, needsRecursion(from.String()))
+	if err != nil {
+		return err
+	}
+	if source.IsDir() && !flags.recursive {
+		return needsRecursion(from.String())
 	}
 	if !flags.conditional() && !to.IsRoot() {
 		replace := flags.overwrite && !source.IsDir()
 		if flags.DryRun {
-			err = p.Copy(source.Path, to.String(), replace)
+			err = preflight.Copy(source.Path, to.String(), replace)
 		} else {
 			err = c.CopyAll(ctx, source.Path, to.String(), client.Placing{Replace: replace})
 		}
+		mustMerge := source.IsDir() && dfs.CodeOf(err) == dfs.Exists
 		switch {
 		case err == nil && !flags.DryRun: // done
 			return printPath(r, to)
-		// Any failure is final, except that the target of a directory exists: then the two are merged below.
-		case err != nil && (!source.IsDir() || dfs.CodeOf(err) != dfs.Exists):
+		case err != nil && !mustMerge:
 			return hintForce(to, err)
 		}
 	}
-	return moveTree(ctx, r, c, transfer.CopyTree, source.Path, to.String(), flags)
+	return transferTree(ctx, r, c, transfer.CopyTree, source.Path, to.String(), flags)
 }
 
 // refuseSelfLink refuses to put a symbolic link in the place of the very file that it leads to, which would lose
 // the file. If a path cannot be looked up, it returns nil: the change itself then reports the error.
 func refuseSelfLink(ctx context.Context, c *client.Client, leadsTo string, place dfs.Path) error {
-	meant, errMeant := c.Stat(ctx, leadsTo)
-	if old, err := c.Lstat(ctx, place.String()); cmp.Or(errMeant, err) == nil && old.Path == meant.Path {
+	target, targetErr := c.Stat(ctx, leadsTo)
+	replaced, replacedErr := c.Lstat(ctx, place.String())
+	if targetErr == nil && replacedErr == nil && replaced.Path == target.Path {
 		return dfs.Errorf(dfs.Invalid, "%s would be replaced by a link to itself; choose another name", place)
 	}
 	return nil
 }
 
-// hintForce names the flag that helps when something exists.
+// hintForce rewords an Exists error so that it suggests --force. It returns any other error, or nil, unchanged.
 func hintForce(path dfs.Path, err error) error {
 	if dfs.CodeOf(err) != dfs.Exists {
 		return err

@@ -56,43 +56,49 @@ that Ctrl-C has stopped.
 	flags.addKept(command) // --no-owner, --no-xattrs, --hard-links
 	command.ValidArgsFunction = completeMixed(r, func(n int, _ string) bool { return n == 0 })
 	command.RunE = func(command *cobra.Command, args []string) error {
-		atOnce, err := parallel(command, chunks)
+		setParallelism, err := parallel(command, chunks)
 		if err != nil {
 			return err
 		}
 		return r.With(func(ctx context.Context, c *client.Client, args []string) error {
-			last := max(1, len(args)-1) // the last argument is DST, unless it is the only one
-			return downloadAll(ctx, r, c, args[:last], args[last:], &flags)
-		}, atOnce)(command, args)
+			sourceCount := max(1, len(args)-1) // the last argument is DST, unless it is the only one
+			return downloadAll(ctx, r, c, args[:sourceCount], args[sourceCount:], &flags)
+		}, setParallelism)(command, args)
 	}
 	return command
 }
 
-// downloadAll downloads the sources in args. rest holds DST, or is empty for the working directory.
-func downloadAll(ctx context.Context, r *subcommand.Run, c *client.Client, args, rest []string, flags *downloadFlags) error {
-	dst := append(rest, ".")[0]
+// downloadAll downloads the sources in args. optionalDst holds DST, or is empty for the working directory.
+func downloadAll(ctx context.Context, r *subcommand.Run, c *client.Client, args, optionalDst []string, flags *downloadFlags) error {
+	dst := "."
+	if len(optionalDst) > 0 {
+		dst = optionalDst[0]
+	}
 	if dst == "" {
 		return arguments.Errorf("DST is empty: name a file or directory, or leave it out")
 	}
 	if err := checkLocal(dst, prefixLike); err != nil { // refuses a DST like dfs:/x
 		return err
 	}
-	// Without -r or a flag that selects files, a download replaces its target without comparing. Its dry run goes
-	// through the transfer of trees, which would skip an equal file unless IgnoreTimes is set.
-	flags.IgnoreTimes = flags.IgnoreTimes || !flags.recursive && !flags.conditional()
+	// A plain download replaces even an equal file, and its dry run must say so. But a dry run is a tree transfer,
+	// which skips equal files unless IgnoreTimes is set.
+	if !flags.recursive && !flags.conditional() {
+		flags.IgnoreTimes = true
+	}
 	sources, err := expandAll(ctx, r, c, args)
 	if err != nil {
 		return err
 	}
-	if info, err := os.Stat(dst); len(sources) > 1 && (err != nil || !info.IsDir()) {
+	if len(sources) > 1 && !isLocalDirectory(dst) {
 		return arguments.Errorf("%s is not a directory, and several sources need one", dst)
 	}
 	b := &bulk{r: r, c: c, dry: flags.DryRun, transfers: true, downloads: true, noProgress: flags.noProgress}
-	// look tells together which sources may be downloaded concurrently. An empty Entry makes a source run alone.
+	// Sources are downloaded concurrently, unless something other than a regular file is at their local target.
 	look := func(ctx context.Context, source string) (client.Entry, error) {
 		file, err := b.source(ctx, source)
-		if old, statErr := os.Lstat(localTarget(posix.Unescape(file.Name), rest)); statErr == nil && !old.Mode().IsRegular() {
-			return client.Entry{}, err // the local target is no regular file: run alone
+		local := localTarget(posix.Unescape(file.Name), optionalDst)
+		if old, statErr := os.Lstat(local); statErr == nil && !old.Mode().IsRegular() {
+			return runAlone, err
 		}
 		return file, err
 	}
@@ -101,17 +107,19 @@ func downloadAll(ctx context.Context, r *subcommand.Run, c *client.Client, args,
 		if err != nil {
 			return err
 		}
-		local := localTarget(posix.Unescape(name), rest)
-		if flags.recursive || flags.compares() { // -r, a dry run or a filter needs the transfer of trees
+		local := localTarget(posix.Unescape(name), optionalDst)
+		if flags.recursive || flags.needsTreeTransfer() {
 			if err := checkTarget(ctx, c, path, local, &flags.treeFlags); err != nil {
 				return err
 			}
-			return placeTree(r, operands{source, dst, filepath.Clean(dst), filepath.Clean(local)}, flags.treeFlags, func(to string, flags *treeFlags) error {
-				return moveTree(ctx, r, c, transfer.DownloadTree, path.String(), to, flags)
+			o := operands{source: source, dst: dst, dstPath: filepath.Clean(dst), target: filepath.Clean(local)}
+			return placeTree(r, o, flags.treeFlags, func(to string, flags *treeFlags) error {
+				return transferTree(ctx, r, c, transfer.DownloadTree, path.String(), to, flags)
 			})
 		}
-		// A file that a pattern has matched must not be written through a symbolic link in the directory DST.
-		if info, err := os.Lstat(local); local != dst && !slices.Contains(args, source) && err == nil && info.Mode().Type() == fs.ModeSymlink {
+		// Write through a local symbolic link only if the user has typed its name, as DST or as SRC.
+		nameWasTyped := local == dst || slices.Contains(args, source)
+		if !nameWasTyped && isLocalSymlink(local) {
 			return dfs.Errorf(dfs.Exists, "%s is a symbolic link, and a pattern writes through none; remove it, or name the file", local)
 		}
 		file, err := fetch(ctx, r, c, path, local, flags)
@@ -122,8 +130,18 @@ func downloadAll(ctx context.Context, r *subcommand.Run, c *client.Client, args,
 	})
 }
 
-// checkTarget runs before a tree download. It refuses the arguments that the download of a single file would
-// refuse.
+func isLocalDirectory(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.IsDir()
+}
+
+func isLocalSymlink(name string) bool {
+	info, err := os.Lstat(name)
+	return err == nil && info.Mode().Type() == fs.ModeSymlink
+}
+
+// checkTarget validates the arguments of a tree download. It refuses standard output as the target, a directory
+// without -r, and a file whose local directory does not exist.
 func checkTarget(ctx context.Context, c *client.Client, path dfs.Path, local string, flags *treeFlags) error {
 	if local == "-" {
 		return arguments.Errorf("standard output takes one file as it is; name a directory or a file as DST")
@@ -141,25 +159,26 @@ func checkTarget(ctx context.Context, c *client.Client, path dfs.Path, local str
 	case entry.Type != client.TypeFile: // only a file needs an existing local directory
 		return nil
 	}
-	dir := local[:strings.LastIndexByte(local, '/')+1] + "."
-	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+	dir := local[:strings.LastIndexByte(local, '/')+1] + "." // "a/b" gives "a/.", and "b" gives "."
+	if !isLocalDirectory(dir) {
 		return dfs.Errorf(dfs.NotFound, "%s: there is no directory %s", local, filepath.Clean(dir))
 	}
 	return nil
 }
 
-// localTarget returns where the file called name goes: a local path, or "-" for standard output. rest holds DST,
-// or is empty. A file that is itself called "-" becomes "./-", so that it is not taken for standard output.
-func localTarget(name string, rest []string) string {
+// localTarget returns where the file called name goes: a local path, or "-" for standard output. optionalDst holds
+// DST, or is empty. A file that is itself called "-" becomes "./-", so that it is not taken for standard output.
+func localTarget(name string, optionalDst []string) string {
 	directory := "."
-	if len(rest) > 0 {
-		if number, open := client.Descriptor(rest[0]); open && number == syscall.Stdout {
+	if len(optionalDst) > 0 {
+		dst := optionalDst[0]
+		if fd, ok := client.Descriptor(dst); ok && fd == syscall.Stdout {
 			return "-" // another name of standard output, like /dev/stdout
 		}
-		if info, err := os.Stat(rest[0]); rest[0] == "-" || err != nil || !info.IsDir() {
-			return rest[0]
+		if dst == "-" || !isLocalDirectory(dst) {
+			return dst
 		}
-		directory = rest[0]
+		directory = dst
 	}
 	local := filepath.Join(directory, name)
 	if local == "-" {
@@ -176,12 +195,15 @@ func fetch(ctx context.Context, r *subcommand.Run, c *client.Client, path dfs.Pa
 	}
 	var bar *progress
 	defer func() { bar.end(err) }()
-	var saving thrift // collects garbage early during a long transfer
-	defer saving.end()
-	options := client.DownloadOptions{Progress: func(n int64) { bar.add(n); saving.add(n) }}
-	options.Resumed, options.KeepPartial, options.Preserve = options.Progress, flags.partial, flags.Preserve
-	options.NoOwner, options.NoXattrs = flags.NoOwner, flags.NoXattrs
-	if !flags.noProgress && (local != "-" || !subcommand.IsTerminal(r.Stdout)) {
+	var gc gcTuner
+	defer gc.end()
+	countBytes := func(n int64) { bar.add(n); gc.add(n) }
+	options := client.DownloadOptions{
+		Progress: countBytes, Resumed: countBytes, KeepPartial: flags.partial,
+		Preserve: flags.Preserve, NoOwner: flags.NoOwner, NoXattrs: flags.NoXattrs,
+	}
+	toTerminal := local == "-" && subcommand.IsTerminal(r.Stdout)
+	if !flags.noProgress && !toTerminal {
 		options.Start = func(size int64) { bar = newProgress(ctx, r, path.Name(), size) }
 	}
 	if local == "-" {

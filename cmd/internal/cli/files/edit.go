@@ -39,22 +39,24 @@ itself, or with a trailing slash its directory.`,
 		if !symbolic && options.Overwrite {
 			return arguments.Errorf("a hard link replaces nothing; remove PATH first, or give -s")
 		}
-		path, err := arguments.RemotePath(args[1])
+		link, err := arguments.RemotePath(args[1])
 		if err != nil {
 			return err
 		}
 		// With a trailing slash, the link goes into that directory, under the base name of TARGET.
-		path, err = remoteLocation{path, strings.HasSuffix(args[1], "/")}.of(args[0])
+		target := args[0]
+		location := remoteLocation{path: link, directory: strings.HasSuffix(args[1], "/")}
+		link, err = location.of(target)
 		if err != nil {
 			return err
 		}
 		if !symbolic {
-			return hardLink(ctx, r, c, args[0], path, *ifNotExists)
+			return hardLink(ctx, r, c, target, link, *ifNotExists)
 		}
-		if err := refuseSelfLink(ctx, c, leadsTo(path, args[0]), path); err != nil {
+		if err := refuseSelfLink(ctx, c, leadsTo(link, target), link); err != nil {
 			return err
 		}
-		return symbolicLink(ctx, r, c, args[0], path, options, *ifNotExists)
+		return symbolicLink(ctx, r, c, target, link, options, *ifNotExists)
 	})
 	return command
 }
@@ -74,7 +76,7 @@ func symbolicLink(ctx context.Context, r *subcommand.Run, c *client.Client, targ
 	if err != nil {
 		return err
 	}
-	return printSetUp(r, link, changed)
+	return printChanged(r, link, changed)
 }
 
 // checkSymlink returns an error that says what is different, unless link is a symbolic link to target.
@@ -105,7 +107,7 @@ func hardLink(ctx context.Context, r *subcommand.Run, c *client.Client, target s
 	if err != nil {
 		return err
 	}
-	return printSetUp(r, link, changed)
+	return printChanged(r, link, changed)
 }
 
 // checkHardLink returns an error unless link and target are names of the same file.
@@ -150,8 +152,9 @@ func touch(ctx context.Context, c *client.Client, name string) error {
 		return err
 	}
 	_, err = c.Upload(ctx, name, strings.NewReader(""), client.UploadOptions{})
-	if !errors.Is(err, client.ErrExists) && !errors.Is(err, client.ErrIsDirectory) {
-		return err
+	exists := errors.Is(err, client.ErrExists) || errors.Is(err, client.ErrIsDirectory)
+	if !exists {
+		return err // nil if the file was created
 	}
 	return setAttribute(ctx, c, name, dfs.AttrMTime, dfs.FormatTime(time.Now()))
 }
@@ -204,14 +207,20 @@ Each source is appended atomically, even if other clients append at the same tim
 	}
 	command.ValidArgsFunction = completeMixed(r, notFirst)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		if dst := args[len(args)-1]; strings.HasSuffix(dst, "/") {
+		sources, dst := args[:len(args)-1], args[len(args)-1]
+		if strings.HasSuffix(dst, "/") {
 			return arguments.Errorf("%s names a directory; give the path of the file to append to", dst)
 		}
-		path, err := arguments.RemotePath(args[len(args)-1])
-		for i := 0; i < len(args)-1 && err == nil; i++ { // going on after a failure would leave a gap
-			err = appendOne(ctx, r, c, args[i], path)
+		path, err := arguments.RemotePath(dst)
+		if err != nil {
+			return err
 		}
-		return err
+		for _, source := range sources {
+			if err := appendOne(ctx, r, c, source, path); err != nil {
+				return err // going on would leave a gap in the file
+			}
+		}
+		return nil
 	})
 	return command
 }

@@ -25,58 +25,61 @@ import (
 type extent struct {
 	count   int64 // of lines, or of bytes if inBytes
 	inBytes bool
-	sign    byte // before the count, or 0: head -n -5 omits the last 5 lines, and tail -n +5 starts at line 5
+	// sign is the '+' or '-' before the count, or 0. head -n -5 omits the last 5 lines; tail -n +5 starts at line 5.
+	sign byte
 }
 
-// extentFlag is -n or -c.
+// extentFlag is the flag -n or -c. Both flags write to the same extent.
 type extentFlag struct {
 	*extent
-	bytes bool // it is -c
+	isBytesFlag bool // -c
 }
 
 func (f extentFlag) Type() string {
-	if f.bytes {
+	if f.isBytesFlag {
 		return "size"
 	}
 	return "uint"
 }
 
+// String returns the default that the help shows. Only -n has a default.
 func (f extentFlag) String() string {
-	if f.bytes {
+	if f.isBytesFlag {
 		return ""
 	}
 	return strconv.FormatInt(f.count, 10)
 }
 
 func (f extentFlag) Set(text string) (err error) {
-	*f.extent = extent{inBytes: f.bytes}
+	*f.extent = extent{inBytes: f.isBytesFlag}
 	if strings.HasPrefix(text, "+") || strings.HasPrefix(text, "-") {
 		f.sign, text = text[0], text[1:]
 	}
-	if f.count, err = dfs.ParseSize(text); err != nil && !f.bytes {
+	f.count, err = dfs.ParseSize(text)
+	if err != nil && !f.isBytesFlag {
 		err = arguments.Errorf("it must be a number of lines, like 20")
 	}
 	return err
 }
 
-// add adds -n and -c to a command. signed is the help on what a sign before the number means.
-func (e *extent) add(command *cobra.Command, signed string) {
+// add adds -n and -c to a command. signHelp says what a sign before the number means.
+func (e *extent) add(command *cobra.Command, signHelp string) {
 	e.count = 10
-	command.Flags().VarP(extentFlag{e, false}, "lines", "n", "print `N` lines; "+signed)
-	command.Flags().VarP(extentFlag{e, true}, "bytes", "c", "the same in bytes, like 100 or 4KiB")
+	command.Flags().VarP(extentFlag{extent: e}, "lines", "n", "print `N` lines; "+signHelp)
+	command.Flags().VarP(extentFlag{extent: e, isBytesFlag: true}, "bytes", "c", "the same in bytes, like 100 or 4KiB")
 }
 
 const (
-	// glance is how many bytes at either end of a file are expected to have the lines that are asked for.
-	glance = 4 << 20
-	// readAhead is the memory in bytes for a range that is printed.
+	// likelyLinesSize is how many bytes at either end of a file are opened first, in search of the wanted lines.
+	likelyLinesSize = 4 << 20
+	// readAhead is how many bytes head may fetch ahead of what it has printed.
 	readAhead = 32 << 20
 )
 
 // errBeyondRange says that more of a file is needed than was opened. Nothing has been printed yet.
 var errBeyondRange = errors.New("the lines reach beyond the range that was opened")
 
-// openFile is a file and the bytes of it that can be read.
+// openFile is a file that was opened for reading only a range of its bytes.
 type openFile struct {
 	*client.File
 	readable client.Range
@@ -84,10 +87,10 @@ type openFile struct {
 
 func (f openFile) isWhole() bool { return f.readable.Length >= f.Size() }
 
-// eachFile is eachPath for files that are read. It first opens only the range that likely returns for the size
-// of a file, so that a large file costs no more than a small one. If read returns errBeyondRange, eachFile opens
-// the whole file and calls read again.
-func eachFile(ctx context.Context, r *subcommand.Run, c *client.Client, args []string, likely func(size int64) client.Range, read func(openFile) error) error {
+// eachFile opens each file that the arguments stand for, and calls read with it. So that a large file costs no more
+// than a small one, it first opens only the range that guessRange chooses. If read returns errBeyondRange, eachFile
+// opens the whole file and calls read again.
+func eachFile(ctx context.Context, r *subcommand.Run, c *client.Client, args []string, guessRange func(size int64) client.Range, read func(openFile) error) error {
 	readRange := func(path dfs.Path, choose func(size int64) client.Range) (err error) {
 		f := openFile{readable: client.Range{Length: math.MaxInt64}}
 		f.File, err = c.OpenWith(ctx, path.String(), client.OpenOptions{Range: func(e client.Entry) client.Range {
@@ -101,7 +104,7 @@ func eachFile(ctx context.Context, r *subcommand.Run, c *client.Client, args []s
 		return read(f)
 	}
 	return eachPath(ctx, r, c, args, func(path dfs.Path) error {
-		if err := readRange(path, likely); !errors.Is(err, errBeyondRange) {
+		if err := readRange(path, guessRange); !errors.Is(err, errBeyondRange) {
 			return err
 		}
 		return readRange(path, func(int64) client.Range { return client.Range{Length: math.MaxInt64} })
@@ -133,23 +136,23 @@ func (e *extent) headRange(size int64) client.Range {
 	case e.inBytes:
 		return client.Range{Length: e.count}
 	}
-	return client.Range{Length: glance}
+	return client.Range{Length: likelyLinesSize}
 }
 
-func (e *extent) printHead(w io.Writer, f openFile) (err error) {
-	length := min(e.count, f.Size())
+func (e *extent) printHead(w io.Writer, f openFile) error {
 	switch {
-	case e.sign == '-': // all but the last count
-		length, err = e.lastBegin(f)
-	case !e.inBytes && f.isWhole():
+	case e.sign == '-': // all but the last e.count lines or bytes
+		length, err := e.startOfLast(f)
+		if err != nil {
+			return err
+		}
+		return f.WriteRange(w, 0, length, readAhead)
+	case e.inBytes:
+		return f.WriteRange(w, 0, min(e.count, f.Size()), readAhead)
+	case f.isWhole():
 		return copyLines(w, bufio.NewReader(f), e.count)
-	case !e.inBytes: // lines, and only the beginning is open
-		return printFirstLines(w, f, e.count)
 	}
-	if err != nil {
-		return err
-	}
-	return f.WriteRange(w, 0, length, readAhead)
+	return printFirstLines(w, f, e.count)
 }
 
 // printFirstLines prints the first count lines if they end within the opened range. Otherwise it prints nothing,
@@ -167,15 +170,20 @@ func printFirstLines(w io.Writer, f openFile, count int64) error {
 	return err
 }
 
+// copyLines copies count lines, or as many as there are.
 func copyLines(w io.Writer, r *bufio.Reader, count int64) error {
 	for count > 0 {
 		piece, err := r.ReadSlice('\n')
-		if _, failed := w.Write(piece); failed != nil || err == io.EOF {
-			return failed
+		if _, writeErr := w.Write(piece); writeErr != nil {
+			return writeErr
 		}
-		if err == nil {
+		switch err {
+		case nil:
 			count--
-		} else if err != bufio.ErrBufferFull {
+		case bufio.ErrBufferFull: // the line goes on in the next piece
+		case io.EOF:
+			return nil
+		default:
 			return err
 		}
 	}
@@ -195,12 +203,13 @@ func tailCommand(r *subcommand.Run) *cobra.Command {
 	follow := command.Flags().BoolP("follow", "f", false, "wait for appended data until interrupted")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		if *follow {
-			if paths, _, _ := expand(ctx, r, c, args[0]); max(len(args), len(paths)) > 1 { // eachFile reports what fails
+			paths, _, _ := expand(ctx, r, c, args[0]) // eachFile meets an error again, and reports it
+			if len(args) > 1 || len(paths) > 1 {
 				return arguments.Errorf("-f follows one file; run it once for each")
 			}
 		}
 		return eachFile(ctx, r, c, args, e.tailRange, func(f openFile) error {
-			from, err := e.tailOf(f)
+			from, err := e.tailOffset(f)
 			if err != nil {
 				return err
 			}
@@ -215,7 +224,7 @@ func tailCommand(r *subcommand.Run) *cobra.Command {
 
 // tailRange returns the bytes that tail is likely to read.
 func (e *extent) tailRange(size int64) client.Range {
-	length := int64(glance)
+	length := int64(likelyLinesSize)
 	switch {
 	case e.sign == '+' && e.inBytes: // from byte count on, counted from 1
 		length = max(0, size-max(0, e.count-1))
@@ -228,10 +237,10 @@ func (e *extent) tailRange(size int64) client.Range {
 	return client.Range{Offset: size - length, Length: length}
 }
 
-// tailOf returns the offset from which tail prints.
-func (e *extent) tailOf(f openFile) (int64, error) {
+// tailOffset returns the offset from which tail prints.
+func (e *extent) tailOffset(f openFile) (int64, error) {
 	if e.sign != '+' {
-		return e.lastBegin(f)
+		return e.startOfLast(f)
 	}
 	if e.inBytes {
 		return min(max(0, e.count-1), f.Size()), nil
@@ -248,13 +257,15 @@ func (n *byteCounter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// lastBegin returns the offset at which the last e.count lines or bytes of a file begin.
-func (e *extent) lastBegin(f openFile) (int64, error) {
+// startOfLast returns the offset at which the last e.count lines or bytes of a file begin.
+func (e *extent) startOfLast(f openFile) (int64, error) {
 	if e.inBytes || e.count == 0 {
 		return max(0, f.Size()-e.count), nil
 	}
-	block, left := make([]byte, dfs.BlockSize), e.count
-	for end := f.Size() - 1; end > 0; end -= dfs.BlockSize { // the last byte ends a line in any case
+	block := make([]byte, dfs.BlockSize)
+	linesLeft := e.count
+	// Search backwards for newlines. Skip the last byte: a newline there starts no further line.
+	for end := f.Size() - 1; end > 0; end -= dfs.BlockSize {
 		begin := max(0, end-dfs.BlockSize)
 		if begin < f.readable.Offset {
 			return 0, errBeyondRange
@@ -266,7 +277,8 @@ func (e *extent) lastBegin(f openFile) (int64, error) {
 			if b != '\n' {
 				continue
 			}
-			if left--; left == 0 {
+			linesLeft--
+			if linesLeft == 0 {
 				return begin + int64(i) + 1, nil
 			}
 		}
@@ -282,11 +294,12 @@ func printFrom(r *subcommand.Run, f *client.File, offset int64) error {
 	return err
 }
 
-// followFile is tail -f: it prints what is appended to a file. printed is the file as far as it has been
+// followFile is tail -f: it prints what is appended to a file. printed is the entry of the file when it was last
 // printed. Events only say when to read the file again, so it does not matter if some are missed.
 func followFile(ctx context.Context, r *subcommand.Run, c *client.Client, printed client.Entry) error {
-	for path := printed.Path; ; {
-		since, err := c.LastEvent(ctx, path)
+	path := printed.Path
+	for {
+		since, err := c.LastEvent(ctx, path) // before the read, so that any later append ends the wait below
 		if err != nil {
 			return err
 		}
@@ -303,9 +316,11 @@ func followFile(ctx context.Context, r *subcommand.Run, c *client.Client, printe
 				r.Notice(path + " was replaced or truncated; printing it from the start")
 				printed.Size = 0
 			}
-			err, printed = cmp.Or(printFrom(r, f, printed.Size), f.Close()), now
+			printErr := printFrom(r, f, printed.Size)
+			err = cmp.Or(printErr, f.Close())
+			printed = now
 		}
-		if err := unlessMissing(err); err != nil {
+		if err := unlessMissing(err); err != nil { // a file that is gone may come back
 			return err
 		}
 		for _, err = range c.Watch(ctx, path, since) { // wait for one event

@@ -14,7 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// term is a test, an operator or an action of find, with the name of its flag.
+// term is a test, an operator or an action of find: the name of its flag, and the value if the flag takes one.
 type term struct{ name, value string }
 
 func (t term) isAction() bool { return t.name == "print" || t.name == "print0" }
@@ -39,15 +39,15 @@ type parser struct {
 // parseExpression returns a predicate that calls print for the entries that are to be printed. As in find(1), an
 // expression without an action gets an implicit -print.
 func parseExpression(ctx context.Context, c *client.Client, conditions []term, print func(e *client.Entry, nul bool)) (predicate, error) {
-	if i := slices.IndexFunc(conditions, term.isAction); i < 0 && len(conditions) > 0 {
-		p := parser{conditions, c, print}
-		passes, err := p.whole(ctx)
-		return both(passes, p.action("print")), err
-	} else if i < 0 { // an empty expression prints everything
+	if len(conditions) == 0 { // an empty expression prints everything
 		conditions = []term{{name: "print"}}
 	}
-	p := parser{conditions, c, print}
-	return p.whole(ctx)
+	p := parser{rest: conditions, c: c, print: print}
+	expression, err := p.whole(ctx)
+	if !slices.ContainsFunc(conditions, term.isAction) {
+		expression = both(expression, p.action("print"))
+	}
+	return expression, err
 }
 
 func both(a, b predicate) predicate { return func(e *client.Entry) bool { return a(e) && b(e) } }
@@ -63,6 +63,7 @@ func (p *parser) accept(name string) bool {
 	return true
 }
 
+// whole parses all terms. The only term at which p.or stops early is a ")".
 func (p *parser) whole(ctx context.Context) (predicate, error) {
 	all, err := p.or(ctx)
 	if err == nil && len(p.rest) > 0 {
@@ -81,12 +82,14 @@ func (p *parser) or(ctx context.Context) (predicate, error) {
 }
 
 func (p *parser) and(ctx context.Context) (predicate, error) {
-	printed := len(p.rest) > 0 && p.rest[0].isAction()
+	leftIsAction := len(p.rest) > 0 && p.rest[0].isAction()
 	left, err := p.unary(ctx)
-	if err != nil || len(p.rest) == 0 || p.at("or") || p.at(")") {
+	isLastOperand := len(p.rest) == 0 || p.at("or") || p.at(")")
+	if err != nil || isLastOperand {
 		return left, err
 	}
-	if printed { // find(1) would print every path, and the next command may be rm
+	// find(1) accepts "-print -name x", and prints every path. Refuse it, because the output may be piped into rm.
+	if leftIsAction {
 		return nil, arguments.Errorf("%s comes after the path is printed, and so has no effect; put -print or -print0 last", p.rest[0])
 	}
 	p.accept("and") // optional between two tests
@@ -139,9 +142,10 @@ func (p *parser) action(name string) predicate {
 }
 
 func typeTest(t term) (predicate, error) {
+	typeByLetter := map[string]string{"f": client.TypeFile, "d": client.TypeDirectory, "l": client.TypeSymlink}
 	var types []string
 	for letter := range strings.SplitSeq(t.value, ",") {
-		kind, known := map[string]string{"f": client.TypeFile, "d": client.TypeDirectory, "l": client.TypeSymlink}[letter]
+		kind, known := typeByLetter[letter]
 		if !known {
 			return nil, arguments.Errorf("-type is f, d or l, not %q", letter)
 		}
@@ -175,15 +179,18 @@ func sizeTest(t term) (predicate, error) {
 
 // patternTest is -name, -path, or their forms -iname and -ipath that ignore case.
 func patternTest(t term) (predicate, error) {
-	pattern, err := compileWildcard(t.value, t.name[0] == 'i')
+	ignoreCase := t.name[0] == 'i'
 	wholePath := strings.HasSuffix(t.name, "path")
+	// A path begins with a slash, which only a slash, a wildcard or an escape can match. It does not end in one.
+	canMatchPath := strings.ContainsAny(t.value[:1], `/*?[\`) && !strings.HasSuffix(t.value, "/")
+	pattern, err := compileWildcard(t.value, ignoreCase)
 	switch {
 	case err != nil:
 		return nil, arguments.Errorf("%s %s is not a valid pattern: %s", t, t.value, err)
 	case t.value == "/": // valid: the name and the path of the root
 	case !wholePath && strings.Contains(t.value, "/"):
 		return nil, arguments.Errorf("%s %s can match nothing, because a name has no slash; use -path", t, t.value)
-	case wholePath && (!strings.ContainsAny(t.value[:1], `/*?[\`) || strings.HasSuffix(t.value, "/")):
+	case wholePath && !canMatchPath:
 		return nil, arguments.Errorf("%s %s can match nothing, because a path begins with a slash and does not end in one; write it like '/logs/old/*' or '*/old/*'", t, t.value)
 	}
 	if wholePath {
@@ -200,7 +207,7 @@ func (p *parser) timeTest(ctx context.Context, t term) (predicate, error) {
 	return func(e *client.Entry) bool { return e.MTime.Before(at) }, err
 }
 
-// when reads the value of -newer or -older: an age, a time, or else the path of a file whose time counts.
+// when parses the value of -newer or -older: an age, a time, or else the path of a file, which stands for its mtime.
 func (p *parser) when(ctx context.Context, t term) (time.Time, error) {
 	if age, err := arguments.ParseDuration(t.value); err == nil && age < 0 {
 		return time.Time{}, arguments.Errorf("%s %s is in the future; write an age without a minus sign", t, t.value)
@@ -219,7 +226,8 @@ func (p *parser) when(ctx context.Context, t term) (time.Time, error) {
 	return entry.MTime, err
 }
 
-// parseMoment reads an age, or a time, which is local unless it names its zone.
+// parseMoment parses an age like 36h, which stands for that long ago, or a time, which is local unless it names its
+// zone. A negative age is not ok.
 func parseMoment(text string) (_ time.Time, ok bool) {
 	if age, err := arguments.ParseDuration(text); err == nil {
 		return time.Now().Add(-age), age >= 0

@@ -25,7 +25,7 @@ unless it is an exception to a later --exclude; then the first match decides.`
 type filterFlags struct {
 	rules     []ruleArgument // in the order of the command line
 	fileLists []string       // --files-from
-	from0     bool
+	from0     bool           // --from0: lines end in NUL
 }
 
 // ruleArgument is one use of a ruleFlag. text is its pattern, or the name of a file of patterns.
@@ -50,13 +50,16 @@ func (f ruleFlag) Set(text string) error {
 }
 
 func (f *filterFlags) addPatterns(command *cobra.Command) {
-	add := func(name string, include, isFile bool, usage string) {
-		command.Flags().Var(ruleFlag{f, name, include, isFile}, name, usage)
+	add := func(flag ruleFlag, usage string) {
+		flag.into = f
+		command.Flags().Var(flag, flag.name, usage)
 	}
-	add("exclude", false, false, "leave out what matches `PATTERN`; may be repeated")
-	add("include", true, false, "take only files that match `PATTERN`, or exempt them from a later --exclude; may be repeated")
-	add("exclude-from", false, true, "read --exclude patterns from `FILE`, one per line; - is standard input")
-	add("include-from", true, true, "read --include patterns from `FILE`")
+	add(ruleFlag{name: "exclude"}, "leave out what matches `PATTERN`; may be repeated")
+	add(ruleFlag{name: "include", include: true},
+		"take only files that match `PATTERN`, or exempt them from a later --exclude; may be repeated")
+	add(ruleFlag{name: "exclude-from", isFile: true},
+		"read --exclude patterns from `FILE`, one per line; - is standard input")
+	add(ruleFlag{name: "include-from", include: true, isFile: true}, "read --include patterns from `FILE`")
 }
 
 // addScope adds the flags that only sync and check have.
@@ -90,7 +93,8 @@ func (f *filterFlags) load(command *cobra.Command, filter *transfer.Filter) erro
 		if err != nil {
 			return err
 		}
-		if filter.Files = append(filter.Files, lines...); filter.Files == nil {
+		filter.Files = append(filter.Files, lines...)
+		if filter.Files == nil {
 			filter.Files = []string{} // nil would mean all files
 		}
 	}
@@ -107,7 +111,8 @@ func appendRule(rules []transfer.Rule, line string, include bool) []transfer.Rul
 		return nil
 	}
 	if strings.HasPrefix(line, "+ ") || strings.HasPrefix(line, "- ") {
-		line, include = line[2:], line[0] == '+'
+		include = line[0] == '+'
+		line = line[2:]
 	}
 	return append(rules, transfer.Rule{Pattern: line, Include: include})
 }
@@ -118,21 +123,29 @@ type listReader struct {
 	from0 bool
 }
 
-// read returns the lines of a file, without empty ones and comments.
+// read returns the lines of the file name, without empty lines and comments. flag is for error messages.
 func (l *listReader) read(flag, name string) ([]string, error) {
 	content, err := l.content(name)
-	text, separators := string(content), "\x00"
-	if err == nil && !l.from0 {
-		text, err = textfile.Decode(content)
-		if separators = "\r\n"; err == nil && strings.Contains(text, "\x00") {
-			err = dfs.Errorf(dfs.Invalid, "%s contains NUL bytes; save it as UTF-8, or pass --from0 to sync if they end its lines", name)
-		}
+	if err != nil {
+		return nil, arguments.Errorf("--%s: %s", flag, err)
+	}
+	if l.from0 { // such a list is raw bytes, and has no comments
+		return splitAtAny(string(content), "\x00"), nil
+	}
+	text, err := textfile.Decode(content)
+	if err == nil && strings.Contains(text, "\x00") {
+		err = dfs.Errorf(dfs.Invalid, "%s contains NUL bytes; save it as UTF-8, or pass --from0 to sync if they end its lines", name)
 	}
 	if err != nil {
 		return nil, arguments.Errorf("--%s: %s", flag, err)
 	}
-	lines := strings.FieldsFunc(text, func(c rune) bool { return strings.ContainsRune(separators, c) })
-	return slices.DeleteFunc(lines, func(line string) bool { return !l.from0 && (line[0] == '#' || line[0] == ';') }), nil
+	isComment := func(line string) bool { return line[0] == '#' || line[0] == ';' }
+	return slices.DeleteFunc(splitAtAny(text, "\r\n"), isComment), nil
+}
+
+// splitAtAny splits text at each of the separator characters, and drops empty parts.
+func splitAtAny(text, separators string) []string {
+	return strings.FieldsFunc(text, func(c rune) bool { return strings.ContainsRune(separators, c) })
 }
 
 func (l *listReader) content(name string) ([]byte, error) {
@@ -150,7 +163,8 @@ func (l *listReader) content(name string) ([]byte, error) {
 	case l.stdin == nil:
 		return nil, dfs.Errorf(dfs.Invalid, "standard input can be read only once; put one of the lists into a file")
 	default:
-		from, l.stdin = l.stdin, nil
+		from = l.stdin
+		l.stdin = nil
 	}
 	content, err := io.ReadAll(io.LimitReader(from, maxListFile+1))
 	if len(content) > maxListFile {

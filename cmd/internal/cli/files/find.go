@@ -35,8 +35,8 @@ WHEN is an age like 36h or 30d, a date like 2030-01-31, a time like
 	pathsBefore := 0 // how many PATH arguments came before the first term of the expression
 	f := command.Flags()
 	f.SortFlags = false
-	// Each test and operator is a flag, whose setter appends it to conditions, so their order is kept.
-	add := func(name string) func(string) error {
+	// Each test and operator is a flag. Its setter appends a term to conditions, which keeps the order of the flags.
+	setterFor := func(name string) func(string) error {
 		return func(value string) error {
 			if len(conditions) == 0 {
 				pathsBefore = f.NArg()
@@ -45,7 +45,7 @@ WHEN is an age like 36h or 30d, a date like 2030-01-31, a time like
 			return nil
 		}
 	}
-	for _, test := range [][2]string{ // name, help
+	for _, test := range []struct{ name, help string }{
 		{"name", "the name matches `GLOB`"},
 		{"iname", "the name matches `GLOB` in any case"},
 		{"path", "the whole path matches `GLOB`, in which * also matches /"},
@@ -58,9 +58,9 @@ WHEN is an age like 36h or 30d, a date like 2030-01-31, a time like
 		{"larger", "it has more than `SIZE` bytes"},
 		{"smaller", "it has fewer than `SIZE` bytes"},
 	} {
-		f.Func(test[0], test[1], add(test[0]))
+		f.Func(test.name, test.help, setterFor(test.name))
 	}
-	for _, word := range [][3]string{ // name, short name, help; these take no value
+	for _, flag := range []struct{ name, shorthand, help string }{ // operators and actions, which take no value
 		{"not", "", "negate the next test"},
 		{"and", "a", "both tests pass (the default)"},
 		{"or", "o", "either test passes"},
@@ -68,13 +68,13 @@ WHEN is an age like 36h or 30d, a date like 2030-01-31, a time like
 		{"print0", "0", "print the path and a NUL, for xargs -0"},
 		{"(", "", ""}, {")", "", ""},
 	} {
-		f.BoolFuncP(word[0], word[1], word[2], func(value string) error {
-			if value != "true" {
+		f.BoolFuncP(flag.name, flag.shorthand, flag.help, func(value string) error {
+			if value != "true" { // what pflag passes for a flag without a value
 				return errors.New("it takes no value")
 			}
-			return add(word[0])("")
+			return setterFor(flag.name)("")
 		})
-		f.Lookup(word[0]).Hidden = word[2] == ""
+		f.Lookup(flag.name).Hidden = flag.help == ""
 	}
 	var minDepth, maxDepth count
 	f.Var(&maxDepth, "maxdepth", "descend at most `N` levels below PATH")
@@ -95,7 +95,8 @@ WHEN is an age like 36h or 30d, a date like 2030-01-31, a time like
 			return err
 		}
 		return subcommand.Each(ctx, r, orRoot(args), func(arg string) error {
-			return eachPath(ctx, r, c, []string{arg}, func(top dfs.Path) error { return s.run(ctx, top, strings.HasSuffix(arg, "/")) })
+			followLink := strings.HasSuffix(arg, "/")
+			return eachPath(ctx, r, c, []string{arg}, func(top dfs.Path) error { return s.run(ctx, top, followLink) })
 		})
 	})
 	return command
@@ -143,11 +144,13 @@ func (s *search) run(ctx context.Context, top dfs.Path, followLink bool) error {
 		return err
 	}
 	s.closed = nil
-	return cmp.Or(s.descend(ctx, entry.Path, 0), s.closed.report(ctx, s.r))
+	err = s.descend(ctx, entry.Path, 0)
+	closedErr := s.closed.report(ctx, s.r)
+	return cmp.Or(err, closedErr)
 }
 
-// descend visits what is below a directory. With -maxdepth it lists one directory at a time, so
-// that it reads nothing deeper.
+// descend visits what is below dir, which lies depth levels below PATH. Without -maxdepth, one deep walk yields
+// everything. With it, descend lists one directory at a time and recurses, so that it reads nothing deeper.
 func (s *search) descend(ctx context.Context, dir string, depth int64) error {
 	if depth >= s.maxDepth {
 		return nil
@@ -159,10 +162,11 @@ func (s *search) descend(ctx context.Context, dir string, depth int64) error {
 		}
 		e.Path = path.Join(dir, e.Name)
 		// In a deep walk, e.Name is a path relative to dir, and each slash in it is one more level.
-		if err := s.visit(e, depth+1+int64(strings.Count(strings.TrimSuffix(e.Name, "/"), "/"))); err != nil {
+		levelsBelowDir := 1 + strings.Count(strings.TrimSuffix(e.Name, "/"), "/")
+		if err := s.visit(e, depth+int64(levelsBelowDir)); err != nil {
 			return err
 		}
-		if depth+1 < s.maxDepth {
+		if depth+1 < s.maxDepth { // a closed directory at the depth limit is no error: find would not enter it
 			s.closed.note(&e)
 		}
 		if shallow && e.IsDir() && !e.Closed {

@@ -33,6 +33,12 @@ func takesValue(command *cobra.Command, arg string) bool {
 	return long && flag != nil && flag.NoOptDefVal == ""
 }
 
+// isSingleDashLong tells whether arg is a long flag with one dash, like -name. Combinations of the short flags -q
+// and -v, like -qv, are not.
+func isSingleDashLong(arg string) bool {
+	return len(arg) > 2 && arg[0] == '-' && arg[1] != '-' && strings.Trim(arg, "-qv") != ""
+}
+
 // respellFind turns -name, !, ( and ) into long flags, and leaves their values alone.
 func respellFind(command *cobra.Command, args []string) []string {
 	for i := 0; i < len(args) && args[i] != "--"; i++ {
@@ -41,7 +47,7 @@ func respellFind(command *cobra.Command, args []string) []string {
 			args[i] = "--not"
 		case arg == "(" || arg == ")":
 			args[i] = "--" + arg
-		case len(arg) > 2 && arg[0] == '-' && arg[1] != '-' && strings.Trim(arg, "-qv") != "": // -qv is two short flags
+		case isSingleDashLong(arg):
 			args[i] = "-" + arg
 		}
 		if takesValue(command, args[i]) {
@@ -54,13 +60,13 @@ func respellFind(command *cobra.Command, args []string) []string {
 // endFlagsAtCommand inserts the "--" of "lock run PATH -- COMMAND" where it was left out, so that
 // COMMAND keeps its flags.
 func endFlagsAtCommand(command *cobra.Command, args []string) []string {
-	const before = 3 // "lock", "run" and PATH
+	const operandsBeforeCommand = 3 // "lock", "run" and PATH
 	for i, operands := 0, 0; i < len(args) && args[i] != "--"; i++ {
 		switch {
 		case takesValue(command, args[i]):
 			i++
 		case len(args[i]) > 1 && args[i][0] == '-': // a flag without a separate value
-		case operands == before: // this is COMMAND
+		case operands == operandsBeforeCommand: // this is COMMAND
 			return slices.Insert(args, i, "--")
 		default:
 			operands++

@@ -16,8 +16,9 @@ import (
 // globRule tells whether one component of a path may be a pattern.
 type globRule func(component string) bool
 
-// starred is the default rule: a component may be a pattern only if it has a *, or an escaped [ or ?. Names such
-// as "r[1].txt" and "why?.mp3" are common, and must not start to match other files once they are deleted.
+// starred is the default rule: a component may be a pattern only if it has a *, or an escaped [ or ?. A bare [ or ?
+// is not enough, because names such as "r[1].txt" and "why?.mp3" are common. If such a file is deleted, the same
+// argument must not begin to match other files.
 func starred(component string) bool {
 	return strings.Contains(component, "*") || strings.Contains(component, `\[`) || strings.Contains(component, `\?`)
 }
@@ -35,7 +36,8 @@ func ruleOf(r *subcommand.Run) globRule {
 	return starred
 }
 
-// compileComponent returns the test for names. As in the shell, a leading dot must be spelled out.
+// compileComponent returns a function that matches names against one component of a pattern. As in the shell, a name
+// with a leading dot matches only if the component begins with a dot too.
 func compileComponent(component string) (func(name string) bool, error) {
 	pattern, err := compileWildcard(component, false)
 	if err != nil {
@@ -53,9 +55,11 @@ func literalDepth(ctx context.Context, c *client.Client, named dfs.Path, rule gl
 		if !rule(name) {
 			continue
 		}
-		if _, err := c.Lstat(ctx, "/"+path.Join(names[:i+1]...)); missing(err) || dfs.Hidden(err) {
+		_, err := c.Lstat(ctx, "/"+path.Join(names[:i+1]...))
+		if missing(err) || dfs.Hidden(err) {
 			return i, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return 0, err
 		}
 	}
@@ -74,18 +78,23 @@ func glob(ctx context.Context, c *client.Client, pattern dfs.Path, literal int, 
 				return nil, err
 			}
 		}
+		belowWildcard := i > literal
 		var below []dfs.Path
 		for _, dir := range found {
-			names, err := []string{component}, error(nil)
+			names := []string{component}
+			var err error
 			if matches != nil {
 				names, err = matchingNames(ctx, c, dir, matches)
-			} else if i > literal { // a plain name below a wildcard must exist
+			} else if belowWildcard { // a plain name below a wildcard must exist
 				_, err = c.Lstat(ctx, path.Join(dir.String(), component))
 			}
-			// Skip what does not exist. Below the first wildcard, also skip what the caller may not read.
-			if missing(err) || i > literal && (dfs.Hidden(err) || errors.Is(err, client.ErrInvalid)) { // ErrInvalid: a loop of links
+			unreadable := dfs.Hidden(err) || errors.Is(err, client.ErrInvalid) // ErrInvalid: a loop of links
+			switch {
+			case missing(err):
 				continue
-			} else if err != nil {
+			case belowWildcard && unreadable: // the user did not name this directory, so it is no error
+				continue
+			case err != nil:
 				return nil, err
 			}
 			for _, name := range names {
@@ -124,9 +133,10 @@ func expand(ctx context.Context, r *subcommand.Run, c *client.Client, arg string
 	if err != nil {
 		return nil, false, err
 	}
+	onlyDirectories := strings.HasSuffix(arg, "/")
 	if literal == len(named.Names()) { // no pattern
 		suggestGlob(ctx, r, c, named)
-		if strings.HasSuffix(arg, "/") && !named.IsRoot() {
+		if onlyDirectories && !named.IsRoot() {
 			err = requireDirectory(ctx, c, named)
 		}
 		return []dfs.Path{named}, false, err
@@ -136,10 +146,12 @@ func expand(ctx context.Context, r *subcommand.Run, c *client.Client, arg string
 		return nil, true, err
 	}
 	for _, match := range matches {
-		if strings.HasSuffix(arg, "/") {
-			if entry, err := c.Lstat(ctx, match.String()); unlessMissing(err) != nil {
+		if onlyDirectories {
+			entry, err := c.Lstat(ctx, match.String())
+			if unlessMissing(err) != nil {
 				return nil, true, err
-			} else if !entry.IsDir() {
+			}
+			if !entry.IsDir() { // also if it has just been deleted
 				continue
 			}
 		}
@@ -155,10 +167,11 @@ func expand(ctx context.Context, r *subcommand.Run, c *client.Client, arg string
 	return nil, true, dfs.Errorf(dfs.NotFound, "nothing matches %s; add --no-glob if it is a name", named)
 }
 
-// suggestGlob prints a notice if a path finds nothing, and would with --glob. It is only a hint,
-// so the subcommand itself reports what fails.
+// suggestGlob prints a notice if a path with a bare ? or [ does not exist, but would match files with --glob. It
+// ignores errors, because it gives only a hint.
 func suggestGlob(ctx context.Context, r *subcommand.Run, c *client.Client, named dfs.Path) {
-	if r.Glob || r.NoGlob || !slices.ContainsFunc(named.Names(), func(name string) bool { return anyWildcard(name) && !starred(name) }) {
+	needsGlobFlag := func(name string) bool { return anyWildcard(name) && !starred(name) }
+	if r.Glob || r.NoGlob || !slices.ContainsFunc(named.Names(), needsGlobFlag) {
 		return
 	}
 	literal, err := literalDepth(ctx, c, named, anyWildcard)
@@ -182,19 +195,25 @@ func requireDirectory(ctx context.Context, c *client.Client, p dfs.Path) error {
 // that is no pattern stays as it was typed, and a trailing "/." stays on every match. expandAll refuses two
 // sources with the same base name.
 func expandAll(ctx context.Context, r *subcommand.Run, c *client.Client, args []string) (sources []string, err error) {
-	if err := checkDistinctNames(slices.DeleteFunc(slices.Clone(args), anyWildcard), path.Base); err != nil { // needs no request
+	// Check the plain names first, which needs no request. All sources are checked again at the end.
+	plain := slices.DeleteFunc(slices.Clone(args), anyWildcard)
+	if err := checkDistinctNames(plain, path.Base); err != nil {
 		return nil, err
 	}
 	for _, arg := range args {
 		pattern, suffix := arg, ""
 		if strings.HasSuffix(arg, "/.") {
-			pattern, suffix = strings.TrimSuffix(arg, "."), "/."
+			pattern = strings.TrimSuffix(arg, ".") // the slash stays, so that only directories match
+			suffix = "/."
 		}
 		paths, isPattern, err := expand(ctx, r, c, pattern)
-		if err != nil && (isPattern || dfs.CodeOf(err) == dfs.NotDirectory) {
+		// A pattern that fails, or a file with a trailing slash, stops the whole command. Any other error is ignored
+		// here: it recurs when its source is processed, and then does not stop the other sources.
+		fatal := isPattern || dfs.CodeOf(err) == dfs.NotDirectory
+		if err != nil && fatal {
 			return nil, err
 		}
-		if !isPattern { // any other error recurs when this source is processed, and does not stop the others
+		if !isPattern {
 			sources = append(sources, arg)
 			continue
 		}

@@ -35,8 +35,9 @@ restores from there. This needs the write grant on PATH. Without a record it exi
 			if err != nil {
 				return err
 			}
+			// The records have paths without symbolic links. If the parent cannot be resolved, try it as it was typed.
 			dir, err := c.RealPath(ctx, named.Parent().String())
-			if err != nil { // the history reports the error, if it matters
+			if err != nil {
 				dir = named.Parent().String()
 			}
 			name := path.Join(dir, named.Name())
@@ -44,11 +45,14 @@ restores from there. This needs the write grant on PATH. Without a record it exi
 			if err != nil {
 				return err
 			}
-			sources, incomplete := finder{c, name, history.Records}.sources(ctx)
-			if err := cmp.Or(printHistory(r, history, sources), incomplete); err != nil || len(history.Records) > 0 {
+			sources, findErr := finder{c, name, history.Records}.sources(ctx)
+			if err := printHistory(r, history, sources); err != nil {
 				return err
 			}
-			return dfs.Errorf(dfs.NotFound, "no deletion or move of %s is recorded; the records reach back to %s", display.Quoted(name), display.Time(history.Since))
+			if findErr == nil && len(history.Records) == 0 {
+				return dfs.Errorf(dfs.NotFound, "no deletion or move of %s is recorded; the records reach back to %s", display.Quoted(name), display.Time(history.Since))
+			}
+			return findErr
 		}),
 	}
 }
@@ -92,19 +96,20 @@ type restoreSource struct {
 	Command string    `json:"command"`
 }
 
-// finder looks for the sources of one path.
+// finder looks for the places that one path can be restored from.
 type finder struct {
 	*client.Client
-	name    string
-	records []client.Departure // its recorded deletions and moves, also of parents and children
+	name    string             // the path
+	records []client.Departure // its recorded deletions and moves, also of parents and children; oldest first
 }
 
-// sources returns the places that it has found, even along with an error. A place that the caller's key may not
-// see is left out, and is no error.
+// sources searches the trash, the versions and the snapshots. It returns all that it has found, and the first error.
+// A place that does not exist, or that the caller's key may not see, is left out without an error.
 func (f finder) sources(ctx context.Context) (all []restoreSource, failure error) {
 	for _, find := range []func(context.Context) ([]restoreSource, error){f.inTrash, f.inVersions, f.inSnapshots} {
 		found, err := find(ctx)
-		if all = append(all, found...); !dfs.Hidden(err) {
+		all = append(all, found...)
+		if !dfs.Hidden(err) {
 			failure = cmp.Or(failure, unlessMissing(err))
 		}
 	}
@@ -118,6 +123,10 @@ func (f finder) inTrash(ctx context.Context) (found []restoreSource, _ error) {
 	if err != nil {
 		return nil, err
 	}
+	ownKey := "" // as in Trashed.Key, "" stands for a caller without a key
+	if who.Key != nil {
+		ownKey = who.Key.ID
+	}
 	top := f.name // the highest directory that was deleted or moved with the path
 	for _, d := range f.records {
 		if len(d.Path) < len(top) {
@@ -126,11 +135,11 @@ func (f finder) inTrash(ctx context.Context) (found []restoreSource, _ error) {
 	}
 	within := func(name, dir string) bool { return strings.HasPrefix(name+"/", strings.TrimSuffix(dir, "/")+"/") }
 	command := "dfs trash restore"
-	for item, err := range f.Trash(ctx, top, true) {
+	for item, err := range f.Trash(ctx, top, ofAllKeys) { // oldest first, so the last match wins
 		if err != nil {
 			return nil, err
 		}
-		if who.Key == nil && item.Key != "" || who.Key != nil && item.Key != who.Key.ID { // another key deleted it
+		if item.Key != ownKey { // from here on, the restore may involve what another key has deleted
 			command = "dfs trash restore --all"
 		}
 		switch {
@@ -147,14 +156,14 @@ func (f finder) inTrash(ctx context.Context) (found []restoreSource, _ error) {
 // inVersions finds deleted objects at or below the path, or else the previous version of a file.
 func (f finder) inVersions(ctx context.Context) ([]restoreSource, error) {
 	config, err := f.Bucket(f.name).Config(ctx)
-	if err != nil || config.Path == "" {
+	if err != nil || config.Path == "" { // "": the path is in no versioned bucket
 		return nil, err
 	}
 	v, err := findVersioned(ctx, f.Client, f.name)
 	if err != nil {
 		return nil, err
 	}
-	for o, err := range undelete.Objects(v.all(ctx), time.Time{}) {
+	for o, err := range undelete.Objects(v.all(ctx), time.Time{}) { // one deleted object, of any age, is enough
 		if err != nil {
 			return nil, err
 		}
@@ -172,24 +181,25 @@ func (f finder) inVersions(ctx context.Context) ([]restoreSource, error) {
 }
 
 // inSnapshots finds the two newest snapshots that have the path, and the newest one from before the last
-// recorded deletion or move. If the path exists, the command restores to PATH@SNAPSHOT, so that no later work is
-// undone.
+// recorded deletion or move. If the path exists, the suggested command restores to a new path, PATH@SNAPSHOT, so
+// that no later work is undone.
 func (f finder) inSnapshots(ctx context.Context) (found []restoreSource, _ error) {
 	snapshots, err := f.SnapshotsAbove(ctx, f.name)
 	if err != nil {
 		return nil, err
 	}
-	now, err := f.Lstat(ctx, f.name)
+	// From here on, an error is returned along with the snapshots that were found.
+	current, err := f.Lstat(ctx, f.name)
 	exists := err == nil
-	if exists && now.IsDir() {
-		own, failure := collect(f.List(ctx, client.SnapshotPath(f.name, "")))
+	if exists && current.IsDir() { // add the snapshots of the directory itself
+		var own []client.Entry
+		own, err = collect(f.List(ctx, client.SnapshotPath(f.name, "")))
 		for _, e := range own {
 			snapshots = append(snapshots, client.Snapshot{Name: e.Name, Taken: e.MTime})
 		}
-		err = failure
 	}
-	slices.SortStableFunc(snapshots, func(a, b client.Snapshot) int { return b.Taken.Compare(a.Taken) })
-	before := slices.IndexFunc(snapshots, func(s client.Snapshot) bool {
+	slices.SortStableFunc(snapshots, func(a, b client.Snapshot) int { return b.Taken.Compare(a.Taken) }) // newest first
+	beforeLastRecord := slices.IndexFunc(snapshots, func(s client.Snapshot) bool {
 		return len(f.records) > 0 && s.Taken.Before(f.records[len(f.records)-1].Time)
 	})
 	for i, s := range snapshots {
@@ -197,14 +207,14 @@ func (f finder) inSnapshots(ctx context.Context) (found []restoreSource, _ error
 		if exists {
 			command += " --to " + dfs.ShellQuote(f.name+"@"+s.Name)
 		}
-		if i < 2 || i == before {
+		if i < 2 || i == beforeLastRecord {
 			found = append(found, restoreSource{"snapshot", s.Taken, command})
 		}
 	}
 	return found, err
 }
 
-// literalPath is an argument that neither the shell nor the subcommand takes for a pattern.
+// literalPath writes a path for a command line, so that neither the shell nor dfs takes it for a pattern.
 func literalPath(name string) string {
 	if strings.ContainsAny(name, `*?[{\`) {
 		return "--no-glob " + dfs.ShellQuote(name)

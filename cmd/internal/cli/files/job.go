@@ -14,9 +14,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// job finds the process groups of the command that 'dfs lock run' runs: its own group, and those that programs
-// like timeout have created since. A new session would contain them all, but would take the terminal from the
-// command.
+// job tracks the process groups of the command that 'dfs lock run' runs: the command's own group, and the groups
+// that programs like timeout(1) have created since. Running the command in a new session would make them easy to
+// find, but the command would lose the terminal.
 type job struct {
 	mark    string       // a random environment variable of the command; it identifies even orphaned descendants
 	session string       // the session ID of dfs; "" if /proc is missing, or belongs to another PID namespace
@@ -25,32 +25,38 @@ type job struct {
 
 func newJob() job {
 	j := job{mark: "_DFS_JOB_" + dfs.RandomHex() + "=1", groups: make(map[int]bool)}
-	self, _ := os.Readlink("/proc/self") // without it, only the group of the command is found
-	if session, err := unix.Getsid(0); err == nil && self == strconv.Itoa(os.Getpid()) {
+	self, _ := os.Readlink("/proc/self")
+	procIsUsable := self == strconv.Itoa(os.Getpid()) // otherwise only the group of the command is found
+	if session, err := unix.Getsid(0); err == nil && procIsUsable {
 		j.session = strconv.Itoa(session)
 	}
 	return j
 }
 
-// find updates j.groups from /proc. first is the group of the command itself. Another group belongs to the job
-// if it is in the session of dfs, and one of its processes has j.mark in its environment or a parent in the job.
-func (j job) find(first int) {
-	j.groups[first] = true
+// refresh updates j.groups from /proc. Besides commandGroup, a group belongs to the job if it is in the session of
+// dfs, and one of its processes has j.mark in its environment or a parent in the job.
+func (j job) refresh(commandGroup int) {
+	j.groups[commandGroup] = true
+	// In these maps, a process is named by its directory in /proc.
 	parentOf, groupOf := make(map[string]string), make(map[string]int)
 	processes, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
 	for _, dir := range processes {
 		stat, _ := os.ReadFile(dir + "/stat") // it may have ended
+		// The fields after the "(name)" of the program are state, parent, process group and session.
 		fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-		// The fields after the name of the program are state, parent, process group and session.
 		if len(fields) < 4 || fields[3] != j.session {
 			continue
 		}
-		// Never the group of dfs itself, nor 0 or 1: to kill(2), -1 means all processes.
-		if group, _ := strconv.Atoi(fields[2]); group > 1 && group != syscall.Getpgrp() {
-			parentOf[dir], groupOf[dir] = "/proc/"+fields[1], group
-			if environment, _ := os.ReadFile(dir + "/environ"); bytes.Contains(environment, []byte(j.mark)) { // unreadable if it is another user's
-				j.groups[group] = true
-			}
+		// Skip the groups that must never get a signal. To kill(2), 0 is the group of dfs, and -1 is all processes.
+		group, _ := strconv.Atoi(fields[2])
+		if group <= 1 || group == syscall.Getpgrp() {
+			continue
+		}
+		parentOf[dir] = "/proc/" + fields[1]
+		groupOf[dir] = group
+		environment, _ := os.ReadFile(dir + "/environ") // unreadable if it is another user's
+		if bytes.Contains(environment, []byte(j.mark)) {
+			j.groups[group] = true
 		}
 	}
 	// Add the groups of children, and of their children, until no new group turns up.
@@ -69,20 +75,22 @@ func (j job) find(first int) {
 	}
 }
 
-func (j job) signal(first int, s syscall.Signal) {
-	j.find(first)
+func (j job) signal(commandGroup int, s syscall.Signal) {
+	j.refresh(commandGroup)
 	for group := range j.groups {
 		signalGroup(group, s)
 	}
 }
 
-// await tells whether all programs have ended within a timeout. The command must have been waited for.
-func (j job) await(first int, timeout time.Duration) bool {
+// await waits until all programs of the job have ended, and returns false if the timeout passes first. It reaps
+// children, so call it only after the command's own Wait has returned.
+func (j job) await(commandGroup int, timeout time.Duration) bool {
 	for deadline := time.Now().Add(timeout); ; time.Sleep(20 * time.Millisecond) {
 		for group := range j.groups {
 			_, _ = syscall.Wait4(-group, nil, syscall.WNOHANG, nil) // as process 1 of a container, dfs inherits orphans
 		}
-		if j.find(first); len(j.groups) == 0 {
+		j.refresh(commandGroup)
+		if len(j.groups) == 0 {
 			return true
 		}
 		if time.Now().After(deadline) {

@@ -1,7 +1,6 @@
 package files
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,13 +38,19 @@ func lockFlags(command *cobra.Command) func(context.Context, *client.Client, str
 	wait := f.Duration("wait", 0, "how long to wait for a conflicting lock")
 	return func(ctx context.Context, c *client.Client, arg string) (client.Lease, error) {
 		path, err := arguments.RemotePath(arg)
-		if err != nil || options.TTL <= 0 || *wait < 0 {
-			return client.Lease{}, cmp.Or(err, arguments.Errorf("--ttl must be positive and --wait must not be negative; write them like 30s"))
+		if err != nil {
+			return client.Lease{}, err
 		}
-		for until := time.Now().Add(*wait); ; <-time.After(lockPause) {
-			if lease, err := c.Lock(ctx, path.String(), options); !errors.Is(err, client.ErrLocked) || time.Now().After(until) {
+		if options.TTL <= 0 || *wait < 0 {
+			return client.Lease{}, arguments.Errorf("--ttl must be positive and --wait must not be negative; write them like 30s")
+		}
+		deadline := time.Now().Add(*wait)
+		for {
+			lease, err := c.Lock(ctx, path.String(), options)
+			if !errors.Is(err, client.ErrLocked) || time.Now().After(deadline) {
 				return lease, err
 			}
+			<-time.After(lockPause)
 		}
 	}
 }
@@ -109,6 +114,7 @@ func lockAcquireCommand(r *subcommand.Run) *cobra.Command {
 	return command
 }
 
+// lockTokenCommand returns 'lock renew' or 'lock release'. do is the method of the client to call with the token.
 func lockTokenCommand(r *subcommand.Run, name, short string, do func(*client.Client, context.Context, uint64) error) *cobra.Command {
 	return &cobra.Command{
 		Use: name + " TOKEN", Short: short, Example: "  dfs lock " + name + ` "$token"`, Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,

@@ -24,8 +24,10 @@ import (
 // be aligned with later ones.
 const longPage = 1000
 
+type lsFlags struct{ long, owners, recursive bool }
+
 func lsCommand(r *subcommand.Run) *cobra.Command {
-	var long, owners, recursive bool
+	var flags lsFlags
 	command := &cobra.Command{
 		Use:   "ls [PATH...]",
 		Short: "List directories",
@@ -37,31 +39,35 @@ mode, owner and group; an owner that is no number is a key.`,
   dfs ls -l /backup
   dfs ls --json /backup`,
 	}
-	command.Flags().BoolVarP(&long, "long", "l", false, "use the long format")
-	command.Flags().BoolVar(&owners, "owners", false, "use the long format, with mode, owner and group")
-	command.Flags().BoolVarP(&recursive, "recursive", "R", false, "list subdirectories recursively")
-	command.Flags().BoolVarP(&recursive, "recurse", "r", false, "the same as -R")
+	command.Flags().BoolVarP(&flags.long, "long", "l", false, "use the long format")
+	command.Flags().BoolVar(&flags.owners, "owners", false, "use the long format, with mode, owner and group")
+	command.Flags().BoolVarP(&flags.recursive, "recursive", "R", false, "list subdirectories recursively")
+	command.Flags().BoolVarP(&flags.recursive, "recurse", "r", false, "the same as -R")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		gap := "" // an empty line before each heading but the first
 		return eachPath(ctx, r, c, orRoot(args), func(path dfs.Path) error {
+			firstArg, _ := arguments.RemotePath(orRoot(args)[0]) // eachPath reports an invalid argument
+			// If the only argument is a pattern, its matches differ from it.
+			mayListSeveral := len(args) > 1 || path != firstArg
 			heading := ""
-			// Directories get a heading if there are several arguments, or a pattern.
-			if named, _ := arguments.RemotePath(orRoot(args)[0]); (len(args) > 1 || path != named) && !r.JSON {
-				heading, gap = gap+display.Quoted(path.String())+":\n", "\n"
+			if mayListSeveral && !r.JSON {
+				heading = gap + display.Quoted(path.String()) + ":\n"
+				gap = "\n"
 			}
-			return list(ctx, r, c, path, heading, long, owners, recursive)
+			return list(ctx, r, c, path, heading, flags)
 		})
 	})
 	return command
 }
 
-func list(ctx context.Context, r *subcommand.Run, c *client.Client, path dfs.Path, heading string, long, owners, recursive bool) (err error) {
+// list prints the heading and the entries of a directory. For anything else it prints only that entry.
+func list(ctx context.Context, r *subcommand.Run, c *client.Client, path dfs.Path, heading string, flags lsFlags) (err error) {
 	entry, err := statOrLink(ctx, c, path)
 	if err != nil {
 		return err
 	}
-	entries := c.List(ctx, path.String())
-	if recursive {
+	entries := c.List(ctx, path.String()) // lazy: it sends no request until it is iterated
+	if flags.recursive {
 		var closed closedDirectories
 		entries = closed.noting(c.Walk(ctx, path.String(), client.WalkOptions{GrantedOnly: true}))
 		defer func() { err = cmp.Or(err, closed.report(ctx, r)) }()
@@ -75,8 +81,8 @@ func list(ctx context.Context, r *subcommand.Run, c *client.Client, path dfs.Pat
 	switch {
 	case r.JSON:
 		return listJSON(r, entries)
-	case long || owners:
-		return listLong(r, entries, owners)
+	case flags.long || flags.owners:
+		return listLong(r, entries, flags.owners)
 	}
 	paint := painter(r)
 	for entry, err := range entries {
@@ -90,34 +96,36 @@ func list(ctx context.Context, r *subcommand.Run, c *client.Client, path dfs.Pat
 	return nil
 }
 
-// listJSON prints a listing as it comes: a directory may have more entries
-// than memory has room for.
+// listJSON prints the JSON of a protocol.Listing one entry at a time, because a directory may have more entries than
+// fit in memory. It prints nothing before the first entry, so that an early error leaves no partial JSON.
 func listJSON(r *subcommand.Run, entries iter.Seq2[client.Entry, error]) error {
 	w := bufio.NewWriter(r.Stdout)
 	begin := "{\n  \"entries\": ["
-	between := begin + "\n    "
+	beforeEntry := begin + "\n    "
+	empty := true
 	for entry, err := range entries {
 		if err != nil {
 			return flushBefore(w, err)
 		}
 		text, err := display.JSON(entry, "    ")
 		if err == nil {
-			_, err = w.WriteString(between + strings.TrimSuffix(string(text), "\n"))
+			_, err = w.WriteString(beforeEntry + strings.TrimSuffix(string(text), "\n"))
 		}
 		if err != nil {
 			return err
 		}
-		between = ",\n    "
+		beforeEntry = ",\n    "
+		empty = false
 	}
 	end := "\n  ]"
-	if between != ",\n    " { // there was no entry
+	if empty {
 		end = begin + "]"
 	}
 	_, err := w.WriteString(end + ",\n  \"cursor\": \"\"\n}\n")
 	return flushBefore(w, err)
 }
 
-func listLong(r *subcommand.Run, entries func(func(client.Entry, error) bool), owners bool) error {
+func listLong(r *subcommand.Run, entries iter.Seq2[client.Entry, error], owners bool) error {
 	rows := 0
 	t := display.NewTable(r.Stdout)
 	for entry, err := range entries {
@@ -135,7 +143,8 @@ func listLong(r *subcommand.Run, entries func(func(client.Entry, error) bool), o
 			cells = append(cells, dfs.FormatMode(mode), display.Quoted(cmp.Or(ownerOf(&entry), "-")), display.Quoted(cmp.Or(group, "-")))
 		}
 		t.Row(append(cells, replication, size, display.Time(entry.MTime), shownName(entry)+arrow(entry))...)
-		if rows++; rows%longPage == 0 {
+		rows++
+		if rows%longPage == 0 {
 			if err := t.Flush(); err != nil {
 				return err
 			}
@@ -154,6 +163,7 @@ func ownerOf(e *client.Entry) string {
 // closedDirectories collects an error for each directory that a walk was not allowed to enter.
 type closedDirectories []error
 
+// noting yields the entries unchanged, and collects the closed directories among them.
 func (c *closedDirectories) noting(entries iter.Seq2[client.Entry, error]) iter.Seq2[client.Entry, error] {
 	return func(yield func(client.Entry, error) bool) {
 		entries(func(e client.Entry, err error) bool {
@@ -190,7 +200,7 @@ func shownName(entry client.Entry) string {
 	return display.Quoted(entry.Name)
 }
 
-// arrow says where a link leads.
+// arrow returns " -> TARGET" for a symbolic link, and "" for anything else.
 func arrow(entry client.Entry) string {
 	if entry.Type != client.TypeSymlink {
 		return ""

@@ -34,7 +34,7 @@ func mkdirCommand(r *subcommand.Run) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return printSetUp(r, path, changed)
+			return printChanged(r, path, changed)
 		})
 	})
 	return command
@@ -49,7 +49,8 @@ func makeDirectory(ctx context.Context, r *subcommand.Run, c *client.Client, pat
 		return r.Changes(inode, func() error { return c.MkdirAll(ctx, path) })
 	}
 	err := c.Mkdir(ctx, path)
-	if !ifNotExists || !errors.Is(err, client.ErrExists) {
+	existsAlready := ifNotExists && errors.Is(err, client.ErrExists)
+	if !existsAlready {
 		return true, err
 	}
 	entry, err := c.Stat(ctx, path)
@@ -59,7 +60,7 @@ func makeDirectory(ctx context.Context, r *subcommand.Run, c *client.Client, pat
 	return false, err
 }
 
-// printPath reports a change, which prints nothing without --json.
+// printPath prints the path that a subcommand has changed, as JSON. Without --json it prints nothing.
 func printPath(r *subcommand.Run, path dfs.Path) error {
 	if !r.JSON {
 		return nil

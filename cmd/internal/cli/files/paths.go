@@ -16,11 +16,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// missing tells whether err says that a path does not exist. unlessMissing drops such an error.
+// missing tells whether err says that a path does not exist.
 func missing(err error) bool {
 	return dfs.CodeOf(err) == dfs.NotFound || dfs.CodeOf(err) == dfs.NotDirectory
 }
 
+// unlessMissing returns err, or nil if err says that a path does not exist.
 func unlessMissing(err error) error {
 	if missing(err) {
 		return nil
@@ -28,7 +29,8 @@ func unlessMissing(err error) error {
 	return err
 }
 
-// statOrLink is Stat, and Lstat for a link that is dangling or part of a loop.
+// statOrLink returns the entry that a path leads to. For a symbolic link that is dangling or part of a loop
+// (ErrInvalid), it returns the link itself.
 func statOrLink(ctx context.Context, c *client.Client, p dfs.Path) (client.Entry, error) {
 	entry, err := c.Stat(ctx, p.String())
 	if missing(err) || errors.Is(err, client.ErrInvalid) {
@@ -84,23 +86,25 @@ func eachChange(ctx context.Context, r *subcommand.Run, c *client.Client, args [
 // change, and reports in the field "changed" whether the two results differ.
 func eachSetting(ctx context.Context, r *subcommand.Run, c *client.Client, args []string, state func(path string) (any, error), change func(path string) error) error {
 	return eachPath(ctx, r, c, args, func(path dfs.Path) error {
-		changed, err := r.Changes(func() (any, error) { return state(path.String()) }, func() error { return change(path.String()) })
+		current := func() (any, error) { return state(path.String()) }
+		changed, err := r.Changes(current, func() error { return change(path.String()) })
 		if err != nil {
 			return err
 		}
-		return printSetUp(r, path, changed)
+		return printChanged(r, path, changed)
 	})
 }
 
-// printSetUp is printPath for an idempotent change: its JSON has the field "changed" as well.
-func printSetUp(r *subcommand.Run, path dfs.Path, changed bool) error {
+// printChanged prints the result of an idempotent change as JSON: the path, and whether anything has changed.
+// Without --json it prints nothing.
+func printChanged(r *subcommand.Run, path dfs.Path, changed bool) error {
 	if !r.JSON {
 		return nil
 	}
 	return r.PrintJSON(subcommand.WithChanged(map[string]string{"path": path.String()}, changed))
 }
 
-// orRoot is for subcommands that mean / when they are given nothing.
+// orRoot returns args, or the single argument "/" if there are none.
 func orRoot(args []string) []string {
 	if len(args) == 0 {
 		return []string{"/"}
@@ -113,10 +117,12 @@ const (
 	maxCompletions    = 1000
 )
 
-// completeRemote has the shell complete the remote paths of subcommands.
+// completeRemote sets up the shell completion of paths in the cluster, for the commands and all their subcommands.
+// A command that has a completion of its own keeps it. completeRemote returns the commands.
 func completeRemote(r *subcommand.Run, commands ...*cobra.Command) []*cobra.Command {
 	for _, command := range commands {
-		if completeRemote(r, command.Commands()...); command.ValidArgsFunction == nil && !command.HasSubCommands() {
+		completeRemote(r, command.Commands()...)
+		if command.ValidArgsFunction == nil && !command.HasSubCommands() {
 			command.ValidArgsFunction = func(command *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 				return completePath(r, command, typed)
 			}
@@ -141,9 +147,12 @@ func completeMixed(r *subcommand.Run, remote func(n int, typed string) bool) cob
 
 func notFirst(n int, _ string) bool { return n > 0 }
 
-// completePath offers nothing when something fails: the shell has no place for an error.
+// completePath returns the paths in the cluster that begin with what the user has typed. It ignores errors, because
+// the shell has no place to show them.
 func completePath(r *subcommand.Run, command *cobra.Command, typed string) (found []string, directive cobra.ShellCompDirective) {
-	r.Timeout, r.Quiet, directive = completionTimeout, true, cobra.ShellCompDirectiveNoFileComp
+	r.Timeout = completionTimeout
+	r.Quiet = true
+	directive = cobra.ShellCompDirectiveNoFileComp
 	c, err := r.Client()
 	if err != nil {
 		return nil, directive
@@ -152,12 +161,14 @@ func completePath(r *subcommand.Run, command *cobra.Command, typed string) (foun
 	if typed == "" || typed == remotePrefix {
 		typed += "/"
 	}
-	dir, begun := path.Split(typed)
-	for entry, err := range c.Walk(command.Context(), cmp.Or(strings.TrimPrefix(dir, remotePrefix), "/"), client.WalkOptions{Prefix: begun, Shallow: true, GrantedOnly: true}) {
+	dir, namePrefix := path.Split(typed)
+	remoteDir := cmp.Or(strings.TrimPrefix(dir, remotePrefix), "/")
+	options := client.WalkOptions{Prefix: namePrefix, Shallow: true, GrantedOnly: true}
+	for entry, err := range c.Walk(command.Context(), remoteDir, options) {
 		if err != nil || len(found) == maxCompletions {
 			break
 		}
-		if display.Line(entry.Name) == entry.Name { // no name that needs escaping
+		if display.Line(entry.Name) == entry.Name { // leave out names that would need escaping
 			found = append(found, dir+entry.Name)
 		}
 		if entry.IsDir() {

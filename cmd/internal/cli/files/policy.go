@@ -107,15 +107,18 @@ func changePolicy(r *subcommand.Run, change client.PolicyChange) func(*cobra.Com
 			case r.JSON:
 				return r.PrintJSON(subcommand.WithChanged(policy, changed))
 			}
-			if err := printPolicy(r, policy); err != nil || change.Set[client.SettingRedundancy] == "" {
+			if err := printPolicy(r, policy); err != nil {
 				return err
 			}
-			return printChoices(r, policy)
+			if change.Set[client.SettingRedundancy] != "" { // the user is choosing a redundancy, so show alternatives
+				return printChoices(r, policy)
+			}
+			return nil
 		})
 	})
 }
 
-// withPolicy makes a subcommand that prints the policy which get returns.
+// withPolicy returns the RunE of a subcommand that calls get for each path, and prints the resulting policy.
 func withPolicy(r *subcommand.Run, get func(context.Context, *client.Client, string) (client.Policy, error)) func(*cobra.Command, []string) error {
 	return r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		return eachPath(ctx, r, c, args, func(path dfs.Path) error {
@@ -156,28 +159,37 @@ func policyWaitCommand(r *subcommand.Run) *cobra.Command {
 // waitForPolicy polls until no bytes below path are being converted or blocked. It fails if policyBlockedPolls
 // polls in a row find only blocked ones.
 func waitForPolicy(ctx context.Context, r *subcommand.Run, c *client.Client, path string) (client.Policy, error) {
-	for blocked, told := 0, time.Now(); ; { // such polls so far; the time of the last notice
+	blockedPolls := 0
+	lastNotice := time.Now()
+	for {
 		began := time.Now()
 		policy, err := c.Policy(ctx, path)
 		converting := policy.Has(client.PolicyConverting)
-		if err != nil || !converting && !policy.Has(client.PolicyBlocked) {
+		switch {
+		case err != nil:
 			return policy, err
+		case converting:
+			blockedPolls = 0
+		case policy.Has(client.PolicyBlocked):
+			blockedPolls++
+		default: // nothing is left to wait for
+			return policy, nil
 		}
-		if blocked++; converting {
-			blocked = 0
-		}
-		if blocked == policyBlockedPolls {
-			w := policy.Waiting[slices.IndexFunc(policy.Waiting, func(w client.PolicyWaiting) bool { return w.State == client.PolicyBlocked })]
+		if blockedPolls == policyBlockedPolls {
+			isBlocked := func(w client.PolicyWaiting) bool { return w.State == client.PolicyBlocked }
+			w := policy.Waiting[slices.IndexFunc(policy.Waiting, isBlocked)]
 			return policy, dfs.Errorf(dfs.Conflict, "%s of %s cannot be converted: %s", health.Size(w.Bytes), policy.Path, w.Reason)
 		}
-		if converting && time.Since(told) >= policyNoticeEvery {
-			told = time.Now()
+		if converting && time.Since(lastNotice) >= policyNoticeEvery {
+			lastNotice = time.Now()
 			r.Notice(fmt.Sprintf("%s: %s left", policy.Path, health.Size(bytesIn(policy, client.PolicyConverting))))
 		}
+		// A poll makes the NameNode visit all files below path, so pause for ten times as long as the poll took.
+		pause := max(policyPoll, 10*time.Since(began))
 		select {
 		case <-ctx.Done():
 			return policy, dfs.Errorf(dfs.Timeout, "%s is still being converted", policy.Path)
-		case <-time.After(max(policyPoll, 10*time.Since(began))): // each poll makes the NameNode visit all files
+		case <-time.After(pause):
 		}
 	}
 }
@@ -201,7 +213,7 @@ func printPolicy(r *subcommand.Run, p client.Policy) error {
 		source := "from " + s.Source
 		if s.Default {
 			source = "default"
-		} else if s.Source == "" {
+		} else if s.Source == "" { // set above the root directory of the caller's key
 			source = "inherited"
 		}
 		t.Row(s.Name, fmt.Sprintf("%s (%s)", s.Value, source))
@@ -225,14 +237,14 @@ func printPolicy(r *subcommand.Run, p client.Policy) error {
 }
 
 func describeRedundancy(t *display.Table, p client.Policy) {
-	form, coded := p.InUse, strings.Contains(p.InUse, "+") // like "3" or "4+2"
+	form := p.InUse // like "3" or "4+2"
+	coded := strings.Contains(form, "+")
 	if !coded {
 		form = "replication " + form
 	}
 	t.Row("in use", fmt.Sprintf("%s on %s; large files take %.3g times their size", form, dataNodes(p.DataNodes), p.Cost))
 	t.Row("survives", survival(p, coded))
-	// losses is how many DataNodes the files can lose.
-	if losses := min(p.Replication, p.DataNodes) - 1; losses < 1 {
+	if losses := toleratedLosses(p); losses < 1 {
 		t.Row("advice", "use RAID or ZFS: one dead disk makes most large files unreadable")
 	} else if losses == 1 {
 		t.Row("advice", "use RAID or ZFS on each server: a rebuild has no margin")
@@ -241,9 +253,13 @@ func describeRedundancy(t *display.Table, p client.Policy) {
 
 func dataNodes(count int) string { return numberOf(count, "DataNode") }
 
+// toleratedLosses returns how many DataNodes the files can lose under a policy. For the erasure code K+M,
+// p.Replication is M+1.
+func toleratedLosses(p client.Policy) int { return min(p.Replication, p.DataNodes) - 1 }
+
 // survival says how many DataNodes the files can lose, and what risk remains after the first loss.
 func survival(p client.Policy, coded bool) string {
-	losses := min(p.Replication, p.DataNodes) - 1
+	losses := toleratedLosses(p)
 	if p.Margin != nil && *p.Margin < losses {
 		return weakestFile(*p.Margin)
 	}

@@ -9,30 +9,41 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// describePairs adds the rows of a policy whose code has two shards on a server.
+// describePairs adds the table rows for a policy with pairs: an erasure code that puts two shards of a stripe on
+// different disks of one server. Such a code survives the loss of more disks than servers.
 func describePairs(t *display.Table, p client.Policy) {
 	shards := "up to two shards on each"
 	if code, err := dfs.ParseRedundancy(p.InUse); err == nil && code.Width() == dfs.MaxShardsPerNode*p.DataNodes {
 		shards = "two shards on each"
 	}
 	t.Row("in use", fmt.Sprintf("%s on %d servers, %s; large files take %.3g times their size", p.InUse, p.DataNodes, shards, p.Cost))
-	disks := p.Replication - 1
-	survives := survivable(p.ServerLosses, disks)
+	diskLosses := p.Replication - 1                        // how many disks the files can lose
+	oneServerUsesAll := diskLosses == dfs.MaxShardsPerNode // with one server down, no redundancy is left
+	survives := survivable(p.ServerLosses, diskLosses)
 	switch {
 	case p.Margin != nil && *p.Margin < 0:
 		survives = weakestFile(*p.Margin)
-	case p.Margin != nil && p.DiskMargin != nil && (*p.Margin < p.ServerLosses || *p.DiskMargin < disks):
+	case isBelowPolicy(p, diskLosses):
 		survives = fmt.Sprintf("now only %s or %s: the least protected file is below this policy", numberOf(*p.Margin, "server"), numberOf(*p.DiskMargin, "disk"))
-	case disks == dfs.MaxShardsPerNode:
+	case oneServerUsesAll:
 		survives += "; while a server is down, one bad block on another loses data"
 	}
 	t.Row("survives", survives)
-	if disks == dfs.MaxShardsPerNode {
+	if oneServerUsesAll {
 		t.Row("advice", "keep an off-site copy with 'dfs offsite': it repairs such a block")
 	}
 }
 
-// survivable says what files survive. With pairs, a server takes two shards with it.
+// isBelowPolicy tells whether the least protected file can now lose fewer servers or disks than the policy promises.
+func isBelowPolicy(p client.Policy, diskLosses int) bool {
+	if p.Margin == nil || p.DiskMargin == nil {
+		return false
+	}
+	return *p.Margin < p.ServerLosses || *p.DiskMargin < diskLosses
+}
+
+// survivable describes the losses that files survive, like "any 1 server and 1 disk, or any 3 disks". With pairs,
+// the loss of a server counts as that of two disks.
 func survivable(servers, disks int) string {
 	text := "any " + numberOf(servers, "server")
 	if besides := disks - dfs.MaxShardsPerNode*servers; besides > 0 {
@@ -48,7 +59,8 @@ func numberOf(count int, noun string) string {
 	return fmt.Sprintf("%d %ss", count, noun)
 }
 
-// printChoices compares the redundancies that fit a small cluster with several disks in its servers.
+// printChoices prints a table of the redundancies to choose from. Only a small cluster whose servers have several
+// disks has p.Choices.
 func printChoices(r *subcommand.Run, p client.Policy) error {
 	if len(p.Choices) == 0 {
 		return nil

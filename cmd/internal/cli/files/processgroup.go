@@ -17,10 +17,12 @@ import (
 // So the command runs in a process group of its own, whose leader is a small shell: the guard.
 
 const (
-	// guardScript is run by the guard: a shell that leads the process group, and cleans up if dfs dies. It
-	// prints a line when it is ready, and waits for its input to end, as that does if dfs is killed. Then it
-	// kills each group of the session $1 in which a process has the variable $2 (job.mark), and last its own
-	// group. Within the loop, "set" makes $3 the group and $4 the session of the process, from /proc/PID/stat.
+	// guardScript kills the command's programs if dfs dies. Its arguments are job.session and job.mark. The script
+	//  1. ignores the signals that are meant for the command, and prints a line to say that it is ready;
+	//  2. blocks in "read" until its input is closed, which happens when dfs dies;
+	//  3. kills the group of each process that is in the session and has the mark in its environment ("set" splits
+	//     /proc/PID/stat, so that $3 is the group and $4 the session of the process);
+	//  4. kills its own group, which is that of the command.
 	guardScript = `trap '' HUP INT QUIT TERM; echo; read line; session=$1 mark=$2
 for p in /proc/[0-9]*; do
 	read -r stat <$p/stat && set -- ${stat##*) } && [ "$4" = "$session" ] && [ "$3" -gt 1 ] && [ "$3" != $$ ] &&
@@ -28,7 +30,7 @@ for p in /proc/[0-9]*; do
 done; kill -s KILL 0`
 
 	flushTime = time.Second // for programs that end by themselves after the command, like the tee of its output
-	// maxStopTime bounds the wait for programs that outlive the command. One that nobody reaps seems never to end.
+	// maxStopTime bounds the wait for programs after SIGTERM, since a zombie that nobody reaps would never disappear.
 	maxStopTime = 10 * time.Second
 )
 
@@ -36,7 +38,7 @@ done; kill -s KILL 0`
 type processGroup struct {
 	job      job           // also finds the groups that the command's programs create
 	id       int           // of the group, which is the guard's PID; 0 without a guard
-	lifeline *os.File      // the input of the guard; nil on a system without a shell
+	lifeline *os.File      // the write end of the guard's input; nil without a guard
 	watched  chan struct{} // closed when the guard has ended
 	terminal *os.File      // /dev/tty; nil until a program of the group uses it
 }
@@ -68,15 +70,15 @@ func runInGroup(child *exec.Cmd, grace time.Duration) error {
 		return err
 	}
 	id := cmp.Or(g.id, child.Process.Pid) // without a guard, the command leads the group
-	// The grace period covers both waits. If the command ended by itself, its programs get up to half of it to end
-	// too, and the other half after SIGTERM. After a cancellation they have had SIGTERM, and get the rest.
 	if canceled.IsZero() {
+		// The command has ended by itself. Its remaining programs get up to half of the grace period to do the same,
+		// and the other half after SIGTERM.
 		if g.job.await(id, min(flushTime, grace/2)) {
 			return err
 		}
 		g.job.signal(id, syscall.SIGTERM)
 		grace /= 2
-	} else {
+	} else { // child.Cancel has sent SIGTERM, and the grace period began then
 		grace -= time.Since(canceled)
 	}
 	if !g.job.await(id, min(grace, maxStopTime)) {
@@ -99,7 +101,8 @@ func (g *processGroup) startGuard() error {
 	}
 	defer input.Close()
 	guard := exec.Command("/bin/sh", "-c", guardScript, "guard", g.job.session, g.job.mark)
-	guard.Stdin, guard.SysProcAttr = input, &syscall.SysProcAttr{Setpgid: true}
+	guard.Stdin = input
+	guard.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	ready, err := guard.StdoutPipe()
 	if err == nil {
 		err = guard.Start()
@@ -111,9 +114,11 @@ func (g *processGroup) startGuard() error {
 	if _, err := ready.Read(make([]byte, 1)); err != nil {
 		return errors.Join(err, lifeline.Close(), guard.Wait())
 	}
-	g.id, g.lifeline, g.watched = guard.Process.Pid, lifeline, make(chan struct{})
+	g.id = guard.Process.Pid
+	g.lifeline = lifeline
+	g.watched = make(chan struct{})
 	go g.watchGuard()
-	return guard.Process.Release()
+	return guard.Process.Release() // watchGuard reaps the guard
 }
 
 // stopGuard kills the guard before it closes the lifeline, so that the guard kills nothing.
@@ -126,8 +131,9 @@ func (g *processGroup) stopGuard() {
 	_ = g.lifeline.Close() // nothing was written
 }
 
-// watchGuard hands the terminal over when a program of the group uses it, for which the kernel stops the whole
-// group. Until then the terminal stays with dfs, and with a pager behind it.
+// watchGuard gives the terminal to the group when one of its programs needs it, and returns when the guard has
+// ended. When a background program uses the terminal, the kernel stops its whole group, including the guard, with
+// SIGTTIN or SIGTTOU. Until then dfs keeps the terminal, so that a pager in the same pipeline can use it.
 func (g *processGroup) watchGuard() {
 	defer close(g.watched)
 	for {
@@ -141,11 +147,11 @@ func (g *processGroup) watchGuard() {
 		}
 		switch status.StopSignal() {
 		case syscall.SIGTTIN, syscall.SIGTTOU:
-			if g.giveTerminal() != nil {
+			if g.giveTerminal() != nil { // without the terminal, the group would only be stopped again
 				signalGroup(g.id, syscall.SIGHUP)
 			}
 			signalGroup(g.id, syscall.SIGCONT)
-		case syscall.SIGTSTP: // the user's shell would not notice, and never take the terminal back
+		case syscall.SIGTSTP: // undo Ctrl-Z: the user's shell waits only for dfs, so it would leave the terminal stuck
 			signalGroup(g.id, syscall.SIGCONT)
 		}
 	}
@@ -167,6 +173,7 @@ func (g *processGroup) takeTerminalBack() {
 		return
 	}
 	defer g.terminal.Close()
-	signal.Ignore(syscall.SIGTTOU)                                                       // dfs is in the background now, and would be stopped
+	// dfs is in the background now, so SIGTTOU would stop it at the ioctl.
+	signal.Ignore(syscall.SIGTTOU)
 	_ = unix.IoctlSetPointerInt(int(g.terminal.Fd()), unix.TIOCSPGRP, syscall.Getpgrp()) // it may have hung up
 }

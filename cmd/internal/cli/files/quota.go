@@ -37,20 +37,22 @@ and snapshots do not count. This needs the own grant on a directory above DIR.`,
 		if !f.Changed("bytes") && !f.Changed("raw-bytes") && !f.Changed("files") {
 			return arguments.Errorf("give a limit: --bytes, --raw-bytes or --files")
 		}
-		given := func(flag string, value, old int64) int64 { // the value of the flag if given, else the old limit
-			if f.Changed(flag) {
-				return value
-			}
-			return old
-		}
 		return eachSetting(ctx, r, c, args, quotaOf(ctx, c), func(path string) error {
 			u, err := usageBehind(ctx, c, path)
 			if err != nil {
 				return err
 			}
-			return c.SetQuota(ctx, u.Path, client.Quota{
-				Bytes: given("bytes", int64(bytes), u.Quota.Bytes), Raw: given("raw-bytes", int64(raw), u.Quota.Raw), Files: given("files", int64(files), u.Quota.Files),
-			})
+			quota := u.Quota
+			if f.Changed("bytes") {
+				quota.Bytes = int64(bytes)
+			}
+			if f.Changed("raw-bytes") {
+				quota.Raw = int64(raw)
+			}
+			if f.Changed("files") {
+				quota.Files = int64(files)
+			}
+			return c.SetQuota(ctx, u.Path, quota)
 		})
 	})
 	return command

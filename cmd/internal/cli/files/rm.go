@@ -38,7 +38,7 @@ then they use space, but count toward no quota. --permanent bypasses the trash.`
 	command.Flags().BoolVarP(&force, "force", "f", false, "ignore paths that do not exist")
 	dryRunFlag(command, &dry)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		forgive := func(err error) error { // with -f, a missing path is no error
+		unlessForced := func(err error) error { // with -f, a missing path is no error
 			if force && missing(err) {
 				return nil
 			}
@@ -53,21 +53,21 @@ then they use space, but count toward no quota. --permanent bypasses the trash.`
 				return showStep(r, step{Action: "delete", Path: path.String()})
 			}
 		}
-		expand := func(r *subcommand.Run, arg string) ([]dfs.Path, error) {
+		pathsOf := func(r *subcommand.Run, arg string) ([]dfs.Path, error) {
 			paths, err := pathsToRemove(ctx, r, c, arg, options.Permanent)
 			if err != nil {
-				return nil, forgive(err)
+				return nil, unlessForced(err)
 			}
 			return paths, nil
 		}
 		// Delete several files at once; see together.go.
 		b := &bulk{r: r, c: c, dry: dry}
-		return b.eachPath(ctx, args, expand, func(r *subcommand.Run, path dfs.Path) error {
+		return b.eachPath(ctx, args, pathsOf, func(r *subcommand.Run, path dfs.Path) error {
 			if path.IsRoot() {
 				return dfs.Errorf(dfs.Invalid, "/ cannot be deleted; name what is in it")
 			}
 			if err := remove(path); err != nil {
-				return forgive(explainRemoval(path, options, err))
+				return unlessForced(explainRemoval(path, options, err))
 			}
 			return report(r, path)
 		})
@@ -75,9 +75,10 @@ then they use space, but count toward no quota. --permanent bypasses the trash.`
 	return command
 }
 
-// pathsToRemove is expand for rm, which must be safe to run twice: once a file named "a*" is
-// gone, the same command must not delete "ab". The trash remembers such a name. A permanent
-// deletion leaves no trace, so it is refused where its repetition would delete other files.
+// pathsToRemove returns the paths that an argument of rm stands for. Unlike expand, it makes rm safe to run twice:
+// once a file named "a*" is gone, the same command must not delete "ab". So an argument is not expanded if the trash
+// has an item of exactly that name. --permanent leaves no such item, so it refuses a name that, as a pattern, would
+// match other files. With --glob or --no-glob the user has said what is meant, and both checks are skipped.
 func pathsToRemove(ctx context.Context, r *subcommand.Run, c *client.Client, arg string, permanent bool) ([]dfs.Path, error) {
 	paths, isPattern, err := expand(ctx, r, c, arg)
 	if err == nil && !isPattern {
@@ -91,8 +92,9 @@ func pathsToRemove(ctx context.Context, r *subcommand.Run, c *client.Client, arg
 	case err != nil:
 		return nil, err
 	case isPattern: // was it a name before an earlier run deleted it?
-		items, real, err := trashAt(ctx, c, named, false)
-		if err != nil && !errors.Is(err, client.ErrConflict) && !missing(err) { // a cluster without a trash
+		items, real, err := trashAt(ctx, c, named, ofOwnKey)
+		noTrash := errors.Is(err, client.ErrConflict) // the cluster has none yet
+		if unlessMissing(err) != nil && !noTrash {
 			return nil, err
 		}
 		if slices.ContainsFunc(items, func(item client.Trashed) bool { return item.Path == real.String() }) {
@@ -100,7 +102,8 @@ func pathsToRemove(ctx context.Context, r *subcommand.Run, c *client.Client, arg
 			return nil, dfs.Errorf(dfs.NotFound, "there is no %s", named)
 		}
 	case permanent && starred(named.Name()): // an existing name with a *: what would a second run match?
-		matches, err := glob(ctx, c, named, len(named.Names())-1, starred)
+		parentDepth := len(named.Names()) - 1 // only the last component is taken as a pattern
+		matches, err := glob(ctx, c, named, parentDepth, starred)
 		if err != nil && !errors.As(err, new(*arguments.Error)) { // an invalid pattern matches nothing
 			return nil, err
 		}

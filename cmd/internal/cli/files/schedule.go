@@ -36,12 +36,13 @@ Without flags, print the schedule.`,
 	off := flags.Bool("off", false, "end the schedule; its snapshots stay")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		schedule.Seconds = int64(*every / time.Second)
-		switch set := flags.Changed("every") || flags.Changed("keep") || flags.Changed("keep-daily"); {
-		case set && *off:
+		scheduleGiven := flags.Changed("every") || flags.Changed("keep") || flags.Changed("keep-daily")
+		switch {
+		case scheduleGiven && *off:
 			return arguments.Errorf("--off cannot be combined with --every, --keep or --keep-daily")
-		case !set && !*off:
+		case !scheduleGiven && !*off:
 			return eachPath(ctx, r, c, args, func(dir dfs.Path) error { return showSchedule(ctx, r, c, dir) })
-		case *off:
+		case *off: // schedule is zero, and setting it ends the current one
 		case !flags.Changed("every") || !flags.Changed("keep"):
 			return arguments.Errorf("a schedule needs --every and --keep, like --every 1h --keep 24")
 		case *every%time.Second != 0:

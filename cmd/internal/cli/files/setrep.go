@@ -37,16 +37,18 @@ The cluster adds or removes replicas in the background; 'dfs fsck' shows the pro
 			return arguments.Errorf("%.40q is not a number of replicas: give 1 to %d, without a sign; see `dfs setrep --help`", args[0], dfs.MaxReplication)
 		}
 		return r.With(func(ctx context.Context, c *client.Client, args []string) error {
-			paths := func(r *subcommand.Run, arg string) ([]dfs.Path, error) {
+			pathsOf := func(r *subcommand.Run, arg string) ([]dfs.Path, error) {
 				paths, _, err := expand(ctx, r, c, arg)
 				return paths, err
 			}
 			b := &bulk{r: r, c: c}
-			return b.eachPath(ctx, args, paths, func(r *subcommand.Run, path dfs.Path) error {
+			return b.eachPath(ctx, args, pathsOf, func(r *subcommand.Run, path dfs.Path) error {
 				if recursive {
-					if entry, err := c.Stat(ctx, path.String()); err != nil {
+					entry, err := c.Stat(ctx, path.String())
+					if err != nil {
 						return err
-					} else if entry.IsDir() {
+					}
+					if entry.IsDir() {
 						return setReplicationBelow(ctx, b, path, replication)
 					}
 				}
@@ -69,20 +71,20 @@ func setReplication(ctx context.Context, r *subcommand.Run, c *client.Client, pa
 	if err != nil {
 		return err
 	}
-	return printSetUp(r, path, changed)
+	return printChanged(r, path, changed)
 }
 
-// setReplicationBelow goes through a directory tree, and begins no file after a failure. A file that
-// disappears meanwhile is passed over.
+// setReplicationBelow sets the replication of all files below top. It lists the tree, and changes the files in
+// batches, several at once. After a failure it starts no further file. It skips what is deleted meanwhile.
 func setReplicationBelow(ctx context.Context, b *bulk, top dfs.Path, replication int) error {
-	const mostListed = 32 * filesAtOnce // files that are collected before they are changed, several at once
-	var files []dfs.Path                // listed, and not yet changed
+	const batchSize = 32 * filesAtOnce
+	var files []dfs.Path                // the batch: listed, and not yet changed
+	inodes := make(map[dfs.Path]uint64) // of the batch, so that hard links of one file are not changed concurrently
 	var failed atomic.Bool
-	inodes := make(map[dfs.Path]uint64) // so that hard links of one file are not changed concurrently
 	look := func(_ context.Context, file dfs.Path) (client.Entry, error) {
 		return client.Entry{Type: client.TypeFile, Inode: inodes[file]}, nil
 	}
-	setListed := func() error {
+	changeBatch := func() error {
 		defer clear(inodes)
 		return together(ctx, b, files, look, func(r *subcommand.Run, file dfs.Path) error {
 			if failed.Load() {
@@ -99,14 +101,14 @@ func setReplicationBelow(ctx context.Context, b *bulk, top dfs.Path, replication
 		dir := toList[len(toList)-1]
 		toList = toList[:len(toList)-1]
 		for entry, err := range b.c.List(ctx, dir.String()) {
-			if gone := dfs.CodeOf(err) == dfs.NotFound && dir != top; gone {
+			if dfs.CodeOf(err) == dfs.NotFound && dir != top { // a subdirectory was deleted meanwhile
 				break
 			}
 			if unanswered(err) { // the cluster is down, so the listed files are not tried
 				return err
 			}
-			if err != nil {
-				return cmp.Or(setListed(), err)
+			if err != nil { // still change the files that were listed before the error
+				return cmp.Or(changeBatch(), err)
 			}
 			child, err := dir.Join(entry.Name)
 			if err != nil {
@@ -115,16 +117,17 @@ func setReplicationBelow(ctx context.Context, b *bulk, top dfs.Path, replication
 			if entry.IsDir() {
 				toList = append(toList, child)
 			}
-			if entry.Type == client.TypeFile { // a link may lead out of the directory
-				files, inodes[child] = append(files, child), entry.Inode
+			if entry.Type == client.TypeFile { // skip symbolic links, which may lead out of the tree
+				files = append(files, child)
+				inodes[child] = entry.Inode
 			}
-			if len(files) == mostListed {
-				if err := setListed(); err != nil {
+			if len(files) == batchSize {
+				if err := changeBatch(); err != nil {
 					return err
 				}
 				files = files[:0]
 			}
 		}
 	}
-	return setListed()
+	return changeBatch()
 }

@@ -23,20 +23,21 @@ const remotePrefix = "dfs:"
 type side struct {
 	transfer.Location
 	typed string // the argument as it was typed, for messages
-	slash bool   // it is written as a directory
+	slash bool   // it is written as a directory: it ends in a slash, or its last component is "." or ".."
 }
 
 var (
 	// prefixLike matches a prefix like dfs:, but not a name like "Re: hello".
 	prefixLike = regexp.MustCompile(`^(dfs:|[^/:]*:/)`)
-	// hostLike also matches what rsync and rclone take for a host or a remote, but not a name with
-	// a time of day in it.
+	// hostLike matches what rsync and rclone take for a host or a remote. Its three alternatives match "host:/dir"
+	// or "host:", "remote:2030", and "me@host.org:dir". It does not match a time of day, as in "log-12:30".
 	hostLike = regexp.MustCompile(`^([^/:]*:(/|$)|[A-Za-z]+:[^\s]|[\w.@-]+:[^\s\d])`)
 )
 
 // checkLocal refuses a local path that looks like a mistyped path in the cluster.
 func checkLocal(text string, mistyped *regexp.Regexp) error {
-	if prefix, _, _ := strings.Cut(text, ":"); mistyped.MatchString(text) {
+	if mistyped.MatchString(text) {
+		prefix, _, _ := strings.Cut(text, ":")
 		return arguments.Errorf("%s is taken for a local path, but starts with %s:; the only prefix is dfs:, where a path in the cluster is expected: write ./%s for a local path", text, prefix, text)
 	}
 	return nil
@@ -52,13 +53,13 @@ func parseSide(text string) (side, error) {
 	if s.Path == "" { // a bare "dfs:", which parseSides refuses
 		return s, nil
 	}
-	path, _, err := remoteSource(s.Path)
-	s.Path = path.String()
+	parsed, _, err := remoteSource(s.Path)
+	s.Path = parsed.String()
 	return s, err
 }
 
-// parseSides reads SRC and DST. If SRC is a file and DST a directory, to is the file of that name in DST. isDir
-// tells whether SRC is a directory.
+// parseSides parses SRC and DST, and tells whether SRC is a directory. If SRC is a file and DST a directory, the
+// returned destination is the file of the same name in DST.
 func parseSides(ctx context.Context, c *client.Client, args []string) (from, to side, isDir bool, err error) {
 	if from, err = parseSide(args[0]); err != nil {
 		return from, to, false, err
@@ -66,7 +67,8 @@ func parseSides(ctx context.Context, c *client.Client, args []string) (from, to 
 	if to, err = parseSide(args[1]); err != nil {
 		return from, to, false, err
 	}
-	if from.Path == "" || to.Path == "" || !from.Remote && !to.Remote {
+	bothLocal := !from.Remote && !to.Remote
+	if from.Path == "" || to.Path == "" || bothLocal {
 		return from, to, false, arguments.Errorf("both sides need a path, and one must be in the cluster: write it like dfs:/photos")
 	}
 	exists, isDir, err := from.stat(ctx, c)
@@ -80,7 +82,8 @@ func parseSides(ctx context.Context, c *client.Client, args []string) (from, to 
 	return from, to, false, err
 }
 
-// stat follows links, and refuses a file that is written as a directory.
+// stat tells whether the side exists, and whether it is a directory. It follows symbolic links. It fails for a file
+// that is written as a directory.
 func (s side) stat(ctx context.Context, c *client.Client) (exists, isDir bool, err error) {
 	var info fs.FileInfo
 	if s.Remote {
@@ -113,7 +116,8 @@ func (s side) name() string {
 func (s side) visibleNames(ctx context.Context, c *client.Client) (map[string]bool, error) {
 	files, dir := os.DirFS(s.Path), "."
 	if s.Remote {
-		files, dir = c.FS(ctx), path.Clean("."+s.Path)
+		files = c.FS(ctx)
+		dir = path.Clean("." + s.Path) // an fs.FS takes paths without the leading slash
 	}
 	entries, err := fs.ReadDir(files, dir)
 	names := make(map[string]bool)

@@ -24,16 +24,16 @@ func snapshotCommand(r *subcommand.Run) *cobra.Command {
 	return subcommand.Family("snapshot", "Create, compare and restore snapshots of directories", snapshotCreateCommand(r), snapshotLsCommand(r), snapshotDiffCommand(r), snapshotRestoreCommand(r), snapshotRmCommand(r), snapshotScheduleCommand(r))
 }
 
-// snapshotPaths reads DIR NAME..., and returns the path of each snapshot and then that of DIR.
-func snapshotPaths(args []string) (paths []string, err error) {
-	dir, err := arguments.RemotePath(args[0])
+// parseSnapshotArgs validates the arguments DIR NAME..., and returns the path of DIR. An invalid NAME is reported
+// before an invalid DIR.
+func parseSnapshotArgs(args []string) (dir string, _ error) {
 	for _, name := range args[1:] {
-		if bad := dfs.CheckName(name); bad != nil {
-			return nil, arguments.Errorf("%q cannot name a snapshot: %s", name, bad)
+		if err := dfs.CheckName(name); err != nil {
+			return "", arguments.Errorf("%q cannot name a snapshot: %s", name, err)
 		}
-		paths = append(paths, client.SnapshotPath(dir.String(), name))
 	}
-	return append(paths, dir.String()), err
+	parsed, err := arguments.RemotePath(args[0])
+	return parsed.String(), err
 }
 
 func snapshotCreateCommand(r *subcommand.Run) *cobra.Command {
@@ -48,7 +48,7 @@ DIR/.snapshot/NAME, and uses space only for what changes afterwards.`,
 	}
 	ifNotExists := command.Flags().Bool("if-not-exists", false, "succeed if DIR has a snapshot of this name, and keep that one")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		if _, err := snapshotPaths(args); err != nil {
+		if _, err := parseSnapshotArgs(args); err != nil {
 			return err
 		}
 		return eachPath(ctx, r, c, args[:1], func(dir dfs.Path) error {
@@ -57,7 +57,7 @@ DIR/.snapshot/NAME, and uses space only for what changes afterwards.`,
 			if err != nil && !exists {
 				return err
 			}
-			return printSetUp(r, dir, !exists)
+			return printChanged(r, dir, !exists)
 		})
 	})
 	return command
@@ -95,13 +95,13 @@ snapshots of /, which count as older than all others, and for 'dfs df' as held b
 }
 
 // listSnapshots prints the snapshots of one directory. A snapshot "holds" the bytes that deleting it would free
-// once all older ones are gone; nil if the key may not know.
+// once all older ones are gone. That size is left out if the caller's key may read only a part of the snapshot.
 func listSnapshots(ctx context.Context, r *subcommand.Run, c *client.Client, path dfs.Path) error {
 	above, err := c.SnapshotsAbove(ctx, path.String())
 	if err != nil {
 		return err
 	}
-	noteSnapshotsAbove(r, path, above) // also of a file, and of what is deleted
+	noteSnapshotsAbove(r, path, above) // first, because the listing below fails for a file or a deleted path
 	entries, err := collect(c.List(ctx, client.SnapshotPath(path.String(), "")))
 	if err != nil {
 		return err
@@ -157,9 +157,9 @@ func listAllSnapshots(ctx context.Context, r *subcommand.Run, c *client.Client, 
 	return t.Flush()
 }
 
-// noteSnapshotsAbove prints a notice for each directory above held whose snapshots contain held. It names the
-// newest few of those snapshots.
-func noteSnapshotsAbove(r *subcommand.Run, held dfs.Path, above []client.Snapshot) {
+// noteSnapshotsAbove prints a notice for each ancestor of a path that has snapshots with the path in them, and names
+// the newest few. The snapshots in above are grouped by directory, oldest first.
+func noteSnapshotsAbove(r *subcommand.Run, p dfs.Path, above []client.Snapshot) {
 	const mostNamed = 5
 	var names []string
 	for i, s := range above {
@@ -171,7 +171,7 @@ func noteSnapshotsAbove(r *subcommand.Run, held dfs.Path, above []client.Snapsho
 		if len(names) > mostNamed {
 			list += fmt.Sprintf(" and %d older ones, which `dfs snapshot ls %s` lists", len(names)-mostNamed, display.Line(dfs.ShellQuote(s.Dir)))
 		}
-		r.Notice(fmt.Sprintf("snapshots of %s hold %s: %s", display.Quoted(s.Dir), display.Quoted(held.String()), list))
+		r.Notice(fmt.Sprintf("snapshots of %s hold %s: %s", display.Quoted(s.Dir), display.Quoted(p.String()), list))
 		names = nil
 	}
 }
@@ -185,16 +185,21 @@ func snapshotDiffCommand(r *subcommand.Run) *cobra.Command {
 		Args: cobra.RangeArgs(2, 3),
 	}
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		paths, err := snapshotPaths(args)
+		dir, err := parseSnapshotArgs(args)
 		if err != nil {
 			return err
 		}
-		for i, name := range args[1:] {
-			if paths[i], err = client.FindSnapshot(ctx, c, paths[len(paths)-1], name); err != nil {
+		from, err := client.FindSnapshot(ctx, c, dir, args[1])
+		if err != nil {
+			return err
+		}
+		to := dir // without a second NAME, compare with DIR as it is now
+		if len(args) > 2 {
+			if to, err = client.FindSnapshot(ctx, c, dir, args[2]); err != nil {
 				return err
 			}
 		}
-		for d, err := range c.Diff(ctx, paths[0], paths[1]) { // with one NAME, paths[1] is DIR as it is now
+		for d, err := range c.Diff(ctx, from, to) {
 			if err != nil {
 				return err
 			}
@@ -231,20 +236,22 @@ Only the directories above that path guard it; missing ones let in only its owne
 	to := singleFlag(command.Flags(), "to", "", "copy the snapshot to this `PATH`, which must not exist")
 	dryRunFlag(command, &dry)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		paths, err := snapshotPaths(args)
+		dir, err := parseSnapshotArgs(args)
+		name := args[1]
 		switch {
 		case err != nil:
 			return err
 		case *to != "":
-			return restoreTo(ctx, r, c, paths[1], args[1], *to, dry)
+			return restoreTo(ctx, r, c, dir, name, *to, dry)
 		case dry:
-			return eachPath(ctx, r, c, args[:1], func(dir dfs.Path) error { return hintQuota(previewRestore(ctx, r, c, dir, args[1])) })
+			preview := func(dir dfs.Path) error { return hintQuota(previewRestore(ctx, r, c, dir, name)) }
+			return eachPath(ctx, r, c, args[:1], preview)
 		}
 		return eachChange(ctx, r, c, args[:1], func(dir string) error {
-			if err := c.RestoreSnapshot(ctx, dir, args[1]); err != nil {
+			if err := c.RestoreSnapshot(ctx, dir, name); err != nil {
 				return hintQuota(err)
 			}
-			if err := noteKeptRedundancies(ctx, r, c, dir, args[1]); err != nil {
+			if err := noteKeptRedundancies(ctx, r, c, dir, name); err != nil {
 				r.Notice(fmt.Sprintf("%s is restored, but its storage policies could not be compared with those of the snapshot: %v", dir, err))
 			}
 			return nil
@@ -263,14 +270,15 @@ func noteKeptRedundancies(ctx context.Context, r *subcommand.Run, c *client.Clie
 	if top, err := c.Lstat(ctx, snapshot); err != nil || !top.IsDir() {
 		return err
 	}
-	had, errOld := ownRedundancies(ctx, c, snapshot)
-	has, errNow := ownRedundancies(ctx, c, dir)
+	inSnapshot, errOld := ownRedundancies(ctx, c, snapshot)
+	current, errNow := ownRedundancies(ctx, c, dir)
 	if err := cmp.Or(errOld, errNow); err != nil {
 		return err
 	}
-	for _, key := range slices.Sorted(maps.Keys(has)) {
-		if old, existed := had[key]; existed && old != has[key] {
-			r.Notice(fmt.Sprintf("%s keeps %s, and had %s; 'dfs policy set --allow-weaker' lowers it", path.Join(dir, key), has[key], old))
+	for _, subdir := range slices.Sorted(maps.Keys(current)) {
+		if old, existed := inSnapshot[subdir]; existed && old != current[subdir] {
+			r.Notice(fmt.Sprintf("%s keeps %s, and had %s; 'dfs policy set --allow-weaker' lowers it",
+				path.Join(dir, subdir), current[subdir], old))
 		}
 	}
 	return nil
@@ -296,7 +304,7 @@ func ownRedundancies(ctx context.Context, c *client.Client, dir string) (map[str
 
 func ownRedundancy(dir client.Entry) string {
 	text, _ := dir.Attributes.Get(dfs.AttrStorage)
-	policy, _ := dfs.ParseStoragePolicy(text) // what is no policy has no effect
+	policy, _ := dfs.ParseStoragePolicy(text) // an invalid policy has no effect, like an empty one
 	if policy[dfs.SettingRedundancy] == "" {
 		return "the redundancy of its parent"
 	}
@@ -327,8 +335,8 @@ func restoreTo(ctx context.Context, r *subcommand.Run, c *client.Client, dir, na
 		}
 		return printPath(r, to)
 	}
-	p := c.Preflight(ctx)
-	if err := p.Copy(from.String(), to.String(), false); err != nil {
+	const replace = false
+	if err := c.Preflight(ctx).Copy(from.String(), to.String(), replace); err != nil {
 		return hintTo(to, err)
 	}
 	return showStep(r, step{Action: "copy", Path: to.String()})
@@ -343,20 +351,23 @@ func previewRestore(ctx context.Context, r *subcommand.Run, c *client.Client, di
 	p := c.Preflight(ctx)
 	var lines []step // printed only if all steps would succeed, since the restore is rolled back otherwise
 	for _, s := range steps {
-		line := step{Action: "copy", Path: s.Path}
-		if s.Trash {
-			err = p.Delete(s.Path, client.DeleteOptions{Recursive: true})
+		line := step{Path: s.Path}
+		var trashErr, writeErr error
+		if s.Trash { // a step that replaces a path has both Trash and Copy
+			trashErr = p.Delete(s.Path, client.DeleteOptions{Recursive: true})
 		}
 		switch {
-		case s.Copy: // from the snapshot, after what is in the way has gone to the trash
-			err = cmp.Or(err, p.Put(s.Path, client.Amount{}, false))
+		case s.Copy:
+			line.Action = "copy"
+			const permanent = false
+			writeErr = p.Put(s.Path, client.Amount{}, permanent) // no size: PlanRestore has checked the quotas
 		case s.Trash:
 			line.Action = "delete"
-		default:
+		default: // the step resets the attributes of a directory
 			line.Action = "update"
-			err = p.Edit(s.Path)
+			writeErr = p.Edit(s.Path)
 		}
-		if err != nil {
+		if err := cmp.Or(trashErr, writeErr); err != nil {
 			return err
 		}
 		lines = append(lines, line)
@@ -380,11 +391,12 @@ func snapshotRmCommand(r *subcommand.Run) *cobra.Command {
 	ifExists := subcommand.IfExists(command, "the snapshot")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		return eachPath(ctx, r, c, args[:1], func(dir dfs.Path) error {
-			changed, err := subcommand.RemovedAt(ctx, c, dir.String(), c.DeleteSnapshot(ctx, dir.String(), args[1]), *ifExists)
+			deleteErr := c.DeleteSnapshot(ctx, dir.String(), args[1])
+			changed, err := subcommand.RemovedAt(ctx, c, dir.String(), deleteErr, *ifExists)
 			if err != nil {
 				return err
 			}
-			return printSetUp(r, dir, changed)
+			return printChanged(r, dir, changed)
 		})
 	})
 	return command

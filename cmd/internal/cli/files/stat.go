@@ -81,10 +81,13 @@ func statOne(ctx context.Context, r *subcommand.Run, c *client.Client, path dfs.
 	for name, value := range entry.Attributes.All() {
 		t.Row(name, value)
 	}
-	if err := t.Flush(); err != nil || !chunks || !isFile {
+	if err := t.Flush(); err != nil {
 		return err
 	}
-	return printChunks(r, file)
+	if chunks && isFile {
+		return printChunks(r, file)
+	}
+	return nil
 }
 
 func printChunks(r *subcommand.Run, file client.Layout) error {
@@ -99,7 +102,8 @@ func printChunks(r *subcommand.Run, file client.Layout) error {
 		for _, target := range chunk.Locations {
 			nodes = append(nodes, string(target.ID))
 		}
-		t.Row([]any{chunk.ID, chunk.Size, chunk.CRC32C, strings.Join(nodes, ","), chunk.SHA256}[:len(head)]...)
+		cells := []any{chunk.ID, chunk.Size, chunk.CRC32C, strings.Join(nodes, ","), chunk.SHA256}
+		t.Row(cells[:len(head)]...)
 	}
 	return t.Flush()
 }

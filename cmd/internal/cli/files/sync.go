@@ -52,26 +52,26 @@ that vanish are reported and skipped. A download fails for a device.
 	return uploading(r, command, &flags, func(ctx context.Context, c *client.Client, args []string) error {
 		from, to, isDir, err := parseSides(ctx, c, args)
 		switch {
-		case err != nil: // returned below
-		case isDir && !flags.recursive:
-			err = needsRecursion(from.typed)
-		case isDir && flags.Delete && flags.Files == nil: // --delete without --files-from
-			err = refuseAmbiguous(ctx, c, from, to)
-		}
-		if err != nil {
+		case err != nil:
 			return err
+		case isDir && !flags.recursive: // the user has given --recursive=false
+			return needsRecursion(from.typed)
+		case isDir && flags.Delete && flags.Files == nil: // --delete without --files-from
+			if err := refuseAmbiguous(ctx, c, from, to); err != nil {
+				return err
+			}
 		}
 		if from.Remote && (f.Changed("replication") || f.Changed("chunk-size")) {
 			r.Notice("--replication and --chunk-size apply only to uploads, and are ignored")
 		}
 		flags.RecurseFiles = f.Changed("recursive") && flags.recursive // only an explicit -r applies to --files-from
-		move := transfer.CopyTree
+		run := transfer.CopyTree
 		if !from.Remote {
-			move = transfer.UploadTree
+			run = transfer.UploadTree
 		} else if !to.Remote {
-			move = transfer.DownloadTree
+			run = transfer.DownloadTree
 		}
-		return moveTree(ctx, r, c, move, from.Path, to.Path, &flags.treeFlags)
+		return transferTree(ctx, r, c, run, from.Path, to.Path, &flags.treeFlags)
 	})
 }
 
@@ -83,7 +83,8 @@ func completeSides(r *subcommand.Run) cobra.CompletionFunc {
 // everything else in the home directory. It refuses only if DST alone ends in a slash, the two directories have
 // different names, and both have visible entries but none in common.
 func refuseAmbiguous(ctx context.Context, c *client.Client, from, to side) error {
-	if from.slash || !to.slash || from.name() == to.name() {
+	onlyDstHasSlash := to.slash && !from.slash
+	if !onlyDstHasSlash || from.name() == to.name() {
 		return nil
 	}
 	inTarget, err := to.visibleNames(ctx, c)
@@ -91,7 +92,7 @@ func refuseAmbiguous(ctx context.Context, c *client.Client, from, to side) error
 		return err
 	}
 	inSource, err := from.visibleNames(ctx, c)
-	if err != nil || len(inSource) == 0 { // an empty source has a guard of its own
+	if err != nil || len(inSource) == 0 { // the transfer itself refuses an empty source; see AllowEmptySource
 		return err
 	}
 	for name := range inSource {
@@ -103,7 +104,7 @@ func refuseAmbiguous(ctx context.Context, c *client.Client, from, to side) error
 		to.typed, from.typed, from.typed, path.Join(to.typed, from.name()))
 }
 
-// countFlag is a number from 0 up, and nil when it is not given.
+// countFlag is a flag that takes a number from 0 up. It sets a *int64, which stays nil if the flag is not given.
 type countFlag struct{ value **int64 }
 
 func (f countFlag) Type() string   { return "int" }

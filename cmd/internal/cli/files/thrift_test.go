@@ -18,16 +18,16 @@ func TestThriftIsForOneLongTransfer(t *testing.T) {
 		want  uint64
 	}{
 		{"", []int64{longTransfer - 1}, usual},
-		{"", []int64{longTransfer - 1, 1, longTransfer}, thriftyPercent},
+		{"", []int64{longTransfer - 1, 1, longTransfer}, lowGCPercent},
 		{"200", []int64{longTransfer}, usual},
 	} {
 		t.Setenv("GOGC", row.gogc)
-		var saving thrift
+		var gc gcTuner
 		for _, bytes := range row.moves {
-			saving.add(bytes)
+			gc.add(bytes)
 		}
 		during := percent()
-		if saving.end(); during != row.want || percent() != usual {
+		if gc.end(); during != row.want || percent() != usual {
 			t.Errorf("%+v: %d %% during the transfer, and %d %% after it", row, during, percent())
 		}
 	}

@@ -40,8 +40,11 @@ type bulk struct {
 
 // A lookup returns the file that an argument stands for, so that together can schedule it. Only regular files
 // run concurrently. Anything else, like a directory or a link, may be part of the path of another argument, and
-// so runs alone. A lookup returns an empty Entry to make an argument run alone; an error has that effect, too.
+// so runs alone. An argument whose lookup fails runs alone, too.
 type lookup[T any] func(context.Context, T) (client.Entry, error)
+
+// runAlone is what a lookup returns to make its argument run alone: an entry that is no regular file.
+var runAlone client.Entry
 
 // task is the work on one argument, in a goroutine. Its output is buffered until the earlier arguments are
 // printed.
@@ -71,32 +74,43 @@ func together[T any](ctx context.Context, b *bulk, args []T, look lookup[T], wor
 	var stopped error  // why the remaining arguments are skipped
 	bar := stretchBar{bulk: b}
 	toReport, toStart := 0, 0 // indexes in args: the next argument to report, and the next to start
+	startNext := func() {
+		t := task{output: b.r.Buffered(), done: make(chan error, 1)}
+		arg := args[toStart]
+		workers.Go(func() { t.done <- b.noteOutage(ctx, work(t.output.Run, arg)) })
+		running = append(running, t)
+		load += weightOf(sizes[toStart])
+		toStart++
+	}
+	nextFits := func() bool { return toStart < len(args) && load+weightOf(sizes[toStart]) <= bytesAtOnce }
+	// Each must not stop at an interrupt, because the tasks that are running by then still have to be reported.
 	err = subcommand.Each(context.WithoutCancel(ctx), b.r, args, func(arg T) error {
 		i := toReport
 		toReport++
 		if i >= toStart { // argument i is not started yet, so nothing is running
-			if stopped = cmp.Or(stopped, b.stopBefore(ctx, arg)); stopped != nil {
+			stopped = cmp.Or(stopped, b.stopBefore(ctx, arg))
+			if stopped != nil {
 				return nil
 			}
 			if sizes[i] == alone {
 				toStart++
 				return b.noteOutage(ctx, work(b.r, arg))
 			}
+			startNext()
 		}
-		// Start argument i if it is not running yet. Then, unless i is the first argument, start the following
-		// ones for as long as they fit into the budget and there is no reason to stop.
-		for toStart == i || i > 0 && toStart < len(args) && load+weightOf(sizes[toStart]) <= bytesAtOnce && b.stopBefore(ctx, arg) == nil {
-			t, arg := task{b.r.Buffered(), make(chan error, 1)}, args[toStart]
-			workers.Go(func() { t.done <- b.noteOutage(ctx, work(t.output.Run, arg)) })
-			running, load = append(running, t), load+weightOf(sizes[toStart])
-			toStart++
+		if i > 0 { // nothing runs beside the first argument
+			for nextFits() && b.stopBefore(ctx, arg) == nil {
+				startNext()
+			}
 		}
 		bar.show(ctx, sizes[i:])
-		t := running[0]
-		err := <-t.done
-		running, load = running[1:], load-weightOf(sizes[i])
-		bar.advance(sizes[i], err != nil || !t.output.Empty())
-		return cmp.Or(t.output.Flush(), err)
+		oldest := running[0] // the task of argument i
+		err := <-oldest.done
+		running = running[1:]
+		load -= weightOf(sizes[i])
+		prints := err != nil || !oldest.output.Empty()
+		bar.advance(sizes[i], prints)
+		return cmp.Or(oldest.output.Flush(), err)
 	})
 	bar.drop()
 	return cmp.Or(stopped, err)
@@ -106,25 +120,29 @@ func together[T any](ctx context.Context, b *bulk, args []T, look lookup[T], wor
 // time.
 func weightOf(size int64) int64 { return max(size, bytesAtOnce/filesAtOnce) }
 
-// sizesOf returns for each argument the bytes that it transfers (0 if the subcommand transfers nothing), or the
-// constant alone if it must run alone. That is so in a dry run, for anything but a regular file, for a file of
-// bytesAtOnce or more, and for a further name of a file that came earlier. sizesOf fails only in an outage.
+// sizesOf looks up the arguments, and returns how many bytes each transfers: 0 if the subcommand transfers nothing.
+// An argument that must run alone gets the constant alone instead. That applies in a dry run, to anything but a
+// regular file, to a transfer of bytesAtOnce or more, and to a hard link of an earlier argument. sizesOf fails only
+// in an outage.
 func sizesOf[T any](ctx context.Context, b *bulk, args []T, look lookup[T]) ([]int64, error) {
 	sizes, inodes := make([]int64, len(args)), make([]uint64, len(args))
-	group, looking := errgroup.WithContext(ctx)
+	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(filesAtOnce)
 	for i, arg := range args {
-		if sizes[i] = alone; b.dry || looking.Err() != nil {
+		sizes[i] = alone // unless the lookup finds a regular file
+		if b.dry || groupCtx.Err() != nil {
 			continue
 		}
 		group.Go(func() error {
-			file, err := look(looking, arg)
+			file, err := look(groupCtx, arg)
 			if unanswered(err) && ctx.Err() == nil {
 				b.outage.Store(true)
 				return err
 			}
 			if err == nil && file.Type == client.TypeFile {
-				if sizes[i], inodes[i] = 0, file.Inode; b.transfers {
+				inodes[i] = file.Inode
+				sizes[i] = 0
+				if b.transfers {
 					sizes[i] = min(file.Size, alone)
 				}
 			}
@@ -175,22 +193,22 @@ func (b *bulk) stopBefore(ctx context.Context, arg any) error {
 // eachPath calls work for each path that the arguments stand for, like the function eachPath in paths.go, but on
 // several files at once. It is for subcommands that change files. A pattern runs alone, so it is expanded only
 // when all earlier arguments are done; its matches then run concurrently.
-func (b *bulk) eachPath(ctx context.Context, args []string, expand func(*subcommand.Run, string) ([]dfs.Path, error), work func(*subcommand.Run, dfs.Path) error) error {
-	named := func(ctx context.Context, arg string) (client.Entry, error) {
-		if anyWildcard(arg) && !b.r.NoGlob {
-			return client.Entry{}, nil // it may be a pattern: run it alone
+func (b *bulk) eachPath(ctx context.Context, args []string, pathsOf func(*subcommand.Run, string) ([]dfs.Path, error), work func(*subcommand.Run, dfs.Path) error) error {
+	lookUpArg := func(ctx context.Context, arg string) (client.Entry, error) {
+		if anyWildcard(arg) && !b.r.NoGlob { // it may be a pattern
+			return runAlone, nil
 		}
 		return b.source(ctx, arg)
 	}
-	matched := func(ctx context.Context, path dfs.Path) (client.Entry, error) { return b.c.Lstat(ctx, path.String()) }
-	return together(ctx, b, args, named, func(r *subcommand.Run, arg string) error {
-		switch paths, err := expand(r, arg); {
+	lookUpMatch := func(ctx context.Context, p dfs.Path) (client.Entry, error) { return b.c.Lstat(ctx, p.String()) }
+	return together(ctx, b, args, lookUpArg, func(r *subcommand.Run, arg string) error {
+		switch paths, err := pathsOf(r, arg); {
 		case err != nil:
 			return err
 		case len(paths) == 1:
 			return work(r, paths[0])
 		default:
-			return together(ctx, b, paths, matched, work)
+			return together(ctx, b, paths, lookUpMatch, work)
 		}
 	})
 }
@@ -205,7 +223,7 @@ func (b *bulk) source(ctx context.Context, arg string) (client.Entry, error) {
 }
 
 // replacing completes the lookup of a file that goes to location under name, and may replace what is there. It
-// returns file, or an empty Entry (run alone) if something other than a regular file has that name.
+// returns file unchanged, or runAlone if something other than a regular file is at the target.
 func (b *bulk) replacing(ctx context.Context, file client.Entry, location remoteLocation, name string) (client.Entry, error) {
 	to, err := location.of(name)
 	if err != nil {
@@ -213,7 +231,7 @@ func (b *bulk) replacing(ctx context.Context, file client.Entry, location remote
 	}
 	old, err := b.c.Lstat(ctx, to.String())
 	if err == nil && old.Type != client.TypeFile {
-		return client.Entry{}, nil
+		return runAlone, nil
 	}
 	return file, unlessMissing(err)
 }
@@ -228,7 +246,8 @@ type stretchBar struct {
 
 // show starts a bar, unless one is shown already. It covers sizes up to the first argument that runs alone.
 func (s *stretchBar) show(ctx context.Context, sizes []int64) {
-	if s.bar != nil || !s.transfers || s.noProgress || s.r.JSON || s.r.Verbose || !showsProgress(s.r) {
+	wanted := s.transfers && !s.noProgress && !s.r.JSON && !s.r.Verbose
+	if s.bar != nil || !wanted || !showsProgress(s.r) {
 		return
 	}
 	var bytes int64
@@ -241,7 +260,8 @@ func (s *stretchBar) show(ctx context.Context, sizes []int64) {
 // advance counts a finished file. If the file has output or an error to print, the bar is removed to make way.
 func (s *stretchBar) advance(size int64, prints bool) {
 	s.bar.add(size)
-	if s.left--; prints {
+	s.left--
+	if prints {
 		s.drop()
 	} else if s.left == 0 {
 		s.bar.end(nil)
@@ -249,7 +269,8 @@ func (s *stretchBar) advance(size int64, prints bool) {
 	}
 }
 
+// drop removes the bar from the terminal.
 func (s *stretchBar) drop() {
-	s.bar.end(context.Canceled)
+	s.bar.end(context.Canceled) // any error erases the bar
 	s.bar = nil
 }

@@ -27,6 +27,12 @@ func allFlag(command *cobra.Command) *bool {
 	return command.Flags().Bool("all", false, "include what other keys deleted; needs the admin grant")
 }
 
+// Whose deletions a listing of the trash includes.
+const (
+	ofOwnKey  = false
+	ofAllKeys = true // for an admin, those of all keys; for any other key, its own and those of admins
+)
+
 // trashAt lists the trash at and below a path. It also returns the path as the trash records it,
 // with the links in its parent directories resolved.
 func trashAt(ctx context.Context, c *client.Client, named dfs.Path, all bool) (items []client.Trashed, real dfs.Path, err error) {
@@ -36,12 +42,15 @@ func trashAt(ctx context.Context, c *client.Client, named dfs.Path, all bool) (i
 			return nil, real, err
 		}
 	}
-	// First list all that the key may restore. RestoreOnly items (deleted by an admin) show that the key is no admin,
-	// and then that list is its trash. Otherwise, without --all, list again only what the key itself deleted.
-	items, err = collect(c.Trash(ctx, real.String(), true))
-	if err == nil && !all && !slices.ContainsFunc(items, func(item client.Trashed) bool { return item.RestoreOnly }) {
-		items, err = collect(c.Trash(ctx, real.String(), false))
+	// Without --all, an admin sees only its own deletions, but any other key also sees what admins have deleted in
+	// its directories. Such items are RestoreOnly, and only a key that is no admin gets them. So a full list with
+	// such an item is already the right one.
+	items, err = collect(c.Trash(ctx, real.String(), ofAllKeys))
+	hasRestoreOnly := slices.ContainsFunc(items, func(item client.Trashed) bool { return item.RestoreOnly })
+	if err != nil || all || hasRestoreOnly {
+		return items, real, err
 	}
+	items, err = collect(c.Trash(ctx, real.String(), ofOwnKey))
 	return items, real, err
 }
 
@@ -52,8 +61,8 @@ type trashed struct {
 }
 
 // selectTrash returns the items at and below the paths that an argument stands for, oldest first.
-// It is expand for the trash: a component is a name if something in the trash or in the namespace
-// has exactly that name.
+// The argument may be a pattern. A component with a wildcard is still taken as a plain name if something in the trash
+// or in the namespace has exactly that name.
 func selectTrash(ctx context.Context, r *subcommand.Run, c *client.Client, arg string, all bool) (selected []trashed, err error) {
 	named, err := arguments.RemotePath(arg)
 	if err != nil {
@@ -68,7 +77,7 @@ func selectTrash(ctx context.Context, r *subcommand.Run, c *client.Client, arg s
 	for range len(components) - literal {
 		start = start.Parent()
 	}
-	if start != named { // a directory that the pattern goes through
+	if start != named { // the pattern goes through start, so follow it too if it is a symbolic link
 		if start, err = realPath(ctx, c, start); err != nil {
 			return nil, err
 		}
@@ -77,18 +86,21 @@ func selectTrash(ctx context.Context, r *subcommand.Run, c *client.Client, arg s
 	if err != nil {
 		return nil, err
 	}
-	depth, expanded := len(start.Names()), false
-	// Filter the items by one component at a time. A component with a wildcard is still a plain name if an item
-	// has exactly that name, unless an earlier component was already expanded as a pattern.
+	// Filter the items by the remaining components, one at a time.
+	depth := len(start.Names()) // how many leading components of the items' paths have matched
+	expanded := false           // an earlier component was taken as a pattern
 	for _, component := range components[literal:] {
-		nameOf := func(item client.Trashed) string {
+		nameOf := func(item client.Trashed) string { // the next component of the item's path, or "" if it has none
 			if names := strings.Split(item.Path, "/")[1:]; depth < len(names) {
 				return names[depth]
 			}
 			return ""
 		}
 		matches := func(name string) bool { return name == component }
-		if rule(component) && (expanded || !slices.ContainsFunc(items, func(item client.Trashed) bool { return matches(nameOf(item)) })) {
+		hasExactName := func(item client.Trashed) bool { return nameOf(item) == component }
+		// An exact name wins over a wildcard, but only up to the first component that is taken as a pattern.
+		isExactName := !expanded && slices.ContainsFunc(items, hasExactName)
+		if rule(component) && !isExactName {
 			if matches, err = compileComponent(component); err != nil {
 				return nil, err
 			}
@@ -98,9 +110,10 @@ func selectTrash(ctx context.Context, r *subcommand.Run, c *client.Client, arg s
 		depth++
 	}
 	for _, item := range items {
-		top := "/" + path.Join(strings.Split(item.Path, "/")[1:depth+1]...)
-		// A trailing slash matches only directories.
-		if top != item.Path || !strings.HasSuffix(arg, "/") || item.Type == client.TypeDirectory {
+		names := strings.Split(item.Path, "/")[1:]
+		top := "/" + path.Join(names[:depth]...)
+		topIsDirectory := top != item.Path || item.Type == client.TypeDirectory
+		if topIsDirectory || !strings.HasSuffix(arg, "/") { // a trailing slash matches only directories
 			selected = append(selected, trashed{item, top})
 		}
 	}
@@ -133,7 +146,7 @@ func trashLsCommand(r *subcommand.Run) *cobra.Command {
 			return err
 		}
 		if r.JSON {
-			return r.PrintJSON(map[string]any{"items": append([]trashed{}, items...)})
+			return r.PrintJSON(map[string]any{"items": append([]trashed{}, items...)}) // never null
 		}
 		t := display.NewTable(r.Stdout)
 		for i, item := range items {
@@ -161,20 +174,23 @@ func trashEmptyCommand(r *subcommand.Run) *cobra.Command {
 	all := allFlag(command)
 	dryRunFlag(command, &dry)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		items, err := selectTrash(ctx, r, c, orRoot(args)[0], true) // only an admin gets those of other keys
+		// List the items of all keys even without --all, to tell the user how many stay.
+		items, err := selectTrash(ctx, r, c, orRoot(args)[0], ofAllKeys)
 		if err != nil {
 			return err
 		}
-		if everybody := len(items); !*all {
-			if items, err = selectTrash(ctx, r, c, orRoot(args)[0], false); err != nil {
+		if !*all {
+			total := len(items)
+			if items, err = selectTrash(ctx, r, c, orRoot(args)[0], ofOwnKey); err != nil {
 				return err
 			}
-			if len(items) < everybody {
-				r.Notice(fmt.Sprintf("what other keys deleted stays in the trash (%d items); --all includes it", everybody-len(items)))
+			if len(items) < total {
+				r.Notice(fmt.Sprintf("what other keys deleted stays in the trash (%d items); --all includes it", total-len(items)))
 			}
 		}
 		listed := len(items)
-		if items = slices.DeleteFunc(items, func(item trashed) bool { return item.RestoreOnly }); len(items) < listed {
+		items = slices.DeleteFunc(items, func(item trashed) bool { return item.RestoreOnly })
+		if len(items) < listed {
 			r.Notice(fmt.Sprintf("what admins deleted stays in the trash (%s)", countItems(listed-len(items))))
 		}
 		var ids []string
@@ -182,7 +198,8 @@ func trashEmptyCommand(r *subcommand.Run) *cobra.Command {
 			if item.Snapshots > 0 {
 				r.Notice(snapshotLoss(item.Trashed))
 			}
-			if ids = append(ids, item.ID); dry {
+			ids = append(ids, item.ID)
+			if dry {
 				if err := showStep(r, step{Action: "delete", Path: item.Path}); err != nil {
 					return err
 				}
@@ -205,6 +222,7 @@ func snapshotLoss(item client.Trashed) string {
 	if item.SnapshotNames == "" { // the names are left out for a large tree
 		return text
 	}
+	// SnapshotNames lists the paths of only the first few snapshots, and each path has ".snapshot/" in it once.
 	if named := int64(strings.Count(item.SnapshotNames, dfs.SnapshotDir+"/")); named < item.Snapshots {
 		text += ", among them"
 	}

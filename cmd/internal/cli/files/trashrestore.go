@@ -27,7 +27,8 @@ type trashRestore struct {
 	id                  string    // --id; "" for the most recent item
 	since               time.Time // --since; zero for no limit
 
-	selected map[string][]client.Trashed // at and below each path that an argument means, oldest first
+	// selected maps each path that an argument has matched to the items at and below that path, oldest first.
+	selected map[string][]client.Trashed
 }
 
 func trashRestoreCommand(r *subcommand.Run) *cobra.Command {
@@ -64,7 +65,8 @@ whose name exists again is reported, and stays in the trash. After an interrupti
 			return arguments.Errorf("--since and --dry-run need -r")
 		}
 		run := trashRestore{r: r, client: c, all: *all, recursive: *recursive, dry: *dry, id: *id, since: since, selected: make(map[string][]client.Trashed)}
-		notFound := subcommand.Each(ctx, r, args, func(arg string) error { return run.add(ctx, arg) })
+		// An argument that selects nothing does not keep the others from being restored.
+		selectErr := subcommand.Each(ctx, r, args, func(arg string) error { return run.add(ctx, arg) })
 		paths := run.paths()
 		var location remoteLocation
 		if *to != "" && len(paths) > 0 {
@@ -72,7 +74,7 @@ whose name exists again is reported, and stays in the trash. After an interrupti
 				return err
 			}
 		}
-		return cmp.Or(subcommand.Each(ctx, r, paths, func(from string) error {
+		restoreErr := subcommand.Each(ctx, r, paths, func(from string) error {
 			target, err := dfs.ParsePath(from)
 			if err == nil && *to != "" {
 				target, err = location.of(from)
@@ -84,12 +86,13 @@ whose name exists again is reported, and stays in the trash. After an interrupti
 				return run.restoreBelow(ctx, from, target)
 			}
 			return run.restoreOne(ctx, from, target)
-		}), notFound)
+		})
+		return cmp.Or(restoreErr, selectErr)
 	})
 	return command
 }
 
-// add selects the items of an argument.
+// add adds the items of an argument to t.selected. It fails if the argument selects nothing.
 func (t *trashRestore) add(ctx context.Context, arg string) error {
 	items, err := selectTrash(ctx, t.r, t.client, arg, t.all)
 	if err != nil {
@@ -101,8 +104,9 @@ func (t *trashRestore) add(ctx context.Context, arg string) error {
 			byTop[item.top] = append(byTop[item.top], item.Trashed)
 		}
 	}
-	// Without -r, a path counts only if an item was deleted at exactly that path.
-	maps.DeleteFunc(byTop, func(top string, items []client.Trashed) bool { return !t.recursive && t.itemAt(top, items) == "" })
+	if !t.recursive { // a path counts only if an item was deleted at exactly that path
+		maps.DeleteFunc(byTop, func(top string, items []client.Trashed) bool { return t.itemAt(top, items) == "" })
+	}
 	maps.Copy(t.selected, byTop)
 	switch {
 	case len(byTop) > 0:
@@ -116,10 +120,12 @@ func (t *trashRestore) add(ctx context.Context, arg string) error {
 	return dfs.Errorf(dfs.NotFound, "%s is not in your trash; 'dfs trash ls' shows what is, and what was deleted with a directory is restored with it", arg)
 }
 
-// itemAt returns the ID of the item that is restored without -r, or "".
+// itemAt returns the ID of the item that was deleted at exactly top: the item that --id names, or else the newest.
+// It returns "" if there is none.
 func (t *trashRestore) itemAt(top string, items []client.Trashed) string {
 	for _, item := range slices.Backward(items) {
-		if item.Path == top && cmp.Or(t.id, item.ID) == item.ID {
+		wanted := t.id == "" || t.id == item.ID
+		if item.Path == top && wanted {
 			return item.ID
 		}
 	}
@@ -129,9 +135,14 @@ func (t *trashRestore) itemAt(top string, items []client.Trashed) string {
 // paths returns the paths to restore, sorted so that a directory comes before what was deleted from it earlier.
 // With -r it leaves out the paths below a selected directory, because restoring the directory includes them.
 func (t *trashRestore) paths() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.selected)), func(top string) bool {
-		covering := append(slices.Collect(undelete.Above(top)), "/")
-		return t.recursive && top != "/" && slices.ContainsFunc(covering, func(dir string) bool { return t.selected[dir] != nil })
+	paths := slices.Sorted(maps.Keys(t.selected))
+	if !t.recursive {
+		return paths
+	}
+	isSelected := func(dir string) bool { return t.selected[dir] != nil }
+	return slices.DeleteFunc(paths, func(top string) bool {
+		ancestors := append(slices.Collect(undelete.Above(top)), "/")
+		return top != "/" && slices.ContainsFunc(ancestors, isSelected)
 	})
 }
 
@@ -145,7 +156,8 @@ func (t *trashRestore) restoreOne(ctx context.Context, from string, target dfs.P
 		}
 	}
 	err := t.client.Restore(ctx, t.itemAt(from, items), target.String())
-	if below > 0 && (err == nil || dfs.CodeOf(err) == dfs.Exists) {
+	targetExists := err == nil || dfs.CodeOf(err) == dfs.Exists
+	if below > 0 && targetExists {
 		t.r.Notice(fmt.Sprintf("the trash still has %s below %s; 'dfs trash restore -r' restores what is below", countItems(below), display.Quoted(from)))
 	}
 	if err != nil {
@@ -157,6 +169,7 @@ func (t *trashRestore) restoreOne(ctx context.Context, from string, target dfs.P
 
 // restoreBelow is -r: it restores the newest item of each path at and below from, under target.
 func (t *trashRestore) restoreBelow(ctx context.Context, from string, target dfs.Path) error {
+	// Resolve the symbolic links above a target that --to has named. In from, they are resolved already.
 	parent, err := realPath(ctx, t.client, target.Parent())
 	if err == nil && !target.IsRoot() && target.String() != from {
 		target, err = parent.Join(target.Name())
@@ -190,13 +203,17 @@ func (t *trashRestore) restoreBelow(ctx context.Context, from string, target dfs
 // noteEmptyDirectories points to 'dfs versions undelete' if all items at from are empty directories. That is how
 // a deleted folder of a versioned bucket looks: only its directories go to the trash.
 func (t *trashRestore) noteEmptyDirectories(ctx context.Context, from string) {
-	if !slices.ContainsFunc(t.selected[from], func(item client.Trashed) bool { return !undelete.IsEmptyDirectory(item) }) {
-		t.noteVersions(ctx, from)
+	for _, item := range t.selected[from] {
+		if !undelete.IsEmptyDirectory(item) {
+			return
+		}
 	}
+	t.noteVersions(ctx, from)
 }
 
+// noteVersions points to 'dfs versions undelete' if name is in a versioned bucket.
 func (t *trashRestore) noteVersions(ctx context.Context, name string) {
-	if v, err := findVersioned(ctx, t.client, name); err == nil { // without a response there is no hint to give
+	if v, err := findVersioned(ctx, t.client, name); err == nil {
 		t.r.Notice(fmt.Sprintf("%s is a versioned bucket, whose deleted files are not in the trash; 'dfs versions undelete' brings them back", display.Quoted(v.dir)))
 	}
 }
@@ -208,7 +225,7 @@ func countItems(n int) string {
 	return fmt.Sprintf("%d items", n)
 }
 
-// hintTo names the flag that helps when the target of a restore exists.
+// hintTo rewords an Exists error so that it suggests --to. It returns any other error unchanged.
 func hintTo(target dfs.Path, err error) error {
 	if dfs.CodeOf(err) != dfs.Exists {
 		return err

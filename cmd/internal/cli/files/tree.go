@@ -39,23 +39,30 @@ func treeCommand(r *subcommand.Run) *cobra.Command {
 	return command
 }
 
+// drawTree prints what is below dir, down to depth levels. Each line begins with indent.
 func drawTree(ctx context.Context, r *subcommand.Run, c *client.Client, dir, indent string, depth count) error {
 	paint := painter(r)
-	var held *client.Entry // the previous entry; drawn only once it is known whether it is the last
-	draw := func(branch, below string) error {
-		if held == nil {
+	// The last entry gets another branch symbol, so each entry is pending until the next one is listed.
+	var pending *client.Entry
+	drawPending := func(branch, childIndent string) error {
+		if pending == nil {
 			return nil
 		}
-		if err := r.Show(held, "%s", indent+branch+paint(held.Type, shownName(*held))+arrow(*held)); err != nil || !held.IsDir() || depth == 1 {
+		line := indent + branch + paint(pending.Type, shownName(*pending)) + arrow(*pending)
+		if err := r.Show(pending, "%s", line); err != nil {
 			return err
 		}
-		return drawTree(ctx, r, c, held.Path, indent+below, depth-1)
+		if !pending.IsDir() || depth == 1 {
+			return nil
+		}
+		return drawTree(ctx, r, c, pending.Path, indent+childIndent, depth-1)
 	}
-	for entry, err := range c.List(ctx, dir) {
-		if err := cmp.Or(draw("├── ", "│   "), err); err != nil {
+	for entry, listErr := range c.List(ctx, dir) {
+		drawErr := drawPending("├── ", "│   ")
+		if err := cmp.Or(drawErr, listErr); err != nil {
 			return err
 		}
-		held = &entry
+		pending = &entry
 	}
-	return draw("└── ", "    ")
+	return drawPending("└── ", "    ")
 }

@@ -38,18 +38,20 @@ type treeFlags struct {
 	overwrite, skip, ifNewer bool // what to do with a target that exists; at most one is set
 }
 
+// add adds the flags to a command, and sets its PreRunE to validate them.
 func (t *treeFlags) add(command *cobra.Command) {
 	f := command.Flags()
 	recursion := "directories with all that is in them"
 	if t.mirror {
 		recursion = "also the content of directories that --files-from lists"
 		f.BoolVarP(&t.DryRun, "dry-run", "n", false, "only print what would be done")
-	} else { // to cp, -n means --skip-existing
+	} else { // no shorthand -n, which users of cp(1) would take for --skip-existing
 		dryRunFlag(command, &t.DryRun)
 		t.Permanent = true // a replaced file skips the trash, as when a single file is copied
 	}
 	f.BoolVarP(&t.recursive, "recursive", "r", t.recursive, recursion)
-	f.Lookup("recursive").DefValue = "false" // sync is recursive anyway, but --files-from is not
+	// Keep "(default true)" out of the help of sync. There, -r is about --files-from, and counts only if it is given.
+	f.Lookup("recursive").DefValue = "false"
 	f.BoolVarP(&t.Preserve, "preserve", "p", t.Preserve, "keep modes, times, ACLs, extended attributes and, as root, owners")
 	f.BoolVar(&t.overwrite, "overwrite", false, "replace files that exist, without comparing them")
 	f.BoolVarP(&t.overwrite, "force", "f", false, "the same as --overwrite")
@@ -81,30 +83,34 @@ func dryRunFlag(command *cobra.Command, dry *bool) {
 // settle validates the parsed flags, and derives the transfer.Options from them.
 func (t *treeFlags) settle(command *cobra.Command) error {
 	switch {
-	case t.overwrite && (t.skip || t.ifNewer), t.skip && t.ifNewer:
+	case t.overwrite && t.skip, t.overwrite && t.ifNewer, t.skip && t.ifNewer:
 		return arguments.Errorf("--overwrite, --skip-existing and --if-newer exclude each other; choose one")
 	case t.overwrite:
-		t.Existing, t.IgnoreTimes = transfer.Overwrite, true
+		t.Existing = transfer.Overwrite
+		t.IgnoreTimes = true
 	case t.skip:
 		t.Existing = transfer.Skip
 	case t.ifNewer:
 		t.Existing = transfer.IfNewer
 	}
-	t.HardLinks = t.HardLinks && (t.Preserve || command.Flags().Changed("hard-links"))
+	if !t.Preserve && !command.Flags().Changed("hard-links") { // --hard-links is the default only with --preserve
+		t.HardLinks = false
+	}
 	return t.filters.load(command, &t.Filter)
 }
 
-// compares tells whether even a single file must go through the transfer of trees, which implements dry runs and
-// the flags that select files.
-func (t *treeFlags) compares() bool { return t.DryRun || t.conditional() }
+// needsTreeTransfer tells whether even a single file must go through package transfer, which alone implements dry
+// runs, filters, --skip-existing and --if-newer.
+func (t *treeFlags) needsTreeTransfer() bool { return t.DryRun || t.conditional() }
 
 // conditional tells whether a flag may keep a single file from being copied.
 func (t *treeFlags) conditional() bool { return t.skip || t.ifNewer || len(t.Rules) > 0 }
 
 // predictExists makes the dry run of a single file fail if the target exists, as the real run would. The dry run
-// goes through the transfer of trees, which would skip a file with equal content; the real run does not compare.
+// is a tree transfer, which by itself would skip a target with equal content instead of failing.
 func (t *treeFlags) predictExists(ctx context.Context, c *client.Client, to dfs.Path) error {
-	if !t.DryRun || t.conditional() || t.overwrite {
+	targetMayExist := t.conditional() || t.overwrite
+	if !t.DryRun || targetMayExist {
 		return nil
 	}
 	if _, err := c.Lstat(ctx, to.String()); err != nil {
@@ -117,10 +123,10 @@ func needsRecursion(name string) error {
 	return dfs.Errorf(dfs.IsDirectory, "%s is a directory; -r takes it with all that is in it", name)
 }
 
-// mover is transfer.UploadTree, DownloadTree or CopyTree. Despite its name, it leaves the source in place.
-type mover func(ctx context.Context, c *client.Client, from, to string, o transfer.Options) (transfer.Summary, error)
+// transferFunc is transfer.UploadTree, DownloadTree or CopyTree.
+type transferFunc func(ctx context.Context, c *client.Client, from, to string, o transfer.Options) (transfer.Summary, error)
 
-// step is a line of --json.
+// step is one action on one path, as showStep prints it: a line of text, or of JSON with --json.
 type step struct {
 	Action string `json:"action"`
 	Path   string `json:"path"`
@@ -145,8 +151,8 @@ func showStep(r *subcommand.Run, s step) error {
 	return r.Show(s, "%s %s", s.Action, display.Quoted(s.Path))
 }
 
-// moveTree runs the upload, download or copy of a tree, and prints its progress, steps, failures and summary.
-func moveTree(ctx context.Context, r *subcommand.Run, c *client.Client, move mover, from, to string, flags *treeFlags) error {
+// transferTree runs the upload, download or copy of a tree, and prints its progress, steps, failures and summary.
+func transferTree(ctx context.Context, r *subcommand.Run, c *client.Client, run transferFunc, from, to string, flags *treeFlags) error {
 	var bar *progress
 	var troubles []transfer.Step // printed at the end, where the user sees them
 	o := flags.Options
@@ -162,11 +168,12 @@ func moveTree(ctx context.Context, r *subcommand.Run, c *client.Client, move mov
 		if s.Err != nil {
 			troubles = append(troubles, s)
 		}
-		if r.JSON || listed && s.Err == nil {
+		shownAsText := listed && s.Err == nil // as text, a step with an error is left to tellTroubles
+		if r.JSON || shownAsText {
 			_ = showStep(r, stepOf(s)) // r.Stdout remembers a failed write, which is reported at the end
 		}
 	}
-	summary, err := move(ctx, c, from, to, o)
+	summary, err := run(ctx, c, from, to, o)
 	bar.end(err)
 	tellTroubles(r, troubles)
 	counts := fmt.Sprintf("%d copied (%s), %d skipped, %d deleted, %d failed", summary.Copied, health.Size(summary.Bytes), summary.Skipped, summary.Deleted, summary.Failed)
@@ -200,34 +207,37 @@ func tellTroubles(r *subcommand.Run, troubles []transfer.Step) {
 // operands are a source and the DST of put, get or cp.
 type operands struct {
 	source, dst string // as they were typed
-	itself      string // DST as a path
-	inside      string // where the source goes: below DST when that is a directory, else DST itself
+	dstPath     string // DST as a clean path
+	target      string // where the source goes: below dstPath if that is a directory, else dstPath itself
 }
 
-// placeTree calls move with the path that a source goes to, and the flags for it.
+// placeTree chooses the target of a source, and calls run with that target and the flags for the transfer.
 //
 // It makes an interrupted command safe to repeat. 'put -r photos /new' creates /new, so a second run would find
-// a directory there and copy into /new/photos. A run that creates DST therefore leaves a local note file until
-// it has succeeded. While the note exists, the same command still means DST itself.
-func placeTree(r *subcommand.Run, o operands, flags treeFlags, move func(to string, flags *treeFlags) error) error {
-	note := transfer.NotePath(r.NameNodes, r.Cluster, o.source, o.dst)
-	if _, err := os.Stat(note); err == nil {
-		o.inside = o.itself
+// a directory there and copy into /new/photos. A run that creates DST therefore leaves a local marker file until
+// it has succeeded. While the marker exists, the same command still means DST itself.
+func placeTree(r *subcommand.Run, o operands, flags treeFlags, run func(to string, flags *treeFlags) error) error {
+	marker := transfer.NotePath(r.NameNodes, r.Cluster, o.source, o.dst) // "" without a cache directory
+	if _, err := os.Stat(marker); err == nil {
+		o.target = o.dstPath
 	}
-	// SourceAsIs and TargetAsIs keep the transfer from following a symbolic link there. Only a run that goes to
-	// DST itself needs the note.
-	flags.SourceAsIs = flags.recursive && !strings.HasSuffix(o.source, "/") && !strings.HasSuffix(o.source, "/.")
-	if flags.TargetAsIs = o.inside != o.itself; flags.TargetAsIs || note == "" || flags.DryRun {
-		return move(o.inside, &flags)
+	belowDst := o.target != o.dstPath
+	// "AsIs" means that a symbolic link is not followed. With -r, a link as SRC is copied as a link, unless it is
+	// written as a directory. A link at the target is followed only if it is DST itself, which the user has named.
+	writtenAsDirectory := strings.HasSuffix(o.source, "/") || strings.HasSuffix(o.source, "/.")
+	flags.SourceAsIs = flags.recursive && !writtenAsDirectory
+	flags.TargetAsIs = belowDst
+	if belowDst || marker == "" || flags.DryRun { // no marker is needed, or none can be written
+		return run(o.target, &flags)
 	}
 	flags.Report = func(s transfer.Step) {
-		if s.Action == transfer.Made && s.Path == path.Clean(o.itself) {
-			_ = os.WriteFile(note, nil, 0o600) // a failure affects only a repetition of the command
+		if s.Action == transfer.Made && s.Path == path.Clean(o.dstPath) {
+			_ = os.WriteFile(marker, nil, 0o600) // a failure affects only a repetition of the command
 		}
 	}
-	err := move(o.itself, &flags)
+	err := run(o.dstPath, &flags)
 	if err == nil {
-		_ = os.Remove(note) // likewise
+		_ = os.Remove(marker) // likewise
 	}
 	return err
 }

@@ -1,7 +1,6 @@
 package files
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,7 +57,8 @@ run it again within an hour.
 	})
 }
 
-// uploading adds the flags of an upload to a subcommand, and has it call run with a client that follows them.
+// uploading completes 'dfs upload' or 'dfs sync', and returns the command. It adds the flags of an upload, and a RunE
+// that validates them and then calls run with a client.
 func uploading(r *subcommand.Run, command *cobra.Command, flags *uploadFlags, run func(context.Context, *client.Client, []string) error) *cobra.Command {
 	flags.add(command)
 	flags.addKept(command)
@@ -67,20 +67,24 @@ func uploading(r *subcommand.Run, command *cobra.Command, flags *uploadFlags, ru
 	f.Var(&flags.chunkSize, "chunk-size", "like 4MiB, 512k (default: the cluster's)")
 	f.IntVar(&flags.parallel, "parallel", 0, "chunks in flight at once (default 4)")
 	command.RunE = func(command *cobra.Command, args []string) error {
-		atOnce, err := parallel(command, flags.parallel)
-		if err := cmp.Or(flags.check(command), err); err != nil {
+		if err := flags.check(command); err != nil {
 			return err
 		}
-		if flags.Upload.ChunkSize = int64(flags.chunkSize); flags.replication != 0 {
+		setParallelism, err := parallel(command, flags.parallel)
+		if err != nil {
+			return err
+		}
+		flags.Upload.ChunkSize = int64(flags.chunkSize)
+		if flags.replication != 0 {
 			flags.Upload.Replication = &flags.replication
 		}
-		return r.With(run, atOnce)(command, args)
+		return r.With(run, setParallelism)(command, args)
 	}
 	return command
 }
 
-// check validates --replication and --chunk-size if they are given. Later, an explicit 0 would pass for the
-// default.
+// check validates --replication and --chunk-size if they are given. The client cannot do that, because it would take
+// an explicit 0 for the default.
 func (f uploadFlags) check(command *cobra.Command) error {
 	if command.Flags().Changed("replication") {
 		if err := dfs.CheckReplication(f.replication); err != nil {
@@ -95,8 +99,8 @@ func (f uploadFlags) check(command *cobra.Command) error {
 	return nil
 }
 
-// parallel validates --parallel, and returns the change of the client's config for it. n is 0 if the flag is not
-// given, which selects the default; an explicit 0 is refused.
+// parallel validates n, the value of --parallel, and returns a function that sets it in the client's config. n is 0
+// if the flag is not given, which selects the default; an explicit 0 is refused.
 func parallel(command *cobra.Command, n int) (func(*client.Config), error) {
 	if command.Flags().Changed("parallel") && (n < 1 || n > client.MaxParallelism) {
 		return nil, arguments.Errorf("--parallel: %d chunks at once are not possible: choose 1 to %d", n, client.MaxParallelism)
@@ -114,11 +118,11 @@ func uploadAll(ctx context.Context, r *subcommand.Run, c *client.Client, sources
 		return err
 	}
 	b := &bulk{r: r, c: c, dry: flags.DryRun, transfers: true, noProgress: flags.noProgress}
-	// look tells together which sources may run concurrently. An empty Entry makes a source run alone.
+	// A source may run concurrently with others if it is a regular file, and so is the file that it replaces, if any.
 	look := func(ctx context.Context, source string) (client.Entry, error) {
 		info, err := os.Stat(source)
 		if err != nil || !info.Mode().IsRegular() {
-			return client.Entry{}, nil // no regular file: run alone
+			return runAlone, nil
 		}
 		file := client.Entry{Type: client.TypeFile, Size: info.Size()}
 		if !flags.overwrite && !flags.ifNewer {
@@ -131,22 +135,29 @@ func uploadAll(ctx context.Context, r *subcommand.Run, c *client.Client, sources
 		if err != nil {
 			return err
 		}
-		if !flags.recursive && !flags.Preserve {
+		plain := !flags.recursive && !flags.Preserve // neither -r nor --preserve, which need a tree transfer
+		if plain {
 			if err := flags.predictExists(ctx, c, path); err != nil {
 				return err
 			}
 		}
-		// -r, --preserve, a filter or a dry run needs the transfer of trees. A plain upload goes on below.
-		switch info, err := os.Stat(source); {
-		case source == "-" && (flags.compares() || flags.Preserve):
+		isStdin := source == "-"
+		info, statErr := os.Stat(source) // the upload reports a source that cannot be read
+		isDir := statErr == nil && info.IsDir()
+		notRegular := statErr == nil && !info.Mode().IsRegular()
+		plainDryRun := flags.DryRun && plain && !flags.conditional()
+		switch {
+		case isStdin && (flags.needsTreeTransfer() || flags.Preserve):
 			return arguments.Errorf("standard input has no name, time or permissions to go by; of the flags for files only --overwrite fits it")
-		case source != "-" && err == nil && info.IsDir() && !flags.recursive:
+		case isStdin: // uploaded below, even with -r
+		case isDir && !flags.recursive:
 			return needsRecursion(source)
-		case err == nil && !info.Mode().IsRegular() && flags.DryRun && !flags.recursive && !flags.Preserve && !flags.conditional():
-			return showStep(r, step{Action: transfer.Copied, Path: path.String()}) // a pipe, which a tree would refuse
-		case source != "-" && (flags.recursive || flags.Preserve || flags.compares()):
-			return placeTree(r, operands{source, target, location.path.String(), path.String()}, flags.treeFlags, func(to string, flags *treeFlags) error {
-				return moveTree(ctx, r, c, transfer.UploadTree, source, to, flags)
+		case notRegular && plainDryRun: // like a pipe, which the real run would upload, but a tree transfer refuses
+			return showStep(r, step{Action: transfer.Copied, Path: path.String()})
+		case !plain || flags.needsTreeTransfer():
+			o := operands{source: source, dst: target, dstPath: location.path.String(), target: path.String()}
+			return placeTree(r, o, flags.treeFlags, func(to string, flags *treeFlags) error {
+				return transferTree(ctx, r, c, transfer.UploadTree, source, to, flags)
 			})
 		}
 		result, err := uploadOne(ctx, r, c, source, path, flags)
@@ -188,20 +199,21 @@ func checkDistinctNames(sources []string, nameOf func(string) string) error {
 		if other, there := seen[name]; there {
 			return arguments.Errorf("%s and %s have the same name, %s: they cannot both go into one directory", other, source, name)
 		}
-		if name != "." { // what is in several directories may be merged
+		if name != "." { // "DIR/." means the contents of DIR, and those of several directories may be merged
 			seen[name] = source
 		}
 	}
 	return nil
 }
 
-// remoteLocation is where things are put: as a path, or into a directory.
+// remoteLocation is a DST in the cluster: the target itself, or a directory that the sources go into.
 type remoteLocation struct {
 	path      dfs.Path
 	directory bool
 }
 
-// destination finds out what a DST means. Several sources need a directory.
+// destination parses a DST. It is a directory to put the sources into if such a directory exists, if DST ends in a
+// slash, or if there are several sources.
 func destination(ctx context.Context, c *client.Client, text string, several bool) (remoteLocation, error) {
 	path, err := arguments.RemotePath(text)
 	if err != nil {
@@ -218,7 +230,8 @@ func destination(ctx context.Context, c *client.Client, text string, several boo
 	return remoteLocation{path, directory || entry.Type == client.TypeDirectory}, nil
 }
 
-// of returns the path for one local source.
+// of returns the path that a source goes to. In a directory, that is the base name of the source; a source without a
+// name, like ".", goes to the directory itself.
 func (p remoteLocation) of(source string) (dfs.Path, error) {
 	if !p.directory {
 		return p.path, nil
@@ -243,27 +256,31 @@ func uploadOne(ctx context.Context, r *subcommand.Run, c *client.Client, source 
 		bar = newProgress(ctx, r, path.Name(), from.Size())
 		defer func() { bar.end(err) }()
 	}
-	var saving thrift // collects garbage early during a long transfer
-	defer saving.end()
+	var gc gcTuner
+	defer gc.end()
 	options := flags.Upload
-	options.Size, options.Overwrite, options.Check = from.Size(), flags.overwrite, from.Check
+	options.Size = from.Size()
 	options.ExactSize = true
-	options.Progress = func(n int64) { bar.add(n); saving.add(n) }
+	options.Overwrite = flags.overwrite
+	options.Check = from.Check
+	options.Progress = func(n int64) { bar.add(n); gc.add(n) }
 	options.Journal = transfer.Journal(source, path.String(), options) // lets an interrupted upload resume
 	result, err = c.Upload(ctx, path.String(), from, options)
 	return result, hintForce(path, err)
 }
 
-// source is the content to upload: a local file or standard input.
-type source interface {
+// uploadSource is the content to upload: a local file or standard input.
+type uploadSource interface {
 	io.ReadCloser
 	Size() int64  // -1 when nobody knows
 	Check() error // fails if the file has changed since it was opened
 }
 
 // openSource opens a local file, or the standard input under any of its names.
-func openSource(ctx context.Context, r *subcommand.Run, c *client.Client, name string) (source, error) {
-	if number, open := client.Descriptor(name); name == "-" || open && number == syscall.Stdin {
+func openSource(ctx context.Context, r *subcommand.Run, c *client.Client, name string) (uploadSource, error) {
+	fd, isDescriptor := client.Descriptor(name)
+	namesStdin := isDescriptor && fd == syscall.Stdin // like /dev/stdin
+	if name == "-" || namesStdin {
 		return stream{r.Stdin}, nil
 	}
 	return c.OpenSource(ctx, name)
@@ -274,12 +291,12 @@ type stream struct{ io.Reader }
 
 func (s stream) Read(p []byte) (int, error) {
 	n, err := s.Reader.Read(p)
-	var number syscall.Errno
+	var errno syscall.Errno
 	switch {
 	case errors.Is(err, syscall.EBADF):
 		err = dfs.Errorf(dfs.Invalid, "standard input is not open for reading")
-	case errors.As(err, &number):
-		err = &dfs.Error{Code: dfs.Internal, Message: "standard input cannot be read: " + number.Error(), Cause: err}
+	case errors.As(err, &errno):
+		err = &dfs.Error{Code: dfs.Internal, Message: "standard input cannot be read: " + errno.Error(), Cause: err}
 	}
 	return n, err
 }

@@ -81,8 +81,8 @@ redundancy. A deleted directory counts for the nearest one above it.`,
 	return command
 }
 
-// noteUndo tells an admin how many bytes the undo snapshots hold, which the cluster itself takes of /. Those bytes
-// count for no directory.
+// noteUndo prints a notice with the bytes that the undo snapshots hold, because du counts them for no directory. The
+// cluster itself takes those snapshots of /, and only an admin sees them.
 func noteUndo(ctx context.Context, r *subcommand.Run, c *client.Client) error {
 	_, snapshots, err := c.SnapshotBytes(ctx, "/")
 	if dfs.Hidden(err) {
@@ -120,8 +120,8 @@ func showSnapshotBytes(ctx context.Context, r *subcommand.Run, c *client.Client,
 	}{u, bytes}, "%s\t%s", size(bytes), display.Quoted(u.Path))
 }
 
-// usageOf returns the usage of an entry. For a directory above the caller's grants, that is the
-// sum of what they cover.
+// usageOf returns the usage of a file or directory. If the caller may read only parts of a directory, the NameNode
+// withholds its total, and usageOf adds up the entries that the caller can see.
 func usageOf(ctx context.Context, c *client.Client, e client.Entry) (client.Usage, error) {
 	if !e.IsDir() {
 		return client.Usage{Path: e.Path, Bytes: e.Size, Raw: (e.Size - e.Holes) * int64(e.Replication), Files: 1}, nil
@@ -131,7 +131,8 @@ func usageOf(ctx context.Context, c *client.Client, e client.Entry) (client.Usag
 	}
 	var sum dfs.Usage
 	err := usageOfParts(ctx, c, e, func(part client.Entry, u client.Usage) error {
-		if sum = sum.Plus(dfs.Usage(u.Amount)); part.IsDir() {
+		sum = sum.Plus(dfs.Usage(u.Amount))
+		if part.IsDir() { // the usage of a directory does not count the directory itself
 			sum.Directories++
 		}
 		return nil
@@ -196,12 +197,12 @@ It needs the metrics grant; 'dfs quota show' needs none.`,
 			full = space.FullAt.Local().Format(time.DateOnly)
 		}
 		usable, copies := space.Usable()
-		if status.Leader != "" {
+		if status.Leader != "" { // a quota of / limits what is usable, and only a leader can be asked for it
 			freeSpace, err := c.Room(ctx, "/")
 			if err != nil && !dfs.Hidden(err) {
 				return err
 			}
-			if err == nil && freeSpace.QuotaBytes < math.MaxInt64 { // / has a quota
+			if err == nil && freeSpace.QuotaBytes < math.MaxInt64 { // MaxInt64 means no quota
 				usable = min(usable, freeSpace.FreeBytes)
 			}
 		}
@@ -217,13 +218,15 @@ It needs the metrics grant; 'dfs quota show' needs none.`,
 		if space.SnapshotBytes > 0 {
 			fmt.Fprintf(r.Stdout, "\nOnly snapshots hold %v, before redundancy; 'dfs snapshot ls --all' and 'dfs du --snapshots' show where.\n", size(space.SnapshotBytes))
 		}
-		if status.Totals.Coded+status.Totals.SavedByCompression+status.Totals.SavedByDedup == 0 {
+		totals := status.Totals
+		if totals.Coded+totals.SavedByCompression+totals.SavedByDedup == 0 { // no savings to show in a second table
 			return nil
 		}
 		fmt.Fprintln(r.Stdout)
 		t = display.NewTable(r.Stdout)
 		t.Row("LOGICAL", "CODED", "SAVED BY CODING", "BY COMPRESSION", "BY DEDUP")
-		t.Row(size(status.Totals.Bytes), size(status.Totals.Coded), size(max(0, status.Totals.SavedByCoding)), size(status.Totals.SavedByCompression), size(status.Totals.SavedByDedup))
+		t.Row(size(totals.Bytes), size(totals.Coded), size(max(0, totals.SavedByCoding)),
+			size(totals.SavedByCompression), size(totals.SavedByDedup))
 		return t.Flush()
 	})
 	return command

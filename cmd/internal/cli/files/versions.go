@@ -18,10 +18,13 @@ import (
 )
 
 func versionsCommand(r *subcommand.Run) *cobra.Command {
+	const enable, suspend = true, false
 	return subcommand.Family("versions", "List, restore and delete the versions of files in a versioned bucket",
-		versioningCommand(r, true), versioningCommand(r, false), versionsLsCommand(r), versionsRestoreCommand(r), versionsUndeleteCommand(r), versionsRmCommand(r))
+		versioningCommand(r, enable), versioningCommand(r, suspend),
+		versionsLsCommand(r), versionsRestoreCommand(r), versionsUndeleteCommand(r), versionsRmCommand(r))
 }
 
+// versioningCommand returns 'versions enable' or 'versions suspend'.
 func versioningCommand(r *subcommand.Run, enable bool) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "enable DIR",
@@ -32,7 +35,9 @@ write adds a version, and rm adds a delete marker. Versions count toward quotas.
 		Args:    cobra.ExactArgs(1),
 	}
 	if !enable {
-		command.Use, command.Short, command.Example = "suspend DIR", "Stop making versions, and keep those that exist", `  dfs versions suspend /s3/photos`
+		command.Use = "suspend DIR"
+		command.Short = "Stop making versions, and keep those that exist"
+		command.Example = `  dfs versions suspend /s3/photos`
 		command.Long = "Stop making versions in DIR. Those that exist stay, and each write replaces the version null."
 	}
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
@@ -64,28 +69,33 @@ func findVersioned(ctx context.Context, c *client.Client, arg string) (versioned
 		return versioned{}, dfs.Errorf(dfs.Invalid, "%s is not in a versioned bucket; see 'dfs versions enable --help'", display.Quoted(arg))
 	}
 	dir := strings.TrimSuffix(config.Path, "/")
-	return versioned{c.Bucket(config.Path), c, dir, strings.TrimPrefix(strings.TrimPrefix("/"+text, dir), "/")}, nil
+	belowDir := strings.TrimPrefix("/"+text, dir)
+	return versioned{Bucket: c.Bucket(config.Path), client: c, dir: dir, key: strings.TrimPrefix(belowDir, "/")}, nil
 }
 
 // own yields the versions of exactly v.key, newest first. They come first among the keys with that prefix.
 func (v versioned) own(ctx context.Context) iter.Seq2[client.Object, error] {
 	return func(yield func(client.Object, error) bool) {
 		for o, err := range v.List(ctx, client.ListObjectsOptions{Prefix: v.key, Versions: true}) {
-			if err == nil && o.Key != v.key || !yield(o, err) {
+			pastKey := err == nil && o.Key != v.key
+			if pastKey || !yield(o, err) {
 				return
 			}
 		}
 	}
 }
 
-// all yields the versions of the key, and of all that is below it.
+// all yields the versions of v.key, and then those of the keys below it. Each key's versions come newest first.
 func (v versioned) all(ctx context.Context) iter.Seq2[client.Object, error] {
 	return func(yield func(client.Object, error) bool) {
 		below := v.key
 		if below != "" && !strings.HasSuffix(below, "/") {
 			below += "/"
 			for o, err := range v.own(ctx) {
-				if !dfs.Hidden(err) && (!yield(o, err) || err != nil) { // the caller may be allowed only below the key
+				if dfs.Hidden(err) { // the caller may still be allowed to read below the key
+					continue
+				}
+				if !yield(o, err) || err != nil {
 					return
 				}
 			}
@@ -161,7 +171,8 @@ restore again, to a time just before it. After an interruption, run it again.`,
 	moment := singleFlag(command.Flags(), "at", "", "the `TIME` to return to, like 2030-01-31T12:00:00Z, a local time, or an age like 2h")
 	dryRunFlag(command, &dry)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		switch timed := command.Flags().Changed("at"); {
+		timed := command.Flags().Changed("at")
+		switch {
 		case timed && len(args) > 1:
 			return arguments.Errorf("give either a VERSION or --at")
 		case !timed && (*recursive || dry):
@@ -171,18 +182,20 @@ restore again, to a time just before it. After an interruption, run it again.`,
 		if err != nil {
 			return err
 		}
-		if command.Flags().Changed("at") {
+		if timed {
 			at, err := pastMoment("--at", *moment)
 			if err != nil {
 				return err
 			}
 			return v.restoreAt(ctx, r, at, *recursive, dry)
 		}
-		version := args[len(args)-1]
-		if len(args) == 1 {
-			version, err = v.previous(ctx)
+		var version string
+		if len(args) > 1 {
+			version = args[1]
+		} else if version, err = v.previous(ctx); err != nil {
+			return err
 		}
-		if err = cmp.Or(err, checkVersionIDs(version)); err != nil {
+		if err := checkVersionIDs(version); err != nil {
 			return err
 		}
 		if err := cmp.Or(v.checkNoSymlink(ctx, v.key), v.checkNothingLost(ctx, version)); err != nil {
@@ -208,7 +221,7 @@ func (v versioned) checkNothingLost(ctx context.Context, restored string) error 
 	return err
 }
 
-// pastMoment reads the value of a flag; "" is the zero time.
+// pastMoment parses the value of a flag as a time or an age, and refuses the future. "" gives the zero time.
 func pastMoment(flag, text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
@@ -226,7 +239,8 @@ func pastMoment(flag, text string) (time.Time, error) {
 // previous returns the ID of the newest noncurrent version.
 func (v versioned) previous(ctx context.Context) (string, error) {
 	for o, err := range v.own(ctx) {
-		if err != nil || !o.Latest && !o.DeleteMarker {
+		noncurrent := !o.Latest && !o.DeleteMarker
+		if err != nil || noncurrent {
 			return o.VersionID, err
 		}
 	}
@@ -259,7 +273,10 @@ it becomes current. A version with a retention or a legal hold is refused.`,
 	command.Flags().BoolVar(&permanent, "permanent", false, "do not use the trash")
 	command.Flags().BoolVar(&options.BypassGovernance, "bypass-governance", false, "also versions that are retained in governance mode; needs the grant own")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		if (noncurrent || all) == (len(args) > 1) || noncurrent && all { // exactly one of the three
+		hasIDs := len(args) > 1
+		hasFlag := noncurrent || all
+		bothFlags := noncurrent && all
+		if hasIDs == hasFlag || bothFlags { // exactly one of VERSION, --noncurrent and --all is needed
 			return arguments.Errorf("name versions, or give one of --noncurrent and --all")
 		}
 		if err := checkVersionIDs(args[1:]...); err != nil {
@@ -270,11 +287,13 @@ it becomes current. A version with a retention or a legal hold is refused.`,
 			return err
 		}
 		options.Trash = !permanent
-		if len(args) == 1 {
+		if !hasIDs {
 			return v.removeAll(ctx, r, all, options)
 		}
 		return subcommand.Each(ctx, r, args[1:], func(id string) error {
-			o, err := v.Stat(ctx, v.key, id) // a deletion would succeed for a mistyped ID
+			// Look the version up, because a deletion would succeed for a mistyped ID. For a delete marker, Stat
+			// returns both the marker and an error.
+			o, err := v.Stat(ctx, v.key, id)
 			if err != nil && !o.DeleteMarker {
 				return err
 			}
@@ -293,35 +312,45 @@ func (v versioned) remove(ctx context.Context, r *subcommand.Run, o client.Objec
 	return r.Show(o, "deleted version %s of %s", o.VersionID, display.Quoted(o.Path))
 }
 
-// removeAll deletes the noncurrent versions at and below the path, and if newest is set, the current ones too.
+// removeAll deletes the noncurrent versions at and below the path, and with withCurrent the current ones too.
 // It reports a locked version and goes on. The current version of a key is deleted last, and stays if an older
 // one is locked: the older one must not become current.
-func (v versioned) removeAll(ctx context.Context, r *subcommand.Run, newest bool, options client.DeleteObjectOptions) (failed error) {
-	var last *client.Object // the current version of the key at hand, which waits until the older ones are gone
-	try := func(o *client.Object) error {
+func (v versioned) removeAll(ctx context.Context, r *subcommand.Run, withCurrent bool, options client.DeleteObjectOptions) error {
+	// A key's current version is listed first, so its deletion is deferred until the listing reaches the next key.
+	var deferred *client.Object
+	anyLocked := false
+	removeUnlessLocked := func(o *client.Object) error {
 		if o == nil {
 			return nil
 		}
 		err := v.remove(ctx, r, *o, options)
-		if client.CodeOf(err) == client.ErrRetained {
-			r.Complain(err)
-			failed, last, err = subcommand.ErrReported, nil, nil
+		if client.CodeOf(err) != client.ErrRetained {
+			return err
 		}
-		return err
+		r.Complain(err)
+		anyLocked = true
+		deferred = nil // keep the current version of this key
+		return nil
 	}
 	for o, err := range v.all(ctx) {
-		if err == nil && !o.Latest {
-			err = try(&o)
-		} else if err == nil && newest {
-			err = try(last)
-			last = &o
+		switch {
+		case err != nil:
+			return err
+		case !o.Latest:
+			err = removeUnlessLocked(&o)
+		case withCurrent: // a new key begins, so the previous key is done
+			err = removeUnlessLocked(deferred)
+			deferred = &o
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if err := try(last); err != nil {
+	if err := removeUnlessLocked(deferred); err != nil {
 		return err
 	}
-	return failed
+	if anyLocked {
+		return subcommand.ErrReported
+	}
+	return nil
 }

@@ -37,13 +37,14 @@ func (v versioned) restoreAt(ctx context.Context, r *subcommand.Run, at time.Tim
 	}
 	var mu sync.Mutex // guards the output and failed
 	failed := 0
-	needed := directoriesOf(restores)                                  // must stay, even if the removals empty them
-	for _, phase := range [][]client.VersionStep{removals, restores} { // a new file may have the name of an old directory
+	neededDirs := directoriesOf(restores) // these must stay, even if the removals empty them
+	// Removals come first, because a newer file may have the name of a directory that a restore needs.
+	for _, phase := range [][]client.VersionStep{removals, restores} {
 		for batch := range slices.Chunk(phase, keysAtOnce) {
 			var group errgroup.Group
 			for _, s := range batch {
 				group.Go(func() error {
-					line, err := v.takeStep(ctx, s, needed, dry)
+					line, err := v.takeStep(ctx, s, neededDirs, dry)
 					mu.Lock()
 					defer mu.Unlock()
 					switch {
@@ -63,7 +64,7 @@ func (v versioned) restoreAt(ctx context.Context, r *subcommand.Run, at time.Tim
 		}
 	}
 	if !dry {
-		if err := v.removeEmptied(ctx, removals, needed); err != nil {
+		if err := v.removeEmptied(ctx, removals, neededDirs); err != nil {
 			return dfs.Errorf(dfs.CodeOf(err), "empty directories are left after the restore: %w", err)
 		}
 	}
@@ -76,27 +77,26 @@ func (v versioned) restoreAt(ctx context.Context, r *subcommand.Run, at time.Tim
 	return nil
 }
 
-// takeStep restores or deletes one key, and returns the line to print. Empty directories that have the name of
-// the key are removed first, unless they are in needed: other steps restore files into those.
-func (v versioned) takeStep(ctx context.Context, s client.VersionStep, needed map[string]bool, dry bool) (line step, err error) {
+// takeStep restores or deletes one key, and returns the line to print. If an empty directory has the name of a key
+// to restore, it is removed first, unless it is in neededDirs, into which other steps restore files.
+func (v versioned) takeStep(ctx context.Context, s client.VersionStep, neededDirs map[string]bool, dry bool) (line step, err error) {
 	line = step{Action: "restore", Path: v.dir + "/" + s.Key}
 	if s.VersionID == "" { // the key did not exist at that time
 		line.Action = "delete"
-	} else if err := v.checkNoSymlink(ctx, s.Key); err != nil {
+		if !dry {
+			_, err = v.Delete(ctx, s.Key, client.DeleteObjectOptions{})
+		}
 		return line, err
 	}
-	switch {
-	case dry: // only print
-	case s.VersionID == "":
-		_, err = v.Delete(ctx, s.Key, client.DeleteObjectOptions{})
-	default:
-		if !needed[s.Key] {
-			if err := v.freeName(ctx, s.Key); err != nil {
-				return line, err
-			}
-		}
-		_, err = v.Restore(ctx, s.Key, s.VersionID)
+	if err := v.checkNoSymlink(ctx, s.Key); err != nil || dry {
+		return line, err
 	}
+	if !neededDirs[s.Key] {
+		if err := v.freeName(ctx, s.Key); err != nil {
+			return line, err
+		}
+	}
+	_, err = v.Restore(ctx, s.Key, s.VersionID)
 	return line, err
 }
 

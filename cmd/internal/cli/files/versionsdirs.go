@@ -14,7 +14,7 @@ import (
 
 // Directories and symbolic links have no versions. This file deals with those that are in the way of a restore.
 
-// directoriesOf returns the keys of the directories that the keys of some steps lie in.
+// directoriesOf returns the set of all directories above the keys of the steps: "a" and "a/b" for the key "a/b/c".
 func directoriesOf(steps []client.VersionStep) map[string]bool {
 	dirs := make(map[string]bool)
 	for _, s := range steps {
@@ -32,7 +32,8 @@ func directoriesOf(steps []client.VersionStep) map[string]bool {
 func (v versioned) removeEmptied(ctx context.Context, removals []client.VersionStep, needed map[string]bool) error {
 	top := strings.TrimSuffix(v.key, "/")
 	for _, key := range slices.Backward(slices.Sorted(maps.Keys(directoriesOf(removals)))) {
-		if needed[key] || len(key) < len(top) {
+		aboveTop := len(key) < len(top) // every key here is an ancestor of top, top itself, or below it
+		if needed[key] || aboveTop {
 			continue
 		}
 		if err := v.removeIfEmpty(ctx, key); err != nil {
@@ -64,19 +65,20 @@ func symlinkInTheWay(name string) error {
 	return dfs.Errorf(dfs.IsSymlink, "the symbolic link %s is in the way; move or remove it, and restore again", display.Quoted(name))
 }
 
-// freeName removes a tree of empty directories that has the name of a key. It refuses one that
-// only symbolic links keep from being empty.
+// freeName makes way for the restore of a key whose name a directory has. It removes the directory if nothing but
+// directories is below it. If there is a file, the directory stays. If there are only symbolic links, freeName fails.
 func (v versioned) freeName(ctx context.Context, key string) error {
 	if found, err := v.isDirectory(ctx, key); err != nil || !found {
 		return err
 	}
-	keys, symlink := []string{key}, ""
+	dirs := []string{key} // the keys of the directory and of those below it
+	symlink := ""         // the path of any symbolic link below it
 	for e, err := range v.client.Walk(ctx, v.dir+"/"+key, client.WalkOptions{}) {
 		switch {
 		case err != nil:
 			return err
 		case e.IsDir():
-			keys = append(keys, strings.TrimPrefix(e.Path, v.dir+"/"))
+			dirs = append(dirs, strings.TrimPrefix(e.Path, v.dir+"/"))
 		case e.Type == client.TypeSymlink:
 			symlink = e.Path
 		default:
@@ -86,9 +88,9 @@ func (v versioned) freeName(ctx context.Context, key string) error {
 	if symlink != "" {
 		return symlinkInTheWay(symlink)
 	}
-	slices.Sort(keys)
-	for _, key := range slices.Backward(keys) {
-		if err := v.removeIfEmpty(ctx, key); err != nil {
+	slices.Sort(dirs)
+	for _, dir := range slices.Backward(dirs) { // children before their parents
+		if err := v.removeIfEmpty(ctx, dir); err != nil {
 			return err
 		}
 	}
@@ -100,14 +102,14 @@ func (v versioned) isDirectory(ctx context.Context, key string) (bool, error) {
 	return kind == client.TypeDirectory, err
 }
 
-// typeOf returns the type of what has the name of a key; "" for nothing.
+// typeOf returns the type of the entry at the path of a key, or "" if the caller can see no entry there.
 func (v versioned) typeOf(ctx context.Context, key string) (string, error) {
 	name := v.dir + "/" + key
 	if _, err := dfs.ParsePath(name); err != nil || path.Clean(name) != name {
-		return "", nil // the key is no path
+		return "", nil // a key like "a//b" is no valid path, so no entry has that name
 	}
 	e, err := v.client.Lstat(ctx, name)
-	if dfs.Hidden(err) || dfs.CodeOf(err) == dfs.NotFound || dfs.CodeOf(err) == dfs.NotDirectory {
+	if dfs.Hidden(err) || missing(err) {
 		return "", nil
 	} else if err != nil {
 		return "", err
@@ -121,10 +123,13 @@ func (v versioned) removeIfEmpty(ctx context.Context, key string) error {
 	if found, err := v.isDirectory(ctx, key); err != nil || !found {
 		return err
 	}
-	if o, err := v.Stat(ctx, key+"/", ""); !o.DeleteMarker && dfs.CodeOf(err) != dfs.NotFound && dfs.CodeOf(err) != dfs.NoSuchKey {
-		return err
+	const currentVersion = ""
+	object, err := v.Stat(ctx, key+"/", currentVersion)
+	noObject := object.DeleteMarker || dfs.CodeOf(err) == dfs.NotFound || dfs.CodeOf(err) == dfs.NoSuchKey
+	if !noObject {
+		return err // nil if the object exists
 	}
-	err := v.client.Remove(ctx, v.dir+"/"+key)
+	err = v.client.Remove(ctx, v.dir+"/"+key)
 	if dfs.CodeOf(err) == dfs.NotEmpty || concernsOneKey(err) {
 		return nil
 	}

@@ -58,12 +58,13 @@ file gets an alias, as after an upload through S3. After an interruption, run it
 		if out.lines > 0 {
 			return out.failure
 		}
-		// Nothing was undeleted. One look at the versions tells whether the path has any at all.
+		// Nothing was undeleted. That is no error if the path has at least one version.
 		for _, err := range v.all(ctx) {
-			if err == nil {
-				r.Notice(fmt.Sprintf("there is nothing to undelete at %s; 'dfs versions ls' shows its versions", display.Quoted(args[0])))
+			if err != nil {
+				return err
 			}
-			return err
+			r.Notice(fmt.Sprintf("there is nothing to undelete at %s; 'dfs versions ls' shows its versions", display.Quoted(args[0])))
+			return nil
 		}
 		return dfs.Errorf(dfs.NotFound, "%s has no versions", display.Quoted(args[0]))
 	})

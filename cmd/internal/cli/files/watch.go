@@ -1,7 +1,6 @@
 package files
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -39,8 +38,12 @@ mkdir, attributes) and its path. --since resumes after an index that is among th
 		if err != nil {
 			return err
 		}
-		if literal, err := literalDepth(ctx, c, path, ruleOf(r)); err != nil || literal < len(path.Names()) {
-			return cmp.Or(err, arguments.Errorf("watch takes no pattern; name the directory, or add --no-glob if %s is a name", path))
+		literal, err := literalDepth(ctx, c, path, ruleOf(r))
+		if err != nil {
+			return err
+		}
+		if literal < len(path.Names()) {
+			return arguments.Errorf("watch takes no pattern; name the directory, or add --no-glob if %s is a name", path)
 		}
 		real, err := c.RealPath(ctx, path.String())
 		if err != nil {
@@ -58,9 +61,12 @@ mkdir, attributes) and its path. --since resumes after an index that is among th
 		seen := count(0)
 		for e, err := range c.Watch(ctx, real, index) {
 			if err == nil {
-				err = r.Show(e, "%d %s %s", e.Index, e.Type, strings.TrimSuffix(display.Quoted(e.Path)+" -> "+display.Quoted(e.To), " -> "))
+				// Only a rename has a To. For other events, the arrow is trimmed off again.
+				paths := strings.TrimSuffix(display.Quoted(e.Path)+" -> "+display.Quoted(e.To), " -> ")
+				err = r.Show(e, "%d %s %s", e.Index, e.Type, paths)
 			}
-			if seen++; err != nil || seen == limit {
+			seen++
+			if err != nil || seen == limit { // without --count, limit is 0 and is never reached
 				return untilInterrupted(ctx, err)
 			}
 		}
@@ -69,7 +75,7 @@ mkdir, attributes) and its path. --since resumes after an index that is among th
 	return command
 }
 
-// untilInterrupted is for subcommands whose usual end is Ctrl-C.
+// untilInterrupted returns err, or nil if ctx has ended. It is for subcommands whose usual end is Ctrl-C.
 func untilInterrupted(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return nil

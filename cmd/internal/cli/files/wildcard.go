@@ -36,14 +36,16 @@ func compileWildcard(pattern string, ignoreCase bool) (*regexp.Regexp, error) {
 			if len(rest) == 0 {
 				return nil, errors.New(`it ends in a backslash; write \\ to match one`)
 			}
-			piece, rest = regexp.QuoteMeta(string(rest[0])), rest[1:]
+			piece = regexp.QuoteMeta(string(rest[0]))
+			rest = rest[1:]
 		case '[':
 			set, length, err := compileSet(rest)
 			if err != nil {
 				return nil, err
 			}
-			if length > 0 {
-				piece, rest = set, rest[length:]
+			if length > 0 { // otherwise the [ stays a literal
+				piece = set
+				rest = rest[length:]
 			}
 		}
 		out.WriteString(piece)
@@ -51,8 +53,9 @@ func compileWildcard(pattern string, ignoreCase bool) (*regexp.Regexp, error) {
 	return regexp.Compile(out.String() + `\z`)
 }
 
-// compileSet translates the text after a [, and returns how many characters the set has taken:
-// 0 if no ] closes it.
+// compileSet translates the text after a [ into a character class of regexp. length is how many characters of the
+// text the set takes, or 0 if no ] closes it. The [ is then a literal, so an error in the set is kept in err, and
+// returned only when the ] is found.
 func compileSet(text []rune) (set string, length int, err error) {
 	i, set := 0, "["
 	if len(text) > 0 && (text[0] == '!' || text[0] == '^') {
@@ -73,12 +76,14 @@ func compileSet(text []rune) (set string, length int, err error) {
 			if characterClasses[name] == "" {
 				err = fmt.Errorf("there is no character class [:%s:]", name)
 			}
-			set, i = set+characterClasses[name], i+len("[::]")+len(name)
+			set += characterClasses[name]
+			i += len("[::]") + len(name)
 			continue
 		}
 		low := next()
 		high := low
-		if i+1 < len(text) && text[i] == '-' && text[i+1] != ']' {
+		isRange := i+1 < len(text) && text[i] == '-' && text[i+1] != ']' // a - in last place is a member of the set
+		if isRange {
 			i++
 			high = next()
 		}
@@ -99,5 +104,6 @@ func className(text []rune) (string, bool) {
 	for end < len(text) && 'a' <= text[end] && text[end] <= 'z' {
 		end++
 	}
-	return string(text[2:end]), end+1 < len(text) && text[end] == ':' && text[end+1] == ']'
+	closed := end+1 < len(text) && text[end] == ':' && text[end+1] == ']'
+	return string(text[2:end]), closed
 }
