@@ -18,7 +18,7 @@ type (
 	PeerInfo    = member.Info        // what a NameNode says of itself
 	Incarnation = member.Incarnation // one process among all that were started from a meta-dir
 	Known       = member.Known       // what the replicated state says of a member
-	Levels      = member.Levels      // that a binary reads and writes
+	Levels      = member.Levels      // the feature levels that a binary reads and writes
 	Remains     = raftdir.Remains    // what the directory of a stopped member holds
 	Image       = raftdir.Image      // the state that a group of one begins with
 )

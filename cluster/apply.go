@@ -31,7 +31,8 @@ func (g *Group) Apply(ctx context.Context, entry []byte) (response any, err erro
 	if ctx.Err() != nil {
 		return nil, dfs.Errorf(dfs.Timeout, "the request timed out before it started: %w", ctx.Err())
 	}
-	if err := g.dir.AdmitCommands(); err != nil && g.leads() { // the disk is full; a follower gets NotLeader below
+	// Only a leader reports a full disk. On a follower, raft answers NotLeader below, which helps the caller more.
+	if err := g.dir.AdmitCommands(); err != nil && g.leads() {
 		return nil, err
 	}
 	var future raft.ApplyFuture
@@ -63,7 +64,7 @@ func enqueueWait(ctx context.Context) time.Duration {
 	if !ok {
 		return enqueueTimeout
 	}
-	// Not zero, which means for ever.
+	// At least a millisecond, because raft takes zero to mean no timeout.
 	return max(time.Millisecond, min(enqueueTimeout, time.Until(deadline)))
 }
 

@@ -78,11 +78,11 @@ type Config struct {
 	Peers []member.Peer
 	Join  bool
 
-	// MovedTo are hosts on which members are looked for that do not respond at their addresses.
+	// MovedTo lists the hosts on which to search for members that do not respond at their addresses.
 	MovedTo []string
 
-	// Incarnation is this very start of the process. Count is to be raised, and
-	// durable, before Open. Default: a random nonce, and no count.
+	// Incarnation identifies this start of the process. The caller must raise its Count, and make
+	// that durable, before Open. Default: a random nonce, and no count.
 	Incarnation member.Incarnation
 	Version     string        // of the binary, for messages
 	Levels      member.Levels // the feature levels (format versions) that this binary supports; default 1 to 1
@@ -90,19 +90,20 @@ type Config struct {
 
 	FSM raft.FSM // the replicated state machine
 
-	// ClusterID tells what this node knows, "" while nothing is known. It is
-	// asked at every handshake and must be quick.
+	// The next five are called at handshakes and must be quick.
+
+	// ClusterID returns the ID of this node's cluster, "" while it is not known.
 	ClusterID func() dfs.ClusterID
-	// Generation and Level return the state's generation, which a restore or a recovery raises, and its feature
-	// level; default 0 and 1.
-	// Known tells what the state says of a member; default nothing. All three are asked at
-	// handshakes and must be quick.
+	// Generation returns the state's generation, which a restore or a recovery raises. Default: 0.
 	Generation func() uint64
-	Level      func() uint64
-	Known      func(id dfs.NodeID) (member.Known, bool)
+	// Level returns the state's feature level. Default: 1.
+	Level func() uint64
+	// Known returns what the state has recorded about a member. Default: nothing.
+	Known func(id dfs.NodeID) (member.Known, bool)
 	// Memory tells how many bytes the state takes, and at how many this member would refuse writes
-	// as the leader. It is asked at handshakes and must be quick. Optional.
+	// as the leader. Optional.
 	Memory func() (used, limit int64)
+
 	// Foresee is told, before this node talks to others, of each entry of the log
 	// that the newest snapshot does not contain, in order. It is not known then
 	// which of them are committed. Optional.
@@ -111,18 +112,17 @@ type Config struct {
 	// not act as ID, or contradicts a committed entry. That member may be wrong or out of date; only the leader's
 	// verdict is final. It must not block. Optional.
 	Refused func(error)
-	// NewLeader is told of the last committed entry before this member takes a message of another leader,
-	// or of another term. Raft does not notice if that leader has used the entry's index and term for
-	// another one after a rollback. It must not block. Optional.
+	// NewLeader is called with this member's last committed entry, before the first message of a new leader or
+	// term is accepted. The callee should check that the leader has that entry: a leader whose machine was rolled
+	// back may have reused the index and term for another, and raft would not notice. It must not block. Optional.
 	NewLeader func(committed EntryID)
-	// DoubtsLeader tells whether the entry given to NewLeader is still to be compared with the leader's log.
+	// DoubtsLeader tells whether an entry given to NewLeader is still to be compared with the leader's log.
 	// Optional.
 	DoubtsLeader func() bool
-	// Admit is asked before a member with an empty directory takes part in the
-	// group id that exists already. nil means that this ID has never been a
-	// member with another directory. Unavailable, NotLeader, Timeout and
-	// UnknownOutcome are tried again; any other error is reported to Fatal.
-	// Required with Peers or Join.
+	// Admit is asked before a member with an empty directory takes part in the existing
+	// cluster id. A nil result means that Config.ID has never been a member with another
+	// directory. After Unavailable, NotLeader, Timeout and UnknownOutcome it is asked
+	// again; any other error is reported to Fatal. Required with Peers or Join.
 	Admit func(ctx context.Context, id dfs.ClusterID) error
 	// VerifySnapshot tells whether FSM could restore a state from what it reads.
 	// Snapshots of other members are stored only then. Several may be verified at
@@ -156,13 +156,24 @@ type Config struct {
 	// process exits the node takes part in nothing any more. Default: log.
 	Fatal func(error)
 
-	Timing            Timing        // default DefaultTiming
-	SnapshotThreshold uint64        // entries between two snapshots; default: as many as take as long to replay as the last one took to load or to write
-	SnapshotInterval  time.Duration // how often to look whether one is due; default 30s
-	TrailingLogs      uint64        // entries kept behind a snapshot, >= SnapshotThreshold; default 10240, and without a threshold all since the previous one
-	BootstrapWithAll  bool          // silent peers are waited for without end: they may have a group that the others have lost
-	BootstrapWait     time.Duration // for silent peers, before a majority of empty ones begins; default 10s
-	DiskTimeout       time.Duration // a write that takes longer is Fatal; default 10s
+	Timing Timing // default DefaultTiming
+
+	// SnapshotThreshold is the number of entries between two snapshots. By default a snapshot is due when the log
+	// would take as long to replay as the last snapshot took to load or to write.
+	SnapshotThreshold uint64
+	// SnapshotInterval is how often to check whether a snapshot is due. Default: 30s.
+	SnapshotInterval time.Duration
+	// TrailingLogs is how many entries are kept after a snapshot has covered them; at least SnapshotThreshold.
+	// Default: 10240, or more for a high threshold. If both are unset, the log is kept back to the previous snapshot.
+	TrailingLogs uint64
+	// BootstrapWithAll makes a new group wait for silent peers without end, because they may hold a group that the
+	// others have lost.
+	BootstrapWithAll bool
+	// BootstrapWait is how long silent peers are waited for otherwise. After that, a majority of peers with empty
+	// directories forms the group. Default: 10s.
+	BootstrapWait time.Duration
+	// DiskTimeout is how long a write may take before it is reported to Fatal. Default: 10s.
+	DiskTimeout time.Duration
 
 	Logger hclog.Logger // default: none
 
@@ -172,7 +183,7 @@ type Config struct {
 	freeBytes      func(dir string) (int64, error) // for tests; default: what the disk says
 	beforeHandOver func() error                    // for tests; an error is that of the attempt
 
-	// TLSIdentity returns what this node shows and whom it believes. Without it the port talks
+	// TLSIdentity returns this node's certificate and which peers it trusts. Without it the port talks
 	// to everybody, without TLS.
 	TLSIdentity func() *credential.TLSIdentity
 }
@@ -194,7 +205,8 @@ func (c Config) prepared() (Config, error) {
 	if loading, closing := c.Loading, c.closing; loading != nil {
 		c.Loading = func(read, size int64) error {
 			err := loading(read, size)
-			closing.Store(err != nil) // raft would log each snapshot as one that cannot be used
+			// When Loading aborts Open, quieten raft's logger: raft would report every snapshot as unusable.
+			closing.Store(err != nil)
 			return err
 		}
 	}
@@ -300,6 +312,7 @@ func (c Config) advertised(listening net.Addr) (string, error) {
 	if err != nil {
 		return "", dfs.Errorf(dfs.Invalid, "cannot listen for peers on %s: not a TCP address", listening)
 	}
+	// Prefer the host as it was configured, which may be a name, to the listener's IP address.
 	host, _, err := net.SplitHostPort(c.RaftAddr)
 	if c.Listener != nil || err != nil {
 		host, _, err = net.SplitHostPort(listening.String())
@@ -313,8 +326,8 @@ func (c Config) advertised(listening net.Addr) (string, error) {
 	return dfs.ParseHostPort(net.JoinHostPort(host, port))
 }
 
-// addressSaid tells whether the address for peers was configured, not guessed.
-func (c Config) addressSaid() bool {
+// addressConfigured tells whether the address for peers was configured, not guessed.
+func (c Config) addressConfigured() bool {
 	_, listed := member.FindPeer(c.Peers, c.ID)
 	return c.Advertise != "" || listed
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 )
 
-// Raft assumes that no majority forgets what it has acknowledged. Machines that are rolled back to
-// snapshots do. A member that was not rolled back then holds the only copy of committed entries, and
+// Raft assumes that no majority forgets what it has acknowledged. But a majority does forget if its machines are
+// rolled back to disk snapshots. A member that was not rolled back then holds the only copy of committed entries, and
 // must keep the leader from overwriting them.
 
 // conflictFile marks the directory of such a member. It lies beside the log, and goes with it.
@@ -37,10 +37,13 @@ func (c *conflict) load(dir string) error {
 // HoldsConflict tells whether the member of a Config.Dir has committed entries that its group has lost.
 func HoldsConflict(dir string) (bool, error) {
 	_, err := os.Lstat(filepath.Join(dir, conflictFile))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return false, dfs.Errorf(dfs.Internal, "cannot use %s: %w", dir, err)
+	switch {
+	case err == nil:
+		return true, nil
+	case errors.Is(err, fs.ErrNotExist):
+		return false, nil
 	}
-	return err == nil, nil
+	return false, dfs.Errorf(dfs.Internal, "cannot use %s: %w", dir, err)
 }
 
 // Preserve protects this member's log: the member refuses all Raft messages from now on, also after a restart. Call it
@@ -65,7 +68,8 @@ func (g *Group) provenCommitted() (index uint64) {
 		known, _ := g.cfg.Known(dfs.NodeID(server.ID))
 		index = max(index, known.Index)
 	}
-	return min(max(index, r.AppliedIndex(), r.CommitIndex()), r.LastIndex())
+	index = max(index, r.AppliedIndex(), r.CommitIndex())
+	return min(index, r.LastIndex()) // other members may be ahead of this log
 }
 
 // EntryID tells a log entry from any other. Index and term do not suffice: members that were rolled
@@ -98,8 +102,8 @@ func (g *Group) LastCommitted() EntryID {
 	return id
 }
 
-// Lacks tells whether this member's log ends before an entry, or has another in its place. Of an
-// entry that a snapshot has replaced it cannot tell.
+// Lacks tells whether this member's log ends before the wanted entry, or has another in its place. It
+// returns false if a snapshot has replaced that index, because nothing is left to compare.
 func (g *Group) Lacks(wanted EntryID) bool {
 	own, ok := g.entryID(wanted.Index)
 	if !ok {

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// syncsPerElection allows for one commit of two fsyncs on the candidate, then one
-	// on the voters, and one that either has to wait for.
+	// syncsPerElection is how many fsyncs an election may have to wait for. It is three disk commits of two
+	// fsyncs each: the candidate's, the voters', and one that was already under way on either side.
 	syncsPerElection = 6
 	maxDoublings     = 16 // keeps the shift from overflowing
 )
@@ -18,12 +18,12 @@ const (
 // electionTimeouts owns raft's heartbeat and election timeouts. It stretches them
 // while elections cannot finish in time, and restores them when a leader is known.
 //
-// It counts terms, not attempts. A member without a quorum fails in the pre-vote,
-// which starts no term, and so is as quick as ever when the others are back.
+// The backoff counts new terms, not attempts. A member without a quorum fails in the pre-vote, which starts
+// no term. So its timeouts stay short, and it elects quickly when the others are back.
 type electionTimeouts struct {
 	state    *raftState
 	syncTime func() time.Duration // of a typical recent fsync
-	limit    time.Duration        // that no timeout is stretched beyond
+	limit    time.Duration        // Config.DiskTimeout; no timeout is stretched beyond it
 	logger   hclog.Logger
 
 	mu         sync.Mutex
@@ -34,21 +34,24 @@ type electionTimeouts struct {
 // stretched returns the timeouts for a member that has entered so many terms without
 // seeing a leader.
 func (t Timing) stretched(terms int, syncTime, limit time.Duration) (heartbeat, election time.Duration) {
-	// Needed, doubled so often, between configured and limit.
-	stretch := func(configured, needed time.Duration, doublings int) time.Duration {
-		return max(configured, min(min(needed, limit)<<min(doublings, maxDoublings), limit))
+	// backOff doubles base once for each failed election, up to limit.
+	backOff := func(base time.Duration, failures int) time.Duration {
+		doubled := min(base, limit) << min(failures, maxDoublings)
+		return min(doubled, limit)
 	}
 	// A candidate reads its timeout before it enters a term, so every term counted so far is a failed election.
-	election = stretch(t.ElectionTimeout, max(t.ElectionTimeout, syncsPerElection*syncTime), terms)
+	election = backOff(max(t.ElectionTimeout, syncsPerElection*syncTime), terms)
 	// A voter waits one heartbeat timeout for the result of the latest term, so that term does not count as failed
 	// yet. The heartbeat timeout is not adapted to the fsync time, because it is also how long a dead leader goes
 	// unnoticed.
-	return stretch(t.HeartbeatTimeout, t.HeartbeatTimeout, max(terms-1, 0)), election
+	heartbeat = backOff(t.HeartbeatTimeout, max(terms-1, 0))
+	// The configured timeouts are the minimum, even if limit is lower.
+	return max(t.HeartbeatTimeout, heartbeat), max(t.ElectionTimeout, election)
 }
 
-// observe is the filter of a raft.Observer, which raft's main loop calls directly.
-// A channel would be too late: a new leader derives the interval of its first
-// heartbeats from the heartbeat timeout, while its lease cannot be stretched.
+// observe ends the backoff when a leader becomes known, and refreshes the timeouts when this node becomes a
+// candidate. It is the filter of a raft.Observer, so raft's main loop calls it synchronously. The observer's channel
+// would be too late: a new leader would space its first heartbeats by the stretched timeout, and lose its lease.
 func (e *electionTimeouts) observe(o *raft.Observation) bool {
 	if seen, ok := o.Data.(raft.LeaderObservation); ok && seen.LeaderID != "" {
 		e.update(func() { e.terms = 0 })
@@ -61,7 +64,7 @@ func (e *electionTimeouts) observe(o *raft.Observation) bool {
 // refresh adapts the timeouts to the disk as it is now.
 func (e *electionTimeouts) refresh() { e.update(func() {}) }
 
-// update makes a change under the lock, and hands raft the timeouts that follow.
+// update calls change under the lock, and then recomputes raft's timeouts. It does nothing before raft runs.
 func (e *electionTimeouts) update(change func()) {
 	r := e.state.running.Load()
 	if r == nil {
@@ -90,9 +93,12 @@ type countingTerms struct {
 	timeouts *electionTimeouts
 }
 
-// SetUint64 is part of raft.StableStore. Elections begin with term 2.
+// SetUint64 is part of raft.StableStore. It counts a write that raises the current term.
 func (s countingTerms) SetUint64(key []byte, value uint64) error {
-	if r := s.timeouts.state.running.Load(); r != nil && string(key) == "CurrentTerm" && value > max(r.CurrentTerm(), 1) {
+	const bootstrapTerm = 1 // is entered without an election
+	r := s.timeouts.state.running.Load()
+	setsTerm := r != nil && string(key) == "CurrentTerm"
+	if setsTerm && value > max(r.CurrentTerm(), bootstrapTerm) {
 		s.timeouts.update(func() { s.timeouts.terms++ })
 	}
 	return s.StableStore.SetUint64(key, value)

@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	linkInterval = 500 * time.Millisecond // between probes of a member that was not reached
-	linkLife     = 4 * time.Second        // after which a member that was reached is probed again
-	followsFor   = time.Second            // after its last response, a voter counts as following this leader
-	settleMarks  = 3                      // seconds after which all members should have what this one has applied
+	linkInterval    = 500 * time.Millisecond // between probes of a member that was not reached
+	reprobeAfter    = 4 * time.Second        // after which a member that was reached is probed again
+	followerTimeout = time.Second            // after its last response, a voter counts as following this leader
+	settledSeconds  = 3                      // after which all members should have applied what this one has
 )
 
 // eligibilityWatch collects the facts that decide whether a member may vote or lead: this member's own, and those
@@ -36,13 +36,13 @@ type eligibilityWatch struct {
 	transport *raftport.Transport
 	logger    hclog.Logger
 
-	mu      sync.Mutex
-	reached map[raft.ServerID]sighting // those whose last probe succeeded
-	marks   [settleMarks]uint64        // the applied index in each of the last seconds, the oldest first
+	mu            sync.Mutex
+	reached       map[raft.ServerID]probeResult // the members whose last probe succeeded
+	recentApplied [settledSeconds]uint64        // the applied index in each of the last seconds, the oldest first
 }
 
-// sighting is the response of another member to a probe.
-type sighting struct {
+// probeResult is the response of another member to a probe.
+type probeResult struct {
 	info member.Info
 	at   time.Time
 }
@@ -54,20 +54,20 @@ func (w *eligibilityWatch) Facts() *eligibility.Facts {
 	f.SnapshotBytes = w.machine.growth.sinceSnapshot().snapshotSize
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	f.Settled = w.marks[0]
+	f.Settled = w.recentApplied[0]
 	for _, id := range slices.Sorted(maps.Keys(w.reached)) {
 		f.Reaches = append(f.Reaches, string(id))
 	}
 	return f
 }
 
-// mark records the applied index, and is called once a second. Facts reports the oldest of these records as
-// Settled.
-func (w *eligibilityWatch) mark() {
+// recordApplied records the applied index, and is called once a second. Facts reports the oldest of these records
+// as Settled.
+func (w *eligibilityWatch) recordApplied() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	copy(w.marks[:], w.marks[1:])
-	w.marks[settleMarks-1] = w.machine.lastCommand.Load()
+	copy(w.recentApplied[:], w.recentApplied[1:])
+	w.recentApplied[settledSeconds-1] = w.machine.lastCommand.Load()
 }
 
 // watchLinks keeps probing the other members until ctx ends. Followers do not talk to each other
@@ -76,12 +76,15 @@ func (w *eligibilityWatch) mark() {
 func (w *eligibilityWatch) watchLinks(ctx context.Context) {
 	var lost lostLink
 	for dfs.Sleep(ctx, linkInterval) == nil {
-		fresh := time.Now()    // members that were reached after this time are not probed
-		if lost.leader == "" { // while the link to the leader is lost, all are probed each round
-			fresh = fresh.Add(-linkLife)
+		// While the link to the leader is lost, every member is probed in every round. Otherwise the members
+		// that were reached recently are skipped.
+		cutoff := time.Now()
+		if lost.leader == "" {
+			cutoff = cutoff.Add(-reprobeAfter)
 		}
-		w.probe(ctx, w.notReachedSince(fresh))
-		if lost.record(w.unlinkedLeader()) && w.mayTakeOver(lost.leader) { // lost for long enough, and by a majority
+		w.probe(ctx, w.notReachedSince(cutoff))
+		lostForLong := lost.record(w.unlinkedLeader())
+		if lostForLong && w.mayTakeOver(lost.leader) {
 			w.logger.Warn("most NameNodes cannot open connections to or from the leader, so this one stands for election; check the leader's firewall, and the MTU of its link", "leader", lost.leader)
 			w.transport.StandForElection(ctx)
 		}
@@ -99,7 +102,7 @@ func (w *eligibilityWatch) notReachedSince(since time.Time) (due []raft.Server) 
 	group := membership{servers: w.state.servers()}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	maps.DeleteFunc(w.reached, func(id raft.ServerID, _ sighting) bool {
+	maps.DeleteFunc(w.reached, func(id raft.ServerID, _ probeResult) bool {
 		_, listed := group.find(id)
 		return !listed
 	})
@@ -111,7 +114,8 @@ func (w *eligibilityWatch) notReachedSince(since time.Time) (due []raft.Server) 
 	return due
 }
 
-// probe asks members at once, and notes each response as it comes.
+// probe probes servers concurrently, and returns their responses in the same order. It updates w.reached and the
+// memory limits as each response comes.
 func (w *eligibilityWatch) probe(ctx context.Context, servers []raft.Server) []raftport.Response {
 	responses := make([]raftport.Response, len(servers))
 	var probes sync.WaitGroup
@@ -125,8 +129,10 @@ func (w *eligibilityWatch) probe(ctx context.Context, servers []raft.Server) []r
 			defer w.mu.Unlock()
 			switch {
 			case err == nil:
-				w.reached[s.ID] = sighting{info: info, at: time.Now()}
-			case ctx.Err() == nil && !w.reached[s.ID].at.After(began): // a later probe knows better
+				w.reached[s.ID] = probeResult{info: info, at: time.Now()}
+			case ctx.Err() != nil: // the probe was cancelled, which says nothing about the member
+			case w.reached[s.ID].at.After(began): // another probe has reached the member meanwhile
+			default:
 				delete(w.reached, s.ID)
 			}
 		})
@@ -138,7 +144,7 @@ func (w *eligibilityWatch) probe(ctx context.Context, servers []raft.Server) []r
 // followers returns the other voters that have just responded to this node as their leader.
 func (w *eligibilityWatch) followers() []raft.Server {
 	return slices.DeleteFunc(w.state.otherVoters(""), func(s raft.Server) bool {
-		return time.Since(w.transport.FollowerContact(s.ID)) > followsFor
+		return time.Since(w.transport.FollowerContact(s.ID)) > followerTimeout
 	})
 }
 
@@ -157,9 +163,9 @@ func (w *eligibilityWatch) needs() eligibility.Needs {
 	return needs
 }
 
-// ownLack says why this leader is not eligible; "" if it is. Its links are not checked, because a leader evidently
-// reaches the voters that follow it.
-func (w *eligibilityWatch) ownLack() string {
+// ownIneligibility says why this leader is not eligible; "" if it is. Its links are not checked, because a leader
+// evidently reaches the voters that follow it.
+func (w *eligibilityWatch) ownIneligibility() string {
 	needs := w.needs()
 	needs.Voters = nil
 	return needs.Explain(w.itself())
@@ -182,11 +188,11 @@ func (w *eligibilityWatch) hasSuccessor() bool {
 	defer w.mu.Unlock()
 	return slices.ContainsFunc(followers, func(s raft.Server) bool {
 		seen, reached := w.reached[s.ID]
-		return reached && needs.Grade(evaluated(seen.info)) > own
+		return reached && needs.Grade(asEligibilityMember(seen.info)) > own
 	})
 }
 
-// evaluated converts the response to a probe into what package eligibility evaluates.
-func evaluated(info member.Info) eligibility.Member {
+// asEligibilityMember converts the response to a probe into what package eligibility evaluates.
+func asEligibilityMember(info member.Info) eligibility.Member {
 	return eligibility.Member{ID: string(info.ID), Full: info.Full, Facts: info.Facts}
 }

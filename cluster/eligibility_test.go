@@ -79,7 +79,7 @@ func TestALeaderWithTooLittleMemoryHandsOver(t *testing.T) {
 		var shrunk atomic.Bool
 		nodes := newGroup(t, 3, smallWhen(func(id dfs.NodeID) bool { return shrunk.Load() && id == "nn1" }))
 		makeLeader(t, nodes, nodes[0])
-		time.Sleep(2 * linkLife)
+		time.Sleep(2 * reprobeAfter)
 		shrunk.Store(true)
 		if !nodes[0].HandsOver() {
 			t.Error("the leader does not know at once that it will hand over")
@@ -100,10 +100,10 @@ func TestTheLimitOfTheStateFollowsTheMajority(t *testing.T) {
 				t.Errorf("%s: the limit is %d, set by %v", when, got, voters)
 			}
 		}
-		time.Sleep(2 * linkLife)
+		time.Sleep(2 * reprobeAfter)
 		want("two are large", 1<<30, "nn1 nn3")
 		nodes[2].stop()
-		time.Sleep(2 * linkLife)
+		time.Sleep(2 * reprobeAfter)
 		want("a large one is down", 1<<30, "nn1 nn3")
 		nodes[0].crash()
 		nodes[0].start()
@@ -127,7 +127,7 @@ func TestCutLinksOrderTheSuccessorsAndBarNone(t *testing.T) {
 		nodes := newGroup(t, 5)
 		makeLeader(t, nodes, nodes[0])
 		memnet.For(t).Cut("nn2", "nn3")
-		time.Sleep(3 * linkLife)
+		time.Sleep(3 * reprobeAfter)
 		if err := nodes[0].Transfer(testContext(t), ""); err != nil {
 			t.Fatal(err)
 		}
@@ -159,7 +159,7 @@ func withoutSpaceForSnapshots(t *testing.T) (nodes []*node, full *atomic.Bool) {
 	for _, n := range nodes {
 		n.Group.machine.growth.loaded(1<<30, time.Second)
 	}
-	time.Sleep(2 * linkLife)
+	time.Sleep(2 * reprobeAfter)
 	wantRejection(t, nodes[0].Transfer(testContext(t), ""), "for two snapshots")
 	return nodes, full
 }

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	surveyInterval  = 200 * time.Millisecond // between two roll calls, in which all peers are probed
+	surveyInterval  = 200 * time.Millisecond // between two surveys, in which all peers are probed
 	surveyLogEvery  = 10 * time.Second       // between two log lines about the wait
 	admitRetryFirst = 250 * time.Millisecond
 	admitRetryMax   = 4 * time.Second
@@ -27,13 +27,13 @@ const (
 type formation struct {
 	cfg      Config
 	address  string // of this node, advertised
-	hadState bool   // its directory, when it was opened
+	hadState bool   // the directory held state when it was opened
 	port     *raftport.Port
 	raft     *raft.Raft
 	logger   hclog.Logger
 	contacts chan dfs.ClusterID // clusters that want to talk raft to this node
 
-	ready   atomic.Bool                   // it takes part
+	ready   atomic.Bool                   // this node takes part in raft
 	founded atomic.Bool                   // see Group.Founded
 	cluster atomic.Pointer[dfs.ClusterID] // from peers, before the state machine knows it
 }
@@ -47,7 +47,7 @@ func (f *formation) run(ctx context.Context) error {
 		f.ready.Store(true)
 		return nil
 	case f.cfg.ClusterID() != "":
-		// The ID is only learned from the log. Whoever knows it has had one.
+		// The cluster ID is only learned from the log. So this node had a log, and has lost it.
 		return dfs.Errorf(dfs.Corrupt, "this NameNode belonged to cluster %s, but its Raft log is gone: %s", f.cfg.ClusterID(), raftdir.RejoinAdvice)
 	case f.cfg.Join:
 		f.logger.Info("waiting to be added to a Raft group", "node", f.cfg.ID, "raft_addr", f.address)
@@ -58,9 +58,9 @@ func (f *formation) run(ctx context.Context) error {
 	return f.formWithPeers(ctx)
 }
 
-// waitForGroup waits until the right group wants to talk raft. Anyone can dial the port, so a connection from
-// another cluster than that of -join changes nothing. Nor does one that is meant for an earlier member at this
-// address.
+// waitForGroup waits until a group contacts this node and admits it. Anyone can dial the port, so it keeps waiting
+// after a contact from another cluster than that of -join (WrongCluster), and after a contact that was meant for
+// an earlier member at this address (NotFound).
 func (f *formation) waitForGroup(ctx context.Context) error {
 	for {
 		select {
@@ -71,7 +71,7 @@ func (f *formation) waitForGroup(ctx context.Context) error {
 				f.logger.Warn("another cluster is trying to add this NameNode", "cluster", id, "error", err)
 			case dfs.NotFound:
 				f.logger.Debug("the group calls, but has not added this NameNode yet", "cluster", id, "error", err)
-			default:
+			default: // admitted (nil), or refused for good
 				return err
 			}
 			f.cluster.Store(nil) // not admitted: wait for the next contact
@@ -84,18 +84,20 @@ func (f *formation) waitForGroup(ctx context.Context) error {
 // formWithPeers looks at the other peers until they show that there is a group
 // already, or that there is none.
 func (f *formation) formWithPeers(ctx context.Context) error {
-	begun, logged := time.Now(), time.Time{}
+	begun := time.Now()
+	var logged time.Time // when the wait was last logged
 	for {
-		found, err := f.callRoll(ctx)
+		found, err := f.surveyPeers(ctx)
 		if err != nil {
 			return err
 		}
+		waitIsOver := !f.cfg.BootstrapWithAll && time.Since(begun) >= f.cfg.BootstrapWait // for silent peers
 		switch {
 		case ctx.Err() != nil:
 			return nil
 		case found.cluster != "":
 			return f.seekAdmission(ctx, found.cluster)
-		case found.mayBootstrap(!f.cfg.BootstrapWithAll && time.Since(begun) >= f.cfg.BootstrapWait):
+		case found.mayBootstrap(waitIsOver):
 			return f.bootstrap(f.cfg.Peers)
 		}
 		if time.Since(logged) >= surveyLogEvery {
@@ -108,41 +110,44 @@ func (f *formation) formWithPeers(ctx context.Context) error {
 	}
 }
 
-// roll is the result of a roll call: what a node with an empty directory learned from its peers.
-type roll struct {
-	cluster      dfs.ClusterID // to which at least one of them belongs
-	empty        int           // have nothing but, at most, the first log entry that all of them bootstrap
-	settling     int           // have a log but do not know their cluster yet: they will soon
+// survey is what a node with an empty directory has learned by probing each of its peers once.
+type survey struct {
+	cluster      dfs.ClusterID // to which at least one peer belongs; "" for none
+	empty        int           // peers whose log holds at most the bootstrap entry
+	settling     int           // peers that have a longer log, and will soon know their cluster
 	unresponsive []dfs.NodeID
 }
 
-// mayBootstrap tells whether there cannot be a group yet. Silent peers are
-// waited for, but a majority of empty ones, this node included, is enough: no
-// group can have existed without one of them.
-func (r roll) mayBootstrap(timeoutOver bool) bool {
+// mayBootstrap tells whether there cannot be a group yet. While the wait for silent peers lasts, all peers must be
+// empty. After it, a majority of empty nodes is enough: no group can have existed without one of them.
+func (s survey) mayBootstrap(waitIsOver bool) bool {
 	switch {
-	case r.cluster != "" || r.settling > 0:
+	case s.cluster != "" || s.settling > 0:
 		return false
-	case len(r.unresponsive) == 0:
+	case len(s.unresponsive) == 0:
 		return true
 	}
-	return timeoutOver && r.empty+1 > (r.empty+1+len(r.unresponsive))/2 // +1 is this node
+	emptyNodes := s.empty + 1 // with this node
+	allNodes := emptyNodes + len(s.unresponsive)
+	return waitIsOver && emptyNodes > allNodes/2
 }
 
-func (f *formation) callRoll(ctx context.Context) (roll, error) {
+// surveyPeers probes all other peers. It fails if their responses show that the list of peers is wrong.
+func (f *formation) surveyPeers(ctx context.Context) (survey, error) {
 	others := slices.DeleteFunc(member.Configuration(f.cfg.Peers).Servers, func(s raft.Server) bool {
 		return s.ID == raft.ServerID(f.cfg.ID)
 	})
-	var found roll
+	var found survey
 	for i, response := range f.port.ProbeAll(ctx, others) {
 		info := response.Info
 		switch {
 		case response.Err != nil:
 			f.port.RecordRejection(string(others[i].Address), response.Err)
 			found.unresponsive = append(found.unresponsive, dfs.NodeID(others[i].ID))
-		case info.ClusterID != "" && found.cluster != "" && info.ClusterID != found.cluster:
-			return found, dfs.Errorf(dfs.WrongCluster, "the peers belong to two clusters, %s and %s: correct the list of peers", found.cluster, info.ClusterID)
 		case info.ClusterID != "":
+			if found.cluster != "" && found.cluster != info.ClusterID {
+				return found, dfs.Errorf(dfs.WrongCluster, "the peers belong to two clusters, %s and %s: correct the list of peers", found.cluster, info.ClusterID)
+			}
 			found.cluster = info.ClusterID
 		case info.LastIndex > 1: // more than the bootstrap entry
 			found.settling++
@@ -198,7 +203,7 @@ func (f *formation) seekAdmission(ctx context.Context, id dfs.ClusterID) error {
 func (f *formation) recordContact(id dfs.ClusterID) {
 	select {
 	case f.contacts <- id:
-	default: // known already
+	default: // an earlier contact is still waiting to be handled
 	}
 }
 

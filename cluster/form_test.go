@@ -81,18 +81,18 @@ func TestMayBootstrap(t *testing.T) {
 	t.Parallel()
 	cases := []struct {
 		name            string
-		found           roll
+		found           survey
 		now, afterAWait bool
 	}{
-		{"alone in the list", roll{}, true, true},
-		{"all empty", roll{empty: 2}, true, true},
-		{"a group exists", roll{cluster: clusterA, empty: 1}, false, false},
-		{"one has a log and may remember a group", roll{settling: 1, empty: 1}, false, false},
-		{"one silent", roll{empty: 1, unresponsive: []dfs.NodeID{"c"}}, false, true},
-		{"both silent", roll{unresponsive: []dfs.NodeID{"b", "c"}}, false, false},
-		{"three of five", roll{empty: 2, unresponsive: []dfs.NodeID{"d", "e"}}, false, true},
-		{"two of five", roll{empty: 1, unresponsive: []dfs.NodeID{"c", "d", "e"}}, false, false},
-		{"two of four", roll{empty: 1, unresponsive: []dfs.NodeID{"c", "d"}}, false, false},
+		{"alone in the list", survey{}, true, true},
+		{"all empty", survey{empty: 2}, true, true},
+		{"a group exists", survey{cluster: clusterA, empty: 1}, false, false},
+		{"one has a log and may remember a group", survey{settling: 1, empty: 1}, false, false},
+		{"one silent", survey{empty: 1, unresponsive: []dfs.NodeID{"c"}}, false, true},
+		{"both silent", survey{unresponsive: []dfs.NodeID{"b", "c"}}, false, false},
+		{"three of five", survey{empty: 2, unresponsive: []dfs.NodeID{"d", "e"}}, false, true},
+		{"two of five", survey{empty: 1, unresponsive: []dfs.NodeID{"c", "d", "e"}}, false, false},
+		{"two of four", survey{empty: 1, unresponsive: []dfs.NodeID{"c", "d"}}, false, false},
 	}
 	for _, c := range cases {
 		if now, later := c.found.mayBootstrap(false), c.found.mayBootstrap(true); now != c.now || later != c.afterAWait {

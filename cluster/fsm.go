@@ -18,10 +18,10 @@ import (
 type stateMachine struct {
 	inner  raft.FSM
 	log    *raftdir.Log
-	report func(error) // of a fatal error
+	report func(error) // takes this node out of the group after a fatal error
 
-	loading  func(read, size int64) error // Config.Loading during Open, then nil
-	verified atomic.Int64                 // nanoseconds that the last snapshot of a leader took to verify
+	loading    func(read, size int64) error // Config.Loading during Open, then nil
+	verifyTime atomic.Int64                 // nanoseconds that the last snapshot received from a leader took to verify
 
 	configIndex atomic.Uint64 // of the last configuration committed
 	lastCommand atomic.Uint64 // the index of the last command that was applied
@@ -44,7 +44,7 @@ func (m *stateMachine) ApplyBatch(entries []*raft.Log) []any {
 	began := time.Now()
 	responses := make([]any, len(entries))
 	commands := make([]*raft.Log, 0, len(entries))
-	places := make([]int, 0, len(entries)) // the index in entries of each command
+	positions := make([]int, 0, len(entries)) // the index in entries of each command
 	var bytes int64
 	for i, entry := range entries {
 		bytes += raftdir.EntrySize(entry)
@@ -56,11 +56,12 @@ func (m *stateMachine) ApplyBatch(entries []*raft.Log) []any {
 			default: // the last one was not taken yet
 			}
 		case raft.LogCommand:
-			commands, places = append(commands, entry), append(places, i)
+			commands = append(commands, entry)
+			positions = append(positions, i)
 		}
 	}
 	for i, response := range m.applyCommands(commands) {
-		responses[places[i]] = response
+		responses[positions[i]] = response
 	}
 	if len(commands) > 0 {
 		m.lastCommand.Store(commands[len(commands)-1].Index)
@@ -124,7 +125,7 @@ func (m *stateMachine) restore(r io.ReadCloser) error {
 	}
 	began := time.Now()
 	if m.loading != nil {
-		r = &loadReader{ReadCloser: r, size: meta.Size, tell: m.loading}
+		r = &loadReader{ReadCloser: r, size: meta.Size, progress: m.loading}
 	}
 	if err := m.inner.Restore(r); err != nil {
 		return err
@@ -134,23 +135,25 @@ func (m *stateMachine) restore(r io.ReadCloser) error {
 	}
 	m.configIndex.Store(meta.ConfigurationIndex)
 	m.restored.Store(meta.Index)
-	m.growth.loaded(meta.Size, time.Since(began)+time.Duration(m.verified.Swap(0)))
+	// Verifying a leader's snapshot is part of loading it: the FSM may keep the state that it decoded then.
+	loadTime := time.Since(began) + time.Duration(m.verifyTime.Swap(0))
+	m.growth.loaded(meta.Size, loadTime)
 	return nil
 }
 
-// loadReader tells how much of a snapshot was read.
+// loadReader reports after each read how much of a snapshot was read. An error of progress aborts the reading.
 type loadReader struct {
 	io.ReadCloser
 	read, size int64
-	tell       func(read, size int64) error
+	progress   func(read, size int64) error
 }
 
 // Read is part of io.Reader.
 func (r *loadReader) Read(p []byte) (int, error) {
 	n, err := r.ReadCloser.Read(p)
 	r.read += int64(n)
-	if stop := r.tell(r.read, r.size); stop != nil {
-		return 0, stop
+	if abort := r.progress(r.read, r.size); abort != nil {
+		return 0, abort
 	}
 	return n, err
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"io"
+	"net"
 	"sync"
 	"time"
 
@@ -15,7 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testhook"
 )
 
-const notifyBuffer = 16 // raft waits while it is full
+const notifyBuffer = 16 // capacity of the channel of leadership changes; raft blocks while it is full
 
 // Group is one running member. All methods may be called concurrently.
 //
@@ -66,11 +67,14 @@ func Open(ctx context.Context, cfg Config) (*Group, error) {
 	return g, nil
 }
 
+// open opens the listener, the directory, the port and raft, in that order, and starts the background tasks. After
+// an error it closes what it has opened.
 func (g *Group) open(ctx context.Context) error {
 	if err := g.conflict.load(g.cfg.Dir); err != nil {
 		return err
 	}
-	listener, err := g.cfg.Listener, error(nil)
+	var err error
+	listener := g.cfg.Listener
 	if listener == nil {
 		listener, err = raftport.ListenOn(ctx, g.cfg.Network, g.cfg.RaftAddr)
 	}
@@ -81,26 +85,16 @@ func (g *Group) open(ctx context.Context) error {
 		listener.Close()
 		return err
 	}
-	if g.dir, err = raftdir.Open(g.dirConfig(testhook.LogSyncFrom(ctx))); err != nil {
+	dirConfig := g.dirConfig(testhook.LogSyncFrom(ctx))
+	if g.dir, err = raftdir.Open(dirConfig); err != nil {
 		listener.Close()
 		return err
 	}
 	g.formation = &formation{
 		cfg: g.cfg, address: g.address, hadState: g.dir.HadState, logger: g.cfg.Logger, contacts: make(chan dfs.ClusterID, 1),
 	}
-	view := g.newView() // what the port may ask about this member
-	refused := &rejections{life: g.lifecycle, report: g.cfg.Refused}
-	view.Contradicted, view.DoubtsLeader = refused.record, g.cfg.DoubtsLeader
 	g.memoryLimits = loadLimits(g.raftState, &g.cfg)
-	view.Connected = g.recordLimit
-	if g.cfg.NewLeader != nil {
-		view.NewLeader = func() { g.cfg.NewLeader(g.LastCommitted()) }
-	}
-	g.port = raftport.New(raftport.Config{
-		Network: g.cfg.Network, Listener: listener, Address: g.address, View: view, Logger: g.cfg.Logger,
-		Contact: g.formation.recordContact, Outcast: refused.record, Learn: g.formation.learn, TLSIdentity: g.cfg.TLSIdentity,
-	})
-	g.transport = raftport.NewTransport(g.port, g.dir.Incoming, quiet(g.cfg.Logger.Named("transport"), g.cfg.closing))
+	view := g.openPort(listener)
 	g.timeouts = &electionTimeouts{
 		state: g.raftState, configured: g.cfg.Timing, limit: g.cfg.DiskTimeout, logger: g.cfg.Logger,
 		syncTime: func() time.Duration { return g.dir.Stats().SyncMedian },
@@ -109,7 +103,7 @@ func (g *Group) open(ctx context.Context) error {
 	g.machine = machine
 	g.eligibilityWatch = &eligibilityWatch{
 		state: g.raftState, dir: g.dir, machine: machine, memory: g.cfg.Memory, port: g.port, transport: g.transport,
-		reached: make(map[raft.ServerID]sighting), limits: g.memoryLimits, logger: g.cfg.Logger,
+		reached: make(map[raft.ServerID]probeResult), limits: g.memoryLimits, logger: g.cfg.Logger,
 	}
 	notify := make(chan bool, notifyBuffer)
 	if err := g.openRaft(machine, notify); err != nil {
@@ -123,6 +117,28 @@ func (g *Group) open(ctx context.Context) error {
 	return nil
 }
 
+// openPort sets g.port and g.transport, and returns the view through which the port asks about this member. The
+// port serves no connection until start.
+func (g *Group) openPort(listener net.Listener) *raftport.View {
+	refused := &rejections{life: g.lifecycle, report: g.cfg.Refused}
+	view := g.newView()
+	view.Contradicted = refused.record
+	view.DoubtsLeader = g.cfg.DoubtsLeader
+	view.Connected = g.recordLimit
+	if g.cfg.NewLeader != nil {
+		view.NewLeader = func() { g.cfg.NewLeader(g.LastCommitted()) }
+	}
+	g.port = raftport.New(raftport.Config{
+		Network: g.cfg.Network, Listener: listener, Address: g.address, View: view, Logger: g.cfg.Logger,
+		Contact: g.formation.recordContact, Outcast: refused.record, Learn: g.formation.learn,
+		TLSIdentity: g.cfg.TLSIdentity,
+	})
+	logger := quiet(g.cfg.Logger.Named("transport"), g.cfg.closing)
+	g.transport = raftport.NewTransport(g.port, g.dir.Incoming, logger)
+	return view
+}
+
+// dirConfig returns the configuration of the directory. Tests may give a hook, which runs before each fsync of the log.
 func (g *Group) dirConfig(hook testhook.LogSync) raftdir.Config {
 	c := raftdir.Config{
 		Path: g.cfg.Dir, Timeout: g.cfg.DiskTimeout, Report: g.fatal, Leads: g.leads,
@@ -141,7 +157,7 @@ func (g *Group) dirConfig(hook testhook.LogSync) raftdir.Config {
 func (g *Group) verifySnapshot(r io.Reader) error {
 	began := time.Now()
 	err := g.cfg.VerifySnapshot(r)
-	g.machine.verified.Store(int64(time.Since(began)))
+	g.machine.verifyTime.Store(int64(time.Since(began)))
 	return err
 }
 
@@ -161,9 +177,11 @@ func (g *Group) committedEarly() bool {
 func (g *Group) openRaft(machine *stateMachine, notify chan<- bool) error {
 	transport := newGraceTransport(g.ctx, g.transport)
 	g.snapshots = sentSnapshots{SnapshotStore: g.dir.Snapshots, leads: g.leads, expected: g.askRaft(lastSnapshot), unreadable: make(chan error, 1)}
+	// Config.Loading sees only the snapshot that raft restores in newRaft. Resetting the field needs no lock,
+	// because no leader's snapshot arrives before the port is served.
 	machine.loading = g.cfg.Loading
 	r, err := newRaft(g.cfg.raftConfig(notify), machine, g.dir.Log, countingTerms{g.dir.Store, g.timeouts}, g.snapshots, transport)
-	machine.loading = nil // no leader's snapshot arrives before the port is served
+	machine.loading = nil
 	if err == nil && g.dir.Broken() {
 		err = dfs.Errorf(dfs.Internal, "the Raft log failed while it was read")
 		r.Shutdown()
@@ -179,7 +197,7 @@ func (g *Group) openRaft(machine *stateMachine, notify chan<- bool) error {
 		return dfs.Errorf(dfs.Corrupt, "cannot continue from the Raft log in %s: %w%s", g.cfg.Dir, err, advice)
 	}
 	g.raft = r
-	r.RegisterObserver(raft.NewObserver(nil, false, g.timeouts.observe))
+	r.RegisterObserver(raft.NewObserver(nil, false, g.timeouts.observe)) // no channel: the filter does the work
 	g.running.Store(r)
 	return nil
 }
@@ -196,10 +214,17 @@ func (g *Group) compose(view *raftport.View, machine *stateMachine) {
 	c, life, state := g.cfg, g.lifecycle, g.raftState
 	g.identity = &identity{
 		life: life, state: state, raft: g.raft, port: g.port, view: view,
-		instance: c.Instance, incarnation: c.Incarnation, generation: c.Generation, address: g.address, addressSaid: c.addressSaid(),
+		instance: c.Instance, incarnation: c.Incarnation, generation: c.Generation, address: g.address,
+		addressConfigured: c.addressConfigured(),
 	}
-	g.leadership = &leadership{life: life, state: state, raft: g.raft, eligibility: g.eligibilityWatch, transport: g.transport, timeouts: g.timeouts, logger: c.Logger, closing: c.closing}
-	g.leaderLease = &leaderLease{state: state, raft: g.raft, transport: g.transport, length: c.Timing.LeaderLease, logger: quiet(c.Logger, c.closing)}
+	g.leadership = &leadership{
+		life: life, state: state, raft: g.raft, eligibility: g.eligibilityWatch, transport: g.transport,
+		timeouts: g.timeouts, logger: c.Logger, closing: c.closing,
+	}
+	g.leaderLease = &leaderLease{
+		state: state, raft: g.raft, transport: g.transport,
+		length: c.Timing.LeaderLease, logger: quiet(c.Logger, c.closing),
+	}
 	g.readIndex = newReadIndex(c.ID, life, g.leadership, g.raft, g.transport)
 	g.succession = &succession{state: state, leader: g.leadership, eligibility: g.eligibilityWatch, dir: g.dir, logger: c.Logger, beforeHandOver: c.beforeHandOver}
 	g.snapshotter = &snapshotter{
@@ -261,7 +286,7 @@ func (g *Group) lead(ctx context.Context) error {
 			return err
 		}
 	}
-	<-ctx.Done() // done with its tasks, still the leader
+	<-ctx.Done() // Config.Lead may return early; the group's own tasks go on until the leadership ends
 	return nil
 }
 
@@ -284,9 +309,8 @@ func (g *Group) Probe(ctx context.Context, raftAddr string) (member.Info, error)
 	return g.port.Probe(ctx, raftAddr, "")
 }
 
-// Founded tells whether this run of this node began with an empty directory and
-// has made the group, together with others that had none either. A node that
-// was let into a group has not, nor one that was started again.
+// Founded tells whether this process has bootstrapped the group, alone or with other empty nodes. It is false for
+// a node that was admitted to an existing group, and after a restart.
 func (g *Group) Founded() bool { return g.formation.founded.Load() }
 
 // CheckPeers closes the connections to peers that Config.TLSIdentity no longer trusts.

@@ -17,7 +17,7 @@ import (
 const (
 	meetInterval   = time.Second // between probes of members whose process is not known yet
 	refusedEvery   = time.Second // at least, between two calls of Config.Refused
-	generationWait = time.Second // of a new leader, for members that it has never met
+	generationWait = time.Second // how long a new leader waits for members to report their generation
 )
 
 // identity answers which process acts as each member, this one included, and at which address. A member's seat is
@@ -30,11 +30,11 @@ type identity struct {
 	port  *raftport.Port
 	view  *raftport.View
 
-	instance    string             // Config.Instance, the ID of the directory
-	incarnation member.Incarnation // this start of the process
-	generation  func() uint64      // Config.Generation; a restore or a recovery raises it
-	address     string             // advertised
-	addressSaid bool               // configured, not guessed
+	instance          string             // Config.Instance, the ID of the directory
+	incarnation       member.Incarnation // this start of the process
+	generation        func() uint64      // Config.Generation; a restore or a recovery raises it
+	address           string             // advertised
+	addressConfigured bool               // configured, not guessed
 }
 
 // rejections limits how often Config.Refused is called.
@@ -93,10 +93,10 @@ func (n *identity) unmet() (members []raft.Server) {
 	return members
 }
 
-// checkGeneration returns dfs.Conflict when a member has gone on in a later generation.
-// A majority that is switched on again after a restore or a recovery elects a leader
-// sooner than it hears of that, and what it acknowledged meanwhile would be lost. In an
-// ordinary failover all members have been met, and nobody is asked.
+// checkGeneration returns dfs.Conflict if another member is of a later generation, which means that a restore or a
+// recovery has replaced this group. If a majority of the old group is switched on again, it may elect a leader before
+// it hears of that, and all that this leader acknowledged would be lost. Only members whose process is not known are
+// probed, so an ordinary failover waits for nobody.
 func (n *identity) checkGeneration(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, generationWait)
 	defer cancel()
@@ -108,23 +108,25 @@ func (n *identity) checkGeneration(ctx context.Context) error {
 	return nil
 }
 
-// CheckSeat tells whether a process may act as the member id, or, when there is none of that ID, could become one,
-// and whether it can be reached at raftAddr. It returns dfs.Conflict, and how to come back, when it is a copy, an
-// old process or one that has forgotten something, and dfs.Unavailable when that cannot be found out now. A process
-// that passes the check has the seat from then on. Only what the leader says is final.
+// CheckSeat returns nil if the process with this instance and incarnation responds at raftAddr, and may act as the
+// member id or join under that ID. The process then has the seat. Only the leader's verdict is final. Errors:
+//
+//   - dfs.Conflict, with advice on how to come back: the process runs on a copy of a directory, was superseded,
+//     or has forgotten something;
+//   - dfs.Unavailable: that cannot be found out now.
 func (n *identity) CheckSeat(ctx context.Context, id dfs.NodeID, instance string, inc member.Incarnation, raftAddr string) error {
-	return n.seatOf(ctx, seat.Claim{ID: id, Instance: instance, Incarnation: inc}, raftAddr)
+	return n.claimSeat(ctx, seat.Claim{ID: id, Instance: instance, Incarnation: inc}, raftAddr)
 }
 
 // TakeSeat is CheckSeat on an operator's command: the process may take the seat even from a live process that acts
 // as id. The present holder keeps the seat if the new process lacks entries that id has acknowledged, or cannot be
 // reached. Only this node learns of the change.
 func (n *identity) TakeSeat(ctx context.Context, id dfs.NodeID, instance string, inc member.Incarnation, raftAddr string) error {
-	return n.seatOf(ctx, seat.Claim{ID: id, Instance: instance, Incarnation: inc, Ordered: true}, raftAddr)
+	return n.claimSeat(ctx, seat.Claim{ID: id, Instance: instance, Incarnation: inc, Ordered: true}, raftAddr)
 }
 
-// seatOf looks for the claiming process at raftAddr, and gives it the seat if its claim holds.
-func (n *identity) seatOf(ctx context.Context, c seat.Claim, raftAddr string) error {
+// claimSeat looks for the claiming process at raftAddr, and gives it the seat if its claim holds.
+func (n *identity) claimSeat(ctx context.Context, c seat.Claim, raftAddr string) error {
 	id, instance, inc := c.ID, c.Instance, c.Incarnation
 	if err := member.Check(id, raftAddr); err != nil {
 		return err
@@ -133,12 +135,15 @@ func (n *identity) seatOf(ctx context.Context, c seat.Claim, raftAddr string) er
 		return n.checkOwn(instance, inc)
 	}
 	found, err := n.port.Probe(ctx, raftAddr, id)
-	if err == nil && found.Instance == instance && found.Incarnation.Nonce == inc.Nonce {
+	isClaimant := found.Instance == instance && found.Incarnation.Nonce == inc.Nonce
+	if err == nil && isClaimant {
 		return n.admit(ctx, seat.Claim{Info: found, Ordered: c.Ordered}, raftAddr)
 	}
-	// The claimant was not found at that address. Evaluate its claim anyway: it may have to be told to stop.
-	c.Blind = true                                        // nothing is known of its log
-	verdict, reason := n.port.Seats.Decide(ctx, c, false) // false: do not give it the seat
+	// The claimant was not found at that address, so it cannot get the seat, and nothing is known of its log.
+	// Evaluate its claim anyway: it may have to be told to stop.
+	const takeSeat = false
+	c.Blind = true
+	verdict, reason := n.port.Seats.Decide(ctx, c, takeSeat)
 	switch {
 	case verdict != wire.StatusOK:
 		return dfs.Errorf(verdict.Code(), "%s", reason)
@@ -172,7 +177,7 @@ func (n *identity) admit(ctx context.Context, c seat.Claim, addr string) error {
 type Progress struct {
 	ID          dfs.NodeID
 	Incarnation member.Incarnation
-	Term, Index uint64 // it has acknowledged this entry, or a later one, in that term; it is committed
+	Term, Index uint64 // in Term, the member has acknowledged the log at least up to Index, which is committed
 }
 
 // Progress returns what the members have acknowledged in the term of this
@@ -188,14 +193,15 @@ func (n *identity) Progress() []Progress {
 			p.Incarnation, p.Index = n.incarnation, min(last, committed)
 		} else {
 			holder, acked, _ := n.port.Seats.State(p.ID)
-			if acked.Term != term || acked.Index == 0 {
+			if acked.Term != term || acked.Index == 0 { // it has acknowledged nothing to this leader
 				continue
 			}
 			p.Incarnation, p.Index = holder, min(acked.Index, committed)
 		}
 		all = append(all, p)
 	}
-	if term == 0 || n.view.TermLed() != term { // what is committed may not be what was acknowledged
+	// Unless this node has led throughout, another leader may have replaced the acknowledged entries.
+	if term == 0 || n.view.TermLed() != term {
 		return nil
 	}
 	return all
@@ -221,20 +227,21 @@ func (n *identity) MemberInfos(ctx context.Context) ([]MemberInfo, error) {
 	infos := make([]MemberInfo, len(members))
 	for i, response := range n.port.ProbeAll(ctx, servers) {
 		infos[i] = MemberInfo{Member: members[i], PeerInfo: response.Info, Err: response.Err}
-		if response.Err == nil && members[i].ID == n.state.id && response.Info.Incarnation.Nonce != n.incarnation.Nonce {
+		ownAddressResponded := response.Err == nil && members[i].ID == n.state.id
+		if ownAddressResponded && response.Info.Incarnation.Nonce != n.incarnation.Nonce {
 			infos[i].Err = dfs.Errorf(dfs.Conflict, "another process responds at %s", members[i].RaftAddr)
 		}
 	}
 	return infos, nil
 }
 
-// AddressSaid tells whether this node was told where others reach it. Otherwise
-// it has guessed, and others may know better.
-func (n *identity) AddressSaid() bool { return n.addressSaid }
+// AddressSaid tells whether this node's advertised address was configured. Otherwise
+// the node has guessed it, and others may know better.
+func (n *identity) AddressSaid() bool { return n.addressConfigured }
 
-// NeedsAddressUpdate tells whether the group is to be told where this node is:
-// it knows another address than the one that this node was told, or one at which
-// this node cannot be reached.
+// NeedsAddressUpdate tells whether this node's address in the Raft configuration should be replaced by its
+// advertised address. If the two differ, a configured address always wins. A guessed one wins only if a probe does
+// not find this process at the address in the Raft configuration.
 func (n *identity) NeedsAddressUpdate() bool {
 	own, listed := membership{servers: n.state.servers()}.find(raft.ServerID(n.state.id))
 	if !listed || string(own.Address) == n.address {

@@ -32,7 +32,7 @@ type leadership struct {
 
 	reign       atomic.Pointer[reign] // nil while not leading; written by watchLeadership only
 	writes      writeGate             // pauses writes during a transfer
-	lastFailure time.Time             // of the tasks; used by rule only
+	lastFailure time.Time             // when the leaderTasks last failed; used by runReign only
 }
 
 // leaderTasks is what a leader does during a reign.
@@ -47,9 +47,9 @@ type leaderTasks interface {
 
 // reign is one stretch of leadership. It becomes effective when a barrier has brought the state machine up to date.
 type reign struct {
-	ctx    context.Context // ends with the leadership
-	cancel context.CancelFunc
-	tasks  sync.WaitGroup
+	ctx        context.Context // ends with the leadership
+	cancel     context.CancelFunc
+	goroutines sync.WaitGroup // those that run the leaderTasks
 
 	effective chan struct{} // closed after the barrier
 	term      atomic.Uint64 // set before effective is closed
@@ -74,13 +74,13 @@ func (l *leadership) IsLeader() bool {
 // watchLeadership starts the tasks when this node becomes leader and ends
 // them, and waits for them, when it no longer is. It must not do anything slow
 // besides, because raft waits for it.
-func (l *leadership) watchLeadership(notify <-chan bool, d leaderTasks) {
+func (l *leadership) watchLeadership(notify <-chan bool, tasks leaderTasks) {
 	var current *reign
 	end := func() {
 		if current != nil {
 			l.reign.Store(nil)
 			current.cancel()
-			current.tasks.Wait()
+			current.goroutines.Wait()
 			current = nil
 		}
 	}
@@ -90,7 +90,7 @@ func (l *leadership) watchLeadership(notify <-chan bool, d leaderTasks) {
 		case leading := <-notify:
 			end()
 			if leading {
-				current = l.beginReign(d)
+				current = l.beginReign(tasks)
 			}
 		case <-l.life.ctx.Done():
 			return
@@ -98,26 +98,28 @@ func (l *leadership) watchLeadership(notify <-chan bool, d leaderTasks) {
 	}
 }
 
-func (l *leadership) beginReign(d leaderTasks) *reign {
+func (l *leadership) beginReign(tasks leaderTasks) *reign {
 	r := &reign{effective: make(chan struct{})}
 	r.ctx, r.cancel = context.WithCancel(l.life.ctx)
 	l.reign.Store(r)
-	r.tasks.Go(func() { l.rule(r, d) })
-	r.tasks.Go(func() { d.keepLease(r.ctx) })
+	r.goroutines.Go(func() { l.runReign(r, tasks) })
+	r.goroutines.Go(func() { tasks.keepLease(r.ctx) })
 	return r
 }
 
-// rule performs the tasks of a leader until the reign ends. When they fail,
-// another member may have more luck.
-func (l *leadership) rule(r *reign, d leaderTasks) {
+// runReign runs the leader's tasks until the reign ends. When they fail, it tries to give the leadership to another
+// member, and runs them again if this node has to stay the leader.
+func (l *leadership) runReign(r *reign, tasks leaderTasks) {
 	for r.ctx.Err() == nil {
-		err := l.takeOver(r, d)
+		err := l.makeEffective(r, tasks)
 		if err == nil {
-			err = d.lead(r.ctx)
+			err = tasks.lead(r.ctx)
 		}
-		// Raft fails the calls of a deposed leader before it says that the reign is over.
-		if r.ctx.Err() != nil || l.closing.Load() || l.raft.State() != raft.Leader {
-			return
+		if r.ctx.Err() != nil || l.closing.Load() {
+			return // the tasks were stopped, and have not failed
+		}
+		if l.raft.State() != raft.Leader {
+			return // raft fails the calls of a deposed leader before the notification that ends r.ctx
 		}
 		l.logger.Error("cannot run the leader's background tasks; transferring leadership", "term", l.raft.CurrentTerm(), "error", err)
 		// Members that all fail would otherwise pass the leadership around without a pause.
@@ -138,10 +140,13 @@ func (l *leadership) rule(r *reign, d leaderTasks) {
 func (l *leadership) giveWay(r *reign) bool {
 	term := termLed(l.raft)
 	err := l.Yield(r.ctx)
-	if err == nil || r.ctx.Err() != nil || dfs.CodeOf(err) == dfs.NotLeader {
+	if err == nil {
 		return true
 	}
-	if r.isEffective() || len(l.state.otherVoters("")) == 0 {
+	if r.ctx.Err() != nil || dfs.CodeOf(err) == dfs.NotLeader { // the reign has ended by itself
+		return true
+	}
+	if r.isEffective() || len(l.state.otherVoters("")) == 0 { // it serves, or nobody else could be elected
 		l.logger.Warn("cannot transfer leadership; retrying the leader's background tasks", "error", err)
 		return false
 	}
@@ -150,17 +155,17 @@ func (l *leadership) giveWay(r *reign) bool {
 	return true
 }
 
-// takeOver brings the state machine up to date with all that earlier leaders
-// acknowledged.
-func (l *leadership) takeOver(r *reign, d leaderTasks) error {
+// makeEffective brings the state machine up to date with all that earlier leaders
+// acknowledged, and then marks the reign as effective.
+func (l *leadership) makeEffective(r *reign, tasks leaderTasks) error {
 	if r.isEffective() {
 		return nil
 	}
 	term := l.raft.CurrentTerm()
-	if err := d.prepareToLead(r.ctx); err != nil {
+	if err := tasks.prepareToLead(r.ctx); err != nil {
 		return err
 	}
-	// Terms only grow: the barrier was committed in this one.
+	// Terms only grow. So if this node still leads in the same term, the barrier was committed in that term.
 	if l.raft.CurrentTerm() != term || l.raft.State() != raft.Leader {
 		return dfs.Errorf(dfs.NotLeader, "the leadership of term %d is over", term)
 	}

@@ -15,6 +15,9 @@ import (
 
 // lifecycle owns the goroutines of a Group and the two ways in which it ends:
 // an orderly shutdown and a fatal error.
+//
+// Until adopt sets opened, there is nothing to stop, so fatal only records its error in openFault. After that,
+// fatal closes lost, and shutdown sets closed. Either of the two makes spawn refuse new operations.
 type lifecycle struct {
 	report func(error) // Config.Fatal
 
@@ -50,7 +53,9 @@ func newLifecycle(report func(error)) *lifecycle {
 func (l *lifecycle) adopt(r *raft.Raft, transport *raftport.Transport, port *raftport.Port, dir *raftdir.Dir) {
 	l.raft, l.transport, l.port, l.dir = r, transport, port, dir
 	l.opened.Store(true)
-	if fault := l.openFault.Load(); fault != nil && dir.Broken() { // the disk has failed since Open last checked
+	// A recorded fault matters only if it has broken the directory since Open last checked. Raft has got past any
+	// other, such as a snapshot that could not be restored, by using an older one.
+	if fault := l.openFault.Load(); fault != nil && dir.Broken() {
 		l.tasks.Go(func() { l.fatal(*fault) })
 	}
 	ended := make(chan raft.Observation, 1)
@@ -84,7 +89,8 @@ func (l *lifecycle) watchRaft(ended <-chan raft.Observation) {
 func (l *lifecycle) fatal(err error) {
 	if !l.opened.Load() {
 		l.openFault.CompareAndSwap(nil, &err) // Open decides whether it matters
-		if !l.opened.Load() {                 // again: adopt may have run meanwhile, and missed the fault
+		// Check again: if adopt has run meanwhile, it may have missed the fault, which is then handled below.
+		if !l.opened.Load() {
 			return
 		}
 	}
@@ -136,8 +142,8 @@ func (l *lifecycle) await(ctx context.Context, begin func() raft.Future) error {
 	}
 }
 
-// spawn runs f in the background, unless raft has stopped or is about to. Close
-// waits for it.
+// spawn runs f in the background, and Close waits for f. If raft has stopped or is
+// about to, spawn returns false instead.
 func (l *lifecycle) spawn(f func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -161,30 +167,31 @@ func (l *lifecycle) shutdown(ctx context.Context) error {
 	l.mu.Unlock()
 	err := waitFor(ctx, "the leader's background tasks", l.tasks.Wait)
 	if !l.isLost() {
-		// Raft answers all that it was given, but not what lies in its queue
-		// when it stops.
+		// Wait before raft is stopped, because a stopped raft never answers the operations in its queue. After a
+		// fatal error raft has stopped already, and the wait might never end.
 		err = errors.Join(err, waitFor(ctx, "operations in the Raft log", l.inflight.Wait))
 	}
 	stopped := l.stopRaft()
 	err = errors.Join(err, l.transport.Close()) // or raft would wait for peers that hang
 	stopErr := waitFor(ctx, "raft", func() {
-		_ = stopped.Error() // has none to give
+		_ = stopped.Error() // only waits; the error is always nil
 		l.port.Wait()
 	})
 	if stopErr != nil {
-		return errors.Join(err, stopErr) // it still uses the store
+		return errors.Join(err, stopErr) // the log stays open, because raft still uses it
 	}
 	var closeErr error
-	if hangs := waitFor(ctx, "the Raft log", func() { closeErr = l.dir.Close() }); hangs != nil {
-		return errors.Join(err, hangs)
+	if timeoutErr := waitFor(ctx, "the Raft log", func() { closeErr = l.dir.Close() }); timeoutErr != nil {
+		return errors.Join(err, timeoutErr)
 	}
 	return errors.Join(err, closeErr)
 }
 
-func waitFor(ctx context.Context, what string, end func()) error {
+// waitFor calls wait, and returns dfs.Timeout if ctx ends before wait has returned. what is for the message.
+func waitFor(ctx context.Context, what string, wait func()) error {
 	done := make(chan struct{})
 	go func() {
-		end()
+		wait()
 		close(done)
 	}()
 	select {

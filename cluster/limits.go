@@ -28,9 +28,9 @@ const (
 
 // memoryLimits remembers how much memory each other member has for the state, as it last reported.
 //
-// The limit of the group must not change while a voter is down, also not at a restart of the others. A voter that
-// was never heard counts as the smallest. So nothing has to be stored while all voters have the same limit. Limits
-// that differ are written to a file.
+// The group's limit (StateLimit) must not change while a voter is down, even if the others restart meanwhile. So the
+// limits are kept in a file. While all voters have the same limit, no file is needed, because a voter that has
+// not reported is assumed to have the smallest known limit.
 type memoryLimits struct {
 	state  *raftState
 	memory func() (used, limit int64) // Config.Memory
@@ -91,13 +91,16 @@ func (l *memoryLimits) StateLimit() (limit int64, setBy []string) {
 	return eligibility.MajorityLimit(l.ofVoters())
 }
 
-// storeLimits keeps the file current until ctx ends. It makes one attempt for each change.
+// storeLimits keeps the file current until ctx ends. A failed write is not repeated until the limits change again.
 func (l *memoryLimits) storeLimits(ctx context.Context, dir *raftdir.Dir) {
 	for dfs.Sleep(ctx, limitsInterval) == nil {
 		known, voters := l.ofVoters()
 		_, setBy := eligibility.MajorityLimit(known, voters)
-		needsNoFile := len(setBy) == len(known) && len(l.stored) == 0 // all limits are equal, and no file has others
-		if needsNoFile || maps.Equal(known, l.stored) || dir.Full() {
+		allEqual := len(setBy) == len(known)
+		if allEqual && len(l.stored) == 0 {
+			continue // no file is needed, and there is none to correct
+		}
+		if maps.Equal(known, l.stored) || dir.Full() {
 			continue
 		}
 		l.stored = known

@@ -10,7 +10,7 @@ import (
 func (g *Group) AskLoop(ctx context.Context) {
 	responded := make(chan struct{})
 	requested := g.spawn(func() {
-		_ = g.raft.VerifyLeader().Error() // whatever it says, it was the loop that said it
+		_ = g.raft.VerifyLeader().Error() // even an error shows that the loop runs
 		close(responded)
 	})
 	if !requested {

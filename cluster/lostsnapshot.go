@@ -43,18 +43,19 @@ func (s sentSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error
 	return meta, content, err
 }
 
-// isReplaced tells whether a newer snapshot was written while this one was being verified.
+// isReplaced tells whether there is a newer snapshot than id, as when one was written while Open verified id.
 func (s sentSnapshots) isReplaced(id string) bool {
 	metas, err := s.SnapshotStore.List()
 	return err == nil && len(metas) > 0 && metas[0].ID != id
 }
 
+// report asks the snapshotter for a new snapshot, if this node leads.
 func (s sentSnapshots) report(cause error) {
-	if !s.leads() { // a start falls back to an older snapshot by itself
+	if !s.leads() { // raft is starting, and falls back to an older snapshot by itself
 		return
 	}
 	select {
 	case s.unreadable <- cause:
-	default: // it is known
+	default: // an earlier report is still pending
 	}
 }

@@ -19,7 +19,7 @@ import (
 
 const (
 	changeTimeout   = 5 * time.Second // for raft to begin a change
-	hangUpTimeout   = time.Second     // of awaitHangUp; raft sends something far more often
+	hangUpTimeout   = time.Second     // of awaitHangUp; ample, as raft notices a closed connection at its next send
 	addressInterval = time.Second     // between a leader's looks at its own address
 )
 
@@ -53,14 +53,14 @@ func (m *membershipChanges) Join(ctx context.Context, id dfs.NodeID, raftAddr st
 	if err := member.Check(id, raftAddr); err != nil {
 		return err
 	}
-	return m.change(ctx, func(c membership) (begin, error) {
+	return m.change(ctx, func(c membership) (startChange, error) {
 		if s, ok := c.find(raft.ServerID(id)); ok {
 			if string(s.Address) == raftAddr {
 				return nil, nil // a member already: nothing to do
 			}
 			return nil, dfs.Errorf(dfs.Conflict, "%s is a member already, at %s: remove it first, or give the new node an ID of its own", id, s.Address)
 		}
-		if err := c.checkFree(id, raftAddr); err != nil {
+		if err := c.checkAddressFree(id, raftAddr); err != nil {
 			return nil, err
 		}
 		info, err := m.checkReachable(ctx, id, raftAddr)
@@ -84,7 +84,7 @@ func (m *membershipChanges) UpdateAddress(ctx context.Context, id dfs.NodeID, ra
 	if err := member.Check(id, raftAddr); err != nil {
 		return err
 	}
-	return m.change(ctx, func(c membership) (begin, error) {
+	return m.change(ctx, func(c membership) (startChange, error) {
 		s, ok := c.find(raft.ServerID(id))
 		if !ok {
 			return nil, dfs.Errorf(dfs.NotFound, "%s is not a member of the Raft group", id)
@@ -92,7 +92,7 @@ func (m *membershipChanges) UpdateAddress(ctx context.Context, id dfs.NodeID, ra
 		if string(s.Address) == raftAddr {
 			return nil, nil // it has not moved
 		}
-		if err := c.checkFree(id, raftAddr); err != nil {
+		if err := c.checkAddressFree(id, raftAddr); err != nil {
 			return nil, err
 		}
 		info, err := m.checkReachable(ctx, id, raftAddr)
@@ -112,9 +112,9 @@ func (m *membershipChanges) UpdateAddress(ctx context.Context, id dfs.NodeID, ra
 	})
 }
 
-// awaitHangUp gives raft time to notice that its connections with a process that
-// has lost the seat are closed. When a pipeline breaks, raft v1.7.3 logs the
-// address of the member without the lock under which it changes it.
+// awaitHangUp waits, for at most hangUpTimeout, until raft has closed its pipeline to the process that has lost the
+// seat of id. This avoids a data race in raft v1.7.3: when a pipeline breaks, raft reads the member's address without
+// a lock, so the address must not be changed at that moment.
 func (m *membershipChanges) awaitHangUp(ctx context.Context, id raft.ServerID) {
 	ctx, cancel := context.WithTimeout(ctx, hangUpTimeout)
 	defer cancel()
@@ -127,7 +127,7 @@ func (m *membershipChanges) awaitHangUp(ctx context.Context, id raft.ServerID) {
 // leader. It refuses, with dfs.Conflict, when the voters that remain could
 // not form a majority of those that can be reached now.
 func (m *membershipChanges) Remove(ctx context.Context, id dfs.NodeID) error {
-	err := m.change(ctx, func(c membership) (begin, error) {
+	err := m.change(ctx, func(c membership) (startChange, error) {
 		s, ok := c.find(raft.ServerID(id))
 		if !ok {
 			return nil, dfs.Errorf(dfs.NotFound, "%s is not a member of the Raft group", id)
@@ -154,10 +154,11 @@ func (m *membershipChanges) Remove(ctx context.Context, id dfs.NodeID) error {
 	return dfs.Errorf(dfs.NotLeader, "%s was the leader and has transferred leadership: ask the new leader to remove it", id)
 }
 
+// errRemoveSelf tells Remove that its checks have passed, and that the member is the leader itself.
 var errRemoveSelf = errors.New("the leader is to be removed")
 
-// membership is a configuration and the index of its log entry, by which raft
-// notices that it has changed in between. The index is 0 when it is not known.
+// membership is a configuration and the index of its log entry. A change passes the index to raft, which refuses
+// the change if the configuration is another one by then. The index is 0 when it is not known.
 type membership struct {
 	servers []raft.Server
 	index   uint64
@@ -171,7 +172,8 @@ func (c membership) find(id raft.ServerID) (raft.Server, bool) {
 	return c.servers[i], true
 }
 
-func (c membership) checkFree(id dfs.NodeID, raftAddr string) error {
+// checkAddressFree returns dfs.Conflict if another member than id has the address raftAddr.
+func (c membership) checkAddressFree(id dfs.NodeID, raftAddr string) error {
 	for _, s := range c.servers {
 		if string(s.Address) == raftAddr && s.ID != raft.ServerID(id) {
 			return dfs.Errorf(dfs.Conflict, "the address %s belongs to the member %s: remove that one first", raftAddr, s.ID)
@@ -180,12 +182,12 @@ func (c membership) checkFree(id dfs.NodeID, raftAddr string) error {
 	return nil
 }
 
-// begin hands a change to raft.
-type begin func() raft.Future
+// startChange hands a change to raft.
+type startChange func() raft.Future
 
-// change makes one change to the configuration. plan looks at the present one
-// and returns how to begin, or nil when there is nothing to do.
-func (m *membershipChanges) change(ctx context.Context, plan func(membership) (begin, error)) error {
+// change makes one change to the configuration. plan is given the present configuration, and returns the function
+// that starts the change, or nil when there is nothing to do.
+func (m *membershipChanges) change(ctx context.Context, plan func(membership) (startChange, error)) error {
 	if !m.leader.IsLeader() {
 		return dfs.Errorf(dfs.NotLeader, "this NameNode is not the leader")
 	}
@@ -208,7 +210,7 @@ func (m *membershipChanges) change(ctx context.Context, plan func(membership) (b
 		return err
 	}
 	err = m.leader.appendToLog(ctx, start)
-	if err != nil && m.dir.Broken() { // a part of it may be on the disk
+	if err != nil && m.dir.Broken() { // the entry may have reached the disk before the failure
 		return dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the Raft group was changed, because the disk of the leader failed (%w); list its members", err)
 	}
 	return changeError(err)
@@ -232,11 +234,12 @@ func changeError(err error) error {
 	return dfs.Errorf(dfs.Conflict, "the Raft group was not changed (%w); list its members and try again", err)
 }
 
-// checkReachable refuses a member that could not take part.
+// checkReachable probes raftAddr, and returns what the node there says of itself. It fails unless the node is id
+// and belongs to no other cluster.
 func (m *membershipChanges) checkReachable(ctx context.Context, id dfs.NodeID, raftAddr string) (member.Info, error) {
 	info, err := m.port.Probe(ctx, raftAddr, id)
 	switch dfs.CodeOf(err) {
-	case "":
+	case "": // no error
 		return info, nil
 	case dfs.WrongCluster:
 		return info, dfs.Errorf(dfs.WrongCluster, "%s belongs to another cluster: start it with a new meta-dir, and leave the one it has as it is%w", id, dfs.Private(err, ""))
@@ -268,8 +271,8 @@ func (m *membershipChanges) checkRemaining(ctx context.Context, id dfs.NodeID) e
 // MembersChanged returns a channel for one receiver. It has a token after a change of the members.
 func (m *membershipChanges) MembersChanged() <-chan struct{} { return m.machine.configured }
 
-// Steady calls f while nobody joins, leaves or moves, and with the latest list of members known to this node. Only
-// the leader can. So what f finds out about all members is still true of all members when f acts on it.
+// Steady calls f while this node's list of members is the latest, and no member can join, leave or move. So f can
+// check something on all members and then act on the result. Only the leader can.
 func (m *membershipChanges) Steady(ctx context.Context, f func() error) error {
 	if !m.leader.IsLeader() {
 		return dfs.Errorf(dfs.NotLeader, "this NameNode is not the leader")
@@ -290,19 +293,24 @@ func (m *membershipChanges) Steady(ctx context.Context, f func() error) error {
 // correctOwnAddress records the leader's own new address in the configuration. Other members report a move to the
 // leader; the leader has to do this for itself.
 func (m *membershipChanges) correctOwnAddress(ctx context.Context) {
+	if !m.identity.AddressSaid() {
+		return // only a configured address is published, not a guessed one
+	}
 	reported := "" // the last error that was logged
-	// Only a configured address is published, not a guessed one.
-	for ok := m.identity.AddressSaid(); ok; ok = dfs.Sleep(ctx, addressInterval) == nil {
-		if !m.identity.NeedsAddressUpdate() {
-			continue
+	for {
+		if m.identity.NeedsAddressUpdate() {
+			err := m.UpdateAddress(ctx, m.state.id, m.identity.address)
+			switch {
+			case err == nil:
+				m.logger.Info("the Raft group has recorded this leader's new address", "raft_addr", m.identity.address)
+			case ctx.Err() == nil && err.Error() != reported:
+				reported = err.Error()
+				m.logger.Warn("the address of this leader could not be changed",
+					"raft_addr", m.identity.address, "error", err)
+			}
 		}
-		err := m.UpdateAddress(ctx, m.state.id, m.identity.address)
-		switch {
-		case err == nil:
-			m.logger.Info("the Raft group has recorded this leader's new address", "raft_addr", m.identity.address)
-		case ctx.Err() == nil && err.Error() != reported:
-			reported = err.Error()
-			m.logger.Warn("the address of this leader could not be changed", "raft_addr", m.identity.address, "error", err)
+		if dfs.Sleep(ctx, addressInterval) != nil {
+			return
 		}
 	}
 }

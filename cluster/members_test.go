@@ -248,7 +248,7 @@ func TestChangesCarryTheIndexTheyWerePlannedAt(t *testing.T) {
 		joiner := newJoiner(t, "nn9")
 		ctx := testContext(t)
 		var gone dfs.NodeID
-		err := leader.change(ctx, func(c membership) (begin, error) {
+		err := leader.change(ctx, func(c membership) (startChange, error) {
 			if c.index == 0 {
 				t.Error("the index of the configuration is not known")
 			}

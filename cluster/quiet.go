@@ -50,7 +50,8 @@ func (q *quietLogger) Error(msg string, args ...any) {
 		q.Warn(msg, args...)
 		return
 	}
-	if msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound)) { // normal after the log was compacted
+	// A missing entry is normal after the log was compacted. Only the first key and value, the index, are kept.
+	if msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound)) {
 		q.pass(q.Logger.Info, "the log lacks an entry; a member that needs it gets a snapshot", args[:2])
 		return
 	}
@@ -73,8 +74,8 @@ func (q *quietLogger) pass(write func(string, ...any), msg string, args []any) {
 	}
 }
 
-// subject is what makes two lines the same: the message and the first pair,
-// which names the peer. Others hold times and counters.
+// subject returns what makes two lines the same: the message, and the first key and value, which name the peer.
+// The later arguments hold times and counters, which differ in every line.
 func subject(msg string, args []any) string {
 	return fmt.Sprint(msg, args[:min(len(args), 2)])
 }

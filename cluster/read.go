@@ -59,22 +59,21 @@ func (x *readIndex) ReadIndex(ctx context.Context) error {
 // responses to earlier heartbeats, and calling it repeatedly would send more heartbeats each time. So the loop
 // below checks the followers' responses itself as they arrive.
 func (x *readIndex) confirmLeadership() error {
-	since := x.transport.Now()
+	since := x.transport.Now() // a logical time; only responses to requests sent after it count
 	r := x.leader.reign.Load()
 	if r == nil || !r.isEffective() {
 		return dfs.Errorf(dfs.NotLeader, "this NameNode is no longer the leader")
 	}
 	heard := x.transport.Heard() // closed at the next acknowledgment of any follower
-	requested := make(chan error, 1)
-	if !x.life.spawn(func() { requested <- x.raft.VerifyLeader().Error() }) {
+	verifyResult := make(chan error, 1)
+	if !x.life.spawn(func() { verifyResult <- x.raft.VerifyLeader().Error() }) {
 		return errShuttingDown()
 	}
-	for response := requested; ; {
+	for {
 		var err error
 		select {
 		case <-heard: // count the majority again, below
-		case err = <-response:
-			response = nil // the heartbeats are sent; wait only for acknowledgments from now on
+		case err = <-verifyResult: // fires once; after a success, only acknowledgments are waited for
 		case <-r.ctx.Done():
 			err = r.ctx.Err()
 		case <-x.life.lost:
@@ -86,7 +85,7 @@ func (x *readIndex) confirmLeadership() error {
 		if x.raft.CurrentTerm() != r.term.Load() || x.raft.State() != raft.Leader {
 			return dfs.Errorf(dfs.NotLeader, "this NameNode is no longer the leader")
 		}
-		heard = x.transport.Heard() // before looking, so that nothing is missed
+		heard = x.transport.Heard() // before counting, so that no acknowledgment is missed
 		voters := x.raft.GetConfiguration().Configuration()
 		if x.transport.MajoritySince(since, r.term.Load(), raft.ServerID(x.id), voters) {
 			return nil
@@ -102,7 +101,7 @@ type readRounds struct {
 	spawn func(func()) bool // runs a function in the background, unless shutting down
 
 	mu      sync.Mutex
-	running bool
+	running bool       // the goroutine of run exists; enlist sets it, and run clears it
 	next    *readRound // the round that new reads join; nil if none waits
 }
 
@@ -129,10 +128,12 @@ func (q *readRounds) join(ctx context.Context) error {
 func (q *readRounds) enlist() *readRound {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.running && !q.spawn(q.run) {
-		return nil
+	if !q.running {
+		if !q.spawn(q.run) {
+			return nil
+		}
+		q.running = true
 	}
-	q.running = true
 	if q.next == nil {
 		q.next = &readRound{done: make(chan struct{})}
 	}

@@ -272,7 +272,7 @@ func TestConfigurationThatCouldNotBeStored(t *testing.T) {
 		// The disk fills up between that look and the write.
 		leader = leaderOf(t, nodes...)
 		gone = others(nodes, leader)[0]
-		err = leader.change(ctx, func(m membership) (begin, error) {
+		err = leader.change(ctx, func(m membership) (startChange, error) {
 			leader.dir.SetFull(true)
 			return func() raft.Future { return leader.raft.RemoveServer(raft.ServerID(gone.cfg.ID), m.index, 0) }, nil
 		})

@@ -21,8 +21,8 @@ const (
 	minSnapshotBytes   = 64 << 20
 	minSnapshotReplay  = time.Second
 
-	// overdueAfter is how long a snapshot may be due, beyond the longest wait between two
-	// checks and the time to write it at slowestSnapshot, before that is taken for a failure.
+	// A snapshot is overdue when it has been due for longer than the sum of three times: the longest wait between
+	// two checks, the time to write it at the speed slowestSnapshot, and the margin overdueAfter.
 	overdueAfter    = 5 * time.Minute
 	slowestSnapshot = 4 << 20 // bytes a second
 )
@@ -55,19 +55,20 @@ type snapshotter struct {
 	unreadable <-chan error // reports a snapshot that could not be read for a follower
 	logger     hclog.Logger
 
-	mu    sync.Mutex
-	after uint64    // the index of the last snapshot; guarded by mu
-	since time.Time // when the next became due, zero while it is not; guarded by mu
+	// Disk uses these to measure for how long the same snapshot has been due.
+	mu       sync.Mutex
+	dueSince time.Time // when Disk first found a snapshot due; zero while none is
+	dueAfter uint64    // the index of the last snapshot at that time
 }
 
-// backlog is the part of the log that a restart would replay.
+// backlog is the part of the log that a restart would replay, and the cost of the snapshot before it.
 type backlog struct {
 	after        uint64 // the index of the last snapshot
 	entries      uint64
 	bytes        int64
-	replay       time.Duration // that it took to apply
+	replay       time.Duration // how long the entries took to apply
 	snapshotSize int64
-	snapshotTime time.Duration // that the last snapshot took to load, or else to write
+	snapshotTime time.Duration // how long the last snapshot took to load, or else to write
 }
 
 // due tells whether it is time for a snapshot. Without a threshold, that is when the log would take as long to
@@ -79,7 +80,8 @@ func (b backlog) due(threshold uint64) bool {
 		return b.entries >= threshold
 	}
 	worthwhile := b.entries >= minSnapshotEntries || b.bytes >= minSnapshotBytes || b.replay >= minSnapshotReplay
-	return worthwhile && (b.replay > b.snapshotTime || b.bytes >= b.snapshotSize)
+	costsMoreThanSnapshot := b.replay > b.snapshotTime || b.bytes >= b.snapshotSize
+	return worthwhile && costsMoreThanSnapshot
 }
 
 func (s *snapshotter) backlog() backlog {
@@ -106,8 +108,8 @@ func (s *snapshotter) takeSnapshots(ctx context.Context) {
 	}
 }
 
-// replaceLostSnapshots runs until ctx ends. It pauses after each attempt, so that a disk which damages
-// every snapshot, or has no space for one, is not kept busy.
+// replaceLostSnapshots takes a new snapshot whenever the newest is reported unreadable, until ctx ends. It pauses
+// after each attempt, so that a disk which damages every snapshot, or has no space for one, is not kept busy.
 func (s *snapshotter) replaceLostSnapshots(ctx context.Context) {
 	for {
 		select {
@@ -120,8 +122,10 @@ func (s *snapshotter) replaceLostSnapshots(ctx context.Context) {
 		if dfs.Sleep(ctx, s.interval) != nil {
 			return
 		}
+		// Drop a report that came meanwhile, as it may be about the replaced snapshot. If the new snapshot is
+		// unreadable too, raft's next attempt to send it causes another report.
 		select {
-		case <-s.unreadable: // it may be about the replaced one; if not, raft's next attempt reports it again
+		case <-s.unreadable:
 		default:
 		}
 	}
@@ -140,12 +144,13 @@ func (s *snapshotter) Disk() Disk {
 	defer s.mu.Unlock()
 	switch {
 	case !b.due(s.threshold): // none is due
-		s.since = time.Time{}
-	case s.since.IsZero() || s.after != b.after: // one has just become due
-		s.after, s.since = b.after, time.Now()
+		s.dueSince = time.Time{}
+	case s.dueSince.IsZero() || s.dueAfter != b.after: // one has become due since the last call
+		s.dueSince = time.Now()
+		s.dueAfter = b.after
 	default: // the same one is still due; takeSnapshots sleeps up to two intervals
 		writing := time.Duration(b.snapshotSize/slowestSnapshot) * time.Second
-		d.SnapshotOverdue = time.Since(s.since) > 2*s.interval+writing+overdueAfter
+		d.SnapshotOverdue = time.Since(s.dueSince) > 2*s.interval+writing+overdueAfter
 	}
 	return d
 }
@@ -173,7 +178,7 @@ func (s *snapshotter) Snapshot(ctx context.Context) (uint64, error) {
 type logGrowth struct {
 	mu           sync.Mutex
 	applied      logCost // of all entries since Open
-	covered      logCost // applied when the last snapshot was begun
+	covered      logCost // the part of applied that the last snapshot contains
 	snapshotSize int64
 	snapshotTime time.Duration
 	loadTime     time.Duration
@@ -191,8 +196,8 @@ func (g *logGrowth) add(bytes int64, took time.Duration) {
 	g.applied.time += took
 }
 
-// begin is called between two entries. The function it returns says that a snapshot
-// of the state at this point is stored.
+// begin notes that a snapshot of the present state begins; no entry may be being applied. The caller calls stored
+// once that snapshot is on the disk. From then on, the growth counts from the point at which begin was called.
 func (g *logGrowth) begin() (stored func(size int64, took time.Duration)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -200,7 +205,7 @@ func (g *logGrowth) begin() (stored func(size int64, took time.Duration)) {
 	return func(size int64, took time.Duration) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		if at.bytes >= g.covered.bytes { // a leader's snapshot may have been installed meanwhile
+		if at.bytes >= g.covered.bytes { // otherwise a newer snapshot, a leader's, was installed meanwhile
 			g.covered = at
 			g.snapshotSize = size
 			g.snapshotTime = took
@@ -210,7 +215,8 @@ func (g *logGrowth) begin() (stored func(size int64, took time.Duration)) {
 
 // loaded says that a snapshot has replaced the state.
 func (g *logGrowth) loaded(size int64, took time.Duration) {
-	g.begin()(size, took) // the snapshot covers all that was applied so far
+	stored := g.begin() // the snapshot covers all that was applied so far
+	stored(size, took)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.loadTime = took
@@ -222,7 +228,7 @@ func (g *logGrowth) lastLoad() time.Duration {
 	return g.loadTime
 }
 
-// sinceSnapshot leaves out the indexes, which raft knows.
+// sinceSnapshot returns the backlog without its fields after and entries, which only raft knows.
 func (g *logGrowth) sinceSnapshot() backlog {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -245,7 +251,8 @@ func (m measuredSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := m.FSMSnapshot.Persist(counted); err != nil {
 		return err
 	}
-	if err := sink.Close(); err != nil { // may be called more than once
+	// Only a closed snapshot is stored. Raft closes the sink again later, which is harmless.
+	if err := sink.Close(); err != nil {
 		return err
 	}
 	m.stored(counted.bytes, time.Since(began))

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -24,7 +25,7 @@ func (s *raftState) leads() bool {
 }
 
 // replicates tells whether raft leads and needs the response of another voter to commit.
-// Raft's main loop gets an exact answer, because only it changes role and configuration.
+// Called from raft's main loop, the answer cannot be outdated: only that loop changes role and configuration.
 func (s *raftState) replicates() bool { return s.leads() && len(s.otherVoters("")) > 0 }
 
 // servers is the latest configuration, nil before raft runs.
@@ -99,11 +100,6 @@ func (s *raftState) Members() ([]Member, error) {
 	if len(members) == 0 {
 		return nil, dfs.Errorf(dfs.Unavailable, "this NameNode does not belong to a group yet")
 	}
-	slices.SortFunc(members, func(a, b Member) int {
-		if a.ID < b.ID {
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 	return members, nil
 }

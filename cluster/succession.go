@@ -46,28 +46,28 @@ func (s *succession) HandsOver() bool { return s.eligibility.hasSuccessor() }
 // watchSelf checks this member every second until ctx ends. If it leads, is not eligible, and a better voter
 // exists, it transfers the leadership.
 func (s *succession) watchSelf(ctx context.Context) {
-	var next time.Time // attempt to hand over, at the earliest
+	var notBefore time.Time // the earliest time for the next attempt to hand over
 	for dfs.Sleep(ctx, spaceInterval) == nil {
-		s.eligibility.mark() // records the applied index, which Facts reports later
-		if s.lookForSpace() {
-			next = time.Time{} // if the disk fills up again, hand over without waiting
+		s.eligibility.recordApplied()
+		if freed := s.lookForSpace(); freed {
+			notBefore = time.Time{} // if the disk fills up again, hand over without waiting
 		}
-		// It does not wait for the barrier: a leader that still replays its log serves nobody.
+		// A leader that has not passed its barrier counts too: while it replays its log, it serves nobody.
 		if !s.state.leads() {
 			continue
 		}
-		lack := s.eligibility.ownLack()
-		if lack == "" {
+		reason := s.eligibility.ownIneligibility()
+		if reason == "" {
 			continue
 		}
 		s.eligibility.probe(ctx, s.eligibility.followers()) // so that HandsOver has fresh facts
-		if !s.HandsOver() || time.Now().Before(next) {
+		if !s.HandsOver() || time.Now().Before(notBefore) {
 			continue
 		}
-		s.logger.Warn("this NameNode is not fit to lead, and transfers leadership", "reason", lack)
-		next = time.Now().Add(handoverPeriod)
+		s.logger.Warn("this NameNode is not fit to lead, and transfers leadership", "reason", reason)
+		notBefore = time.Now().Add(handoverPeriod)
 		if err := s.handOver(ctx); err != nil {
-			next = time.Now().Add(handoverRetry)
+			notBefore = time.Now().Add(handoverRetry)
 			s.logger.Warn("leadership could not be transferred; trying again", "error", err)
 		}
 	}
@@ -75,15 +75,16 @@ func (s *succession) watchSelf(ctx context.Context) {
 
 // lookForSpace checks the free space, logs a change, and tells whether a full disk has free space again.
 func (s *succession) lookForSpace() (freed bool) {
-	before := s.dir.Full()
-	now := s.dir.LookForSpace()
+	wasFull := s.dir.Full()
+	isFull := s.dir.LookForSpace()
+	freed = wasFull && !isFull
 	switch {
-	case now && !before:
+	case isFull && !wasFull:
 		s.logger.Error("the disk of the meta-dir is full; free some space")
-	case before && !now:
+	case freed:
 		s.logger.Info("the disk of the meta-dir has free space again")
 	}
-	return before && !now
+	return freed
 }
 
 // handOver transfers the leadership to the best voter, which must have a higher grade (see eligibility.Grade) than
@@ -94,5 +95,6 @@ func (s *succession) handOver(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.leader.transfer(ctx, "", min(s.eligibility.ownGrade()+1, eligibility.Eligible))
+	least := min(s.eligibility.ownGrade()+1, eligibility.Eligible)
+	return s.leader.transfer(ctx, "", least)
 }

@@ -25,7 +25,8 @@ type lostLink struct {
 	since  time.Time
 }
 
-// record takes in a round of probes, and tells whether the link has been lost for long enough.
+// record notes the result of unlinkedLeader after a round of probes, and tells whether the link with that same
+// leader has been lost for takeOverAfter.
 func (l *lostLink) record(leader dfs.NodeID) (lasts bool) {
 	if leader != l.leader {
 		*l = lostLink{leader, time.Now()}
@@ -38,33 +39,44 @@ func (w *eligibilityWatch) unlinkedLeader() dfs.NodeID {
 	leader := w.state.leaderID()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if _, reached := w.reached[raft.ServerID(leader)]; leader == w.state.id || reached && !w.misses(leader, w.state.id) {
+	if leader == w.state.id || w.hasLinkWith(leader) {
 		return ""
 	}
 	return leader
 }
 
-// misses tells whether a member has said that it does not reach another. The caller holds mu.
-func (w *eligibilityWatch) misses(member, other dfs.NodeID) bool {
+// hasLinkWith tells whether this member reaches the member id, and id has not reported that the way back fails.
+// The caller holds mu.
+func (w *eligibilityWatch) hasLinkWith(id dfs.NodeID) bool {
+	_, reached := w.reached[raft.ServerID(id)]
+	return reached && !w.cannotReach(id, w.state.id)
+}
+
+// cannotReach tells whether member has reported that it does not reach other. The caller holds mu.
+func (w *eligibilityWatch) cannotReach(member, other dfs.NodeID) bool {
 	facts := w.reached[raft.ServerID(member)].info.Facts
 	return facts != nil && !slices.Contains(facts.Reaches, string(other))
 }
 
-// mayTakeOver tells whether this member belongs to a majority of the voters that have a link with it,
-// and none with the leader. Two majorities overlap, so nobody takes over from it in turn.
+// mayTakeOver tells whether this member should stand for election. It must be a voter with free disk space, and a
+// majority of the voters, itself included, must have a link with it and none with the leader. Once elected, it has
+// links with a majority, so no other member can take over from it by the same rule.
 func (w *eligibilityWatch) mayTakeOver(leader dfs.NodeID) bool {
-	own, _ := membership{servers: w.state.servers()}.find(raft.ServerID(w.state.id))
-	if own.ID == "" || own.Suffrage != raft.Voter || w.dir.Full() {
+	own, listed := membership{servers: w.state.servers()}.find(raft.ServerID(w.state.id))
+	isVoter := listed && own.Suffrage == raft.Voter
+	if !isVoter || w.dir.Full() {
 		return false
 	}
 	others := w.state.otherVoters("")
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	votes := 1
+	votes := 1 // its own
 	for _, s := range others {
 		id := dfs.NodeID(s.ID)
-		_, reached := w.reached[s.ID]
-		if id != leader && reached && !w.misses(id, w.state.id) && (w.misses(id, leader) || w.misses(leader, id)) {
+		if id == leader || !w.hasLinkWith(id) {
+			continue
+		}
+		if w.cannotReach(id, leader) || w.cannotReach(leader, id) {
 			votes++
 		}
 	}

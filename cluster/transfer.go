@@ -50,16 +50,21 @@ func (l *leadership) transfer(ctx context.Context, id dfs.NodeID, least eligibil
 	if err != nil {
 		return err
 	}
-	targets, err := l.awaitSuccessors(ctx, term, candidates, least) // err is the result if there is no target
+	// failure is at first why there may be no target, and then why the last target did not take over.
+	targets, failure := l.awaitSuccessors(ctx, term, candidates, least)
 	for _, target := range targets {
-		if err = l.transferTo(ctx, term, target.server); err == nil || termLed(l.raft) != term {
-			return err
+		failure = l.transferTo(ctx, term, target.server)
+		if failure == nil {
+			return nil
+		}
+		if termLed(l.raft) != term {
+			return failure
 		}
 	}
 	if termLed(l.raft) != term {
 		return errNoLongerLeader()
 	}
-	return err
+	return failure
 }
 
 // WasHandedOver tells whether this node got its leadership of a term by a transfer.
@@ -69,10 +74,12 @@ func errNoLongerLeader() error {
 	return dfs.Errorf(dfs.NotLeader, "this NameNode is no longer the leader")
 }
 
-// transferTo first waits until target holds the entries that this node holds now. Writes go on meanwhile.
+// transferTo hands the leadership of term to target. It first waits, while writes go on, until target holds the
+// entries that this node holds now. Only then does it pause the writes, and hand over.
 func (l *leadership) transferTo(ctx context.Context, term uint64, target raft.Server) error {
 	last := l.raft.LastIndex()
-	holdsLog := l.waitInTerm(ctx, term, max(catchUpTimeout, l.electionTimeout()), func() bool { return l.transport.Replicated(target.ID, term) >= last })
+	timeout := max(catchUpTimeout, l.electionTimeout())
+	holdsLog := l.waitInTerm(ctx, term, timeout, func() bool { return l.transport.Replicated(target.ID, term) >= last })
 	if termLed(l.raft) != term {
 		return errNoLongerLeader()
 	}
@@ -83,7 +90,8 @@ func (l *leadership) transferTo(ctx context.Context, term uint64, target raft.Se
 		return dfs.Errorf(dfs.Unavailable, "another transfer of the leadership is in progress; try again")
 	}
 	defer l.writes.resume()
-	if err := l.handOver(ctx, term, target); err != nil && termLed(l.raft) == term {
+	err := l.handOver(ctx, term, target)
+	if err != nil && termLed(l.raft) == term { // if this node no longer leads, the goal is reached despite err
 		return dfs.Errorf(dfs.Unavailable, "%s did not take over the leadership; try again%w", target.ID, dfs.Private(err, ""))
 	}
 	return nil

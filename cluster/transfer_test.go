@@ -152,7 +152,7 @@ func TestLeaderWithoutABarrierGivesWay(t *testing.T) {
 		}
 		r := &reign{ctx: testContext(t), effective: make(chan struct{})}
 		term := leader.Term()
-		leader.rule(r, unpreparedTasks{})
+		leader.runReign(r, unpreparedTasks{})
 		time.Sleep(time.Millisecond)
 		if r.ctx.Err() != nil || termLed(leader.raft) == term {
 			t.Error("it keeps the leadership")

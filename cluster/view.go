@@ -9,8 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/cluster/member"
 )
 
-// newView returns what the Raft port knows of this node. Raft may not run yet, and
-// then says nothing.
+// newView returns the functions through which the Raft port asks about this node. They
+// may be called before raft runs.
 func (g *Group) newView() *raftport.View {
 	return &raftport.View{
 		ID: g.cfg.ID, Floor: g.cfg.Floor, Self: g.introduction, Members: g.servers,
@@ -34,13 +34,14 @@ func (g *Group) askRaft(number func(*raft.Raft) uint64) func() uint64 {
 // termLed is the term in which raft leads, 0 when it does not.
 func termLed(r *raft.Raft) uint64 {
 	term := r.CurrentTerm()
+	// State and term cannot be read together. If the term is the same before and after, the state belongs to it.
 	if r.State() != raft.Leader || r.CurrentTerm() != term {
 		return 0
 	}
 	return term
 }
 
-// currentTerm is that of raft, or the one it is about to begin with.
+// currentTerm returns raft's term or, before raft runs, the stored term in which it will begin.
 func (g *Group) currentTerm() uint64 {
 	if r := g.running.Load(); r != nil {
 		return r.CurrentTerm()
@@ -57,7 +58,7 @@ func (g *Group) introduction() member.Info {
 		Generation: g.cfg.Generation(), Level: max(1, g.cfg.Level()),
 	}
 	if id := g.formation.cluster.Load(); id != nil && me.ClusterID == "" {
-		// Or another empty peer could take this one for part of a new group.
+		// Report the ID learned from peers. Without it, another empty peer could count this node toward a new group.
 		me.ClusterID = *id
 	}
 	if r := g.running.Load(); r != nil {

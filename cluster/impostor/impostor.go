@@ -26,7 +26,7 @@ type impostor struct {
 	once     sync.Once
 }
 
-// ErrUnwelcome is why a greeting was refused.
+// ErrUnwelcome is wrapped in the error of a connection whose greeting the Raft port has refused.
 var ErrUnwelcome = errors.New("not welcome")
 
 // Dial is part of raft.StreamLayer.
@@ -51,7 +51,7 @@ func Greet(conn net.Conn, h wire.Hello) (wire.Welcome, error) {
 	if _, err := conn.Write(h.Marshal()); err != nil {
 		return wire.Welcome{}, err
 	}
-	if err := conn.SetReadDeadline(time.Now().Add(forResponse)); err != nil {
+	if err := conn.SetReadDeadline(time.Now().Add(responseTimeout)); err != nil {
 		return wire.Welcome{}, err
 	}
 	body, err := wire.ReadFrame(conn)
@@ -69,7 +69,7 @@ func (i *impostor) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0,
 
 func (i *impostor) Close() error { i.once.Do(func() { close(i.closed) }); return nil }
 
-// New returns raft's own transport after that greeting.
+// New returns a raft transport that opens each of its connections with greeting. It is closed when the test ends.
 func New(t testing.TB, greeting wire.Hello) *raft.NetworkTransport {
 	t.Helper()
 	return NewOn(t, nil, greeting)
@@ -79,7 +79,7 @@ func New(t testing.TB, greeting wire.Hello) *raft.NetworkTransport {
 func NewOn(t testing.TB, over network.Network, greeting wire.Hello) *raft.NetworkTransport {
 	t.Helper()
 	tr := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: &impostor{network: over, greeting: greeting, closed: make(chan struct{})}, MaxPool: 1, Timeout: forResponse, Logger: hclog.NewNullLogger(),
+		Stream: &impostor{network: over, greeting: greeting, closed: make(chan struct{})}, MaxPool: 1, Timeout: responseTimeout, Logger: hclog.NewNullLogger(),
 	})
 	t.Cleanup(func() {
 		tr.CloseStreams()
@@ -88,8 +88,8 @@ func NewOn(t testing.TB, over network.Network, greeting wire.Hello) *raft.Networ
 	return tr
 }
 
-// forResponse is the timeout for a response that must come. It is long because a test machine may be slow.
-const forResponse = 60 * time.Second
+// responseTimeout is the timeout for a response that must come. It is long because a test machine may be slow.
+const responseTimeout = 60 * time.Second
 
 // Greeting returns a Hello that claims to be the member id, with a term, log and start count far ahead of a
 // test's.
@@ -100,7 +100,7 @@ func Greeting(id dfs.NodeID, cluster dfs.ClusterID, addr string) wire.Hello {
 	}
 }
 
-// Recorded returns the bytes with which raft's own transport sends a message.
+// Recorded calls send with a raft transport that reaches nobody, and returns the bytes that the transport wrote.
 func Recorded(t testing.TB, send func(*raft.NetworkTransport)) []byte {
 	t.Helper()
 	layer := &recorder{closed: make(chan struct{})}
@@ -112,12 +112,12 @@ func Recorded(t testing.TB, send func(*raft.NetworkTransport)) []byte {
 
 // recorder is a raft.StreamLayer whose connections collect what is written to them, and never respond.
 type recorder struct {
-	impostor
-	sent []byte
+	impostor // for Accept, Addr and Close
+	sent     []byte
 }
 
 func (r *recorder) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
-	here, there := net.Pipe()
+	here, there := net.Pipe() // only supplies the methods of net.Conn other than Read and Write
 	there.Close()
 	return recordingConn{here, r}, nil
 }
