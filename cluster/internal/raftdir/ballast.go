@@ -35,7 +35,7 @@ type ballast struct {
 
 	mu    sync.Mutex   // held while a file is made or given up
 	files []*os.File   // guarded by mu
-	held  atomic.Int64 // len(files), without the wait for mu
+	held  atomic.Int64 // len(files), readable without mu
 }
 
 // openBallast returns a ballast without files; fill makes them. It deletes ballast files that still have a name:
@@ -112,13 +112,21 @@ func (b *ballast) isLow() bool { return b.held.Load() <= ballastFiles/2 }
 func (b *ballast) spendOn(write func() error) error {
 	err := write()
 	for range releasesPerWrite {
-		if !notWritten(err) || !b.release() {
+		if !refusedForSpace(err) || !b.release() {
 			break
 		}
+		err = retryWhileFull(write)
+	}
+	return err
+}
+
+// retryWhileFull runs write, and repeats it for up to releaseWait while it finds the disk full.
+func retryWhileFull(write func() error) error {
+	err := write()
+	began := time.Now()
+	for refusedForSpace(err) && time.Since(began) < releaseWait {
+		time.Sleep(releasePoll)
 		err = write()
-		for began := time.Now(); notWritten(err) && time.Since(began) < releaseWait; err = write() {
-			time.Sleep(releasePoll)
-		}
 	}
 	return err
 }

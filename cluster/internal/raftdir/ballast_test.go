@@ -44,7 +44,7 @@ func TestBallastKeepsItsSecondHalfForElections(t *testing.T) {
 				t.Fatalf("with %d files: %v, and %d are left", left, err, files())
 			}
 		}
-		if err := write(); !notWritten(err) {
+		if err := write(); !refusedForSpace(err) {
 			t.Errorf("without ballast: %v", err)
 		}
 

@@ -40,7 +40,7 @@ type Config struct {
 	// BeforeSync runs before each fsync of the journal, and counts as part of it. It is for tests.
 	BeforeSync func()
 
-	// KeepLog keeps the entries since the older of the two snapshots, whatever raft asks.
+	// KeepLog keeps the entries since the older of the two retained snapshots, even if raft asks to compact them.
 	KeepLog bool
 
 	// Replicates tells whether this member leads and needs another voter's response to
@@ -79,7 +79,9 @@ func Open(c Config) (*Dir, error) {
 	store.leads, store.replicates = c.Leads, c.Replicates
 	d := &Dir{Store: store, path: c.Path, check: c.Check}
 	d.Incoming = NewIncoming(c.Path)
-	d.Incoming.free, d.Incoming.full, d.Incoming.verify = store.space.free, store.space.full.Load, c.Verify
+	d.Incoming.free = store.space.free
+	d.Incoming.full = store.space.full.Load
+	d.Incoming.verify = c.Verify
 	if c.Moved != nil {
 		d.Incoming.moved = c.Moved
 	}
@@ -129,7 +131,7 @@ func (d *Dir) read(c Config) (err error) {
 	if d.HadState, err = hasState(d.Log, d.Store, d.Snapshots); err != nil {
 		return err
 	}
-	if err := checkMemory(d.Store, d.Snapshots); err != nil {
+	if err := checkStoredTerm(d.Store, d.Snapshots); err != nil {
 		return dfs.Errorf(dfs.Corrupt, "cannot continue from %s: %w: %s", d.path, err, RejoinAdvice)
 	}
 	if err := d.foresee(c.Foresee); err != nil {
@@ -138,8 +140,7 @@ func (d *Dir) read(c Config) (err error) {
 	return nil
 }
 
-// Check tells whether the directory, with all that was opened in it, is still
-// the one that was opened.
+// Check returns an error if the directory, or a file that was opened in it, has been moved or replaced.
 func (d *Dir) Check() error {
 	if err := d.check(); err != nil {
 		return err
@@ -150,9 +151,8 @@ func (d *Dir) Check() error {
 	return nil
 }
 
-// Watch looks at the directory every second until ctx ends. It returns an error as
-// soon as the directory is not the one any more that was opened: removed, moved, not
-// mounted, or with another in its place.
+// Watch calls Check every second, and returns nil when ctx ends. It returns an error as soon as
+// the directory was removed, moved, unmounted or replaced, or a check hangs.
 func (d *Dir) Watch(ctx context.Context) error {
 	timer := time.NewTicker(watchInterval)
 	defer timer.Stop()
@@ -186,16 +186,17 @@ func (d *Dir) checkInTime() error {
 // Full tells whether the disk had no space for more log at the last LookForSpace.
 func (d *Dir) Full() bool { return d.Store.space.full.Load() }
 
-// AdmitCommands returns NoSpace when a leader must append no more commands, so that it can stay in office.
+// AdmitCommands returns NoSpace when a leader must append no more commands, because the remaining disk space is
+// needed for elections.
 func (d *Dir) AdmitCommands() error { return d.Store.space.admitCommands() }
 
 // Free is how many bytes were free at the last LookForSpace.
-func (d *Dir) Free() int64 { return d.Store.space.left.Load() }
+func (d *Dir) Free() int64 { return d.Store.space.lastFree.Load() }
 
 // SetFull makes the disk count as full, or not, with no blocks reserved, until the next LookForSpace. It is for
 // tests.
 func (d *Dir) SetFull(full bool) {
-	d.Store.space.taken.Store(0)
+	d.Store.space.allocated.Store(0)
 	d.Store.space.full.Store(full)
 }
 
@@ -264,9 +265,10 @@ func (d *Dir) foresee(tell func(index uint64, data []byte)) error {
 	return nil
 }
 
-// hasState tells whether a directory was ever used. It undoes a bootstrap that
-// a crash has cut in half: term 1 without any entry comes from nothing else,
-// because the first election is for term 2.
+// hasState tells whether a directory was ever used. The result means nothing if there is an error.
+//
+// It also undoes a bootstrap that a crash has interrupted. A bootstrap stores term 1 and then the first entry, and
+// elections begin with term 2. So term 1 without an entry or a snapshot can have no other cause.
 func hasState(log raft.LogStore, stable raft.StableStore, snapshots raft.SnapshotStore) (bool, error) {
 	has, err := raft.HasExistingState(log, stable, snapshots)
 	if err != nil || !has {
@@ -283,13 +285,13 @@ func hasState(log raft.LogStore, stable raft.StableStore, snapshots raft.Snapsho
 	if term, err := stable.GetUint64(keyCurrentTerm); err != nil || term > 1 {
 		return true, err
 	}
-	return false, stable.SetUint64(keyCurrentTerm, 0)
+	return false, stable.SetUint64(keyCurrentTerm, 0) // only term 1 is stored: undo the bootstrap
 }
 
-// checkMemory refuses a snapshot whose term is later than the stored term, which means that raft.db was lost or
+// checkStoredTerm refuses a snapshot whose term is later than the stored term, which means that raft.db was lost or
 // rolled back. Raft would continue from the snapshot, as a member that has forgotten its votes and the entries
 // that it has acknowledged since.
-func checkMemory(stable raft.StableStore, snapshots raft.SnapshotStore) error {
+func checkStoredTerm(stable raft.StableStore, snapshots raft.SnapshotStore) error {
 	metas, err := snapshots.List()
 	if err != nil || len(metas) == 0 {
 		return err

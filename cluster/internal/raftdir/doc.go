@@ -1,16 +1,16 @@
 // Package raftdir keeps what a member of the group must not forget, in its
 // directory:
 //
-//	raft.db         terms and votes at once, entries seconds later    store.go, vote.go
+//	raft.db         the term, the vote, all but the newest entries    store.go, vote.go
 //	raft.journal    the newest entries, in front of raft.db           journal.go, cluster/internal/wal
 //	snapshots/      states of the state machine, as raft stores them  snapshots.go
 //	incoming-*.tmp  snapshots that leaders are sending                incoming.go
 //
 // Open opens the directory of a member that is about to run, and refuses what is
-// damaged, incomplete, or not what it was (dir.go). What raft sees is Dir.Log,
-// with a cache in front of the files, in which a snapshot takes the place of
-// entries that contradict it (log.go). space.go notices a disk that others fill up
-// while terms and votes can still be written.
+// damaged, incomplete or replaced (dir.go). Raft reads and writes entries through
+// Dir.Log, which caches them, and lets a snapshot take the place of entries that
+// contradict it (log.go). space.go reserves disk space, so that terms and votes can
+// still be written when others have filled the disk.
 //
 // Salvage, Look and Seed are for the directory of a member that does not run.
 //

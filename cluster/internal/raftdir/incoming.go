@@ -56,11 +56,12 @@ func NewIncoming(dir string) *Incoming {
 	}
 }
 
-// clear removes what an earlier process has left, here and where raft keeps its
-// snapshots.
+// clear removes the unfinished snapshots of an earlier process: those that it was receiving, and
+// those that raft was writing.
 func (in *Incoming) clear() error {
 	for _, pattern := range []string{incomingPattern, filepath.Join(snapshotsName, "*.tmp")} {
-		left, err := fs.Glob(os.DirFS(in.dir), pattern) // the path of the directory is no pattern
+		// Unlike filepath.Glob, this does not interpret special characters in the directory's own path.
+		left, err := fs.Glob(os.DirFS(in.dir), pattern)
 		if err != nil {
 			return err
 		}
@@ -78,22 +79,22 @@ func (in *Incoming) clear() error {
 // connection; but if that transfer has a later term, Begin refuses the new one.
 func (in *Incoming) Begin(from dfs.NodeID, term uint64, size int64, conn io.Closer) (*Arrival, error) {
 	a := &Arrival{in: in, from: from, term: term, conn: conn, size: size, left: size}
-	if err := in.take(a); err != nil {
+	if err := in.register(a); err != nil {
 		return nil, err
 	}
 	var err error
 	if a.file, err = os.CreateTemp(in.dir, incomingPattern); err != nil {
-		in.leave(a)
+		in.unregister(a)
 		return nil, err
 	}
 	return a, nil
 }
 
-// take registers a as the one transfer of its sender, and aborts an earlier one. See Begin.
-func (in *Incoming) take(a *Arrival) error {
+// register records a as the one transfer of its sender, and aborts an earlier one. See Begin.
+func (in *Incoming) register(a *Arrival) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	before := in.byMember[a.from]
+	before := in.byMember[a.from] // the sender's earlier transfer; nil for none
 	if before != nil && a.term < before.term {
 		return dfs.Errorf(dfs.Conflict, "a snapshot of term %d of this member is being received", before.term)
 	}
@@ -107,8 +108,8 @@ func (in *Incoming) take(a *Arrival) error {
 	return nil
 }
 
-// leave unregisters a, unless a newer transfer of its sender has replaced it.
-func (in *Incoming) leave(a *Arrival) {
+// unregister forgets a, unless a newer transfer of its sender has replaced it.
+func (in *Incoming) unregister(a *Arrival) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.byMember[a.from] == a {
@@ -129,10 +130,10 @@ func (a *Arrival) checkSpace() error {
 	return nil
 }
 
-// Receive writes all that is to come from r into the file. NoSpace is for the
-// sender to know; any other error is of the connection or the disk.
+// Receive copies the snapshot from r into the file. A NoSpace error should be passed on
+// to the sender; any other error is a failure of the connection or the disk.
 func (a *Arrival) Receive(r io.Reader) error {
-	// Gigabytes of dirty pages would hold up the fsyncs of the log.
+	// Sync the file at intervals, because gigabytes of dirty pages would hold up the fsyncs of the log.
 	file := durable.Steady(a.file, a.file.Sync)
 	for a.left > 0 {
 		n, err := io.CopyN(file, movingReader{r, a.in.moved}, min(a.left, spaceEvery))
@@ -150,7 +151,7 @@ func (a *Arrival) Receive(r io.Reader) error {
 	return nil
 }
 
-// Verify makes sure that a state can be read from the snapshot.
+// Verify makes sure that a state can be read from the snapshot, and rewinds the file for Read.
 func (a *Arrival) Verify() error {
 	a.in.reading.Lock()
 	defer a.in.reading.Unlock()
@@ -169,9 +170,9 @@ func (a *Arrival) Read(p []byte) (int, error) { return a.file.Read(p) }
 
 // End removes the file, and unregisters the transfer. A file that cannot be removed goes at the next start.
 func (a *Arrival) End() {
-	a.file.Close() // was only read, or is given up
+	a.file.Close() // an error does not matter, as the content is no longer needed
 	os.Remove(a.file.Name())
-	a.in.leave(a)
+	a.in.unregister(a)
 }
 
 // movingReader calls moved after each read that returns bytes, to report progress.

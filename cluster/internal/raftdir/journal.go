@@ -26,7 +26,7 @@ var journalKey = []byte("dfs-journal")
 func openJournal(path string, bolt *raftboltdb.BoltStore, guard wal.Guard, disk monitor) (*wal.Log, error) {
 	var log *wal.Log
 	err := func() (err error) {
-		defer DamageAsError(&err)() // entries of bolt are read
+		defer DamageAsError(&err)() // opening the journal reads raft.db, which panics if it is damaged
 		id, err := journalID(path, bolt)
 		if err == nil {
 			log, err = wal.OpenMonitored(path, id, monitoredStore{bolt, disk}, guard, disk)
@@ -39,9 +39,9 @@ func openJournal(path string, bolt *raftboltdb.BoltStore, guard wal.Guard, disk 
 	return log, nil
 }
 
-// monitor puts each system call on the journal, and each transaction of raft.db,
-// under a timeout of its own (Store.watch). One timeout for a whole operation would take a slow
-// disk for a hung one: deleting entries is five fsyncs, after waiting for as many.
+// monitor puts each system call on the journal, and each transaction of raft.db, under a timeout of its own
+// (Store.watch). One timeout for a whole operation would mistake a slow disk for a hung one: deleting entries takes
+// five fsyncs, and may first have to wait for five more.
 type monitor struct {
 	store      *Store
 	synced     func(time.Duration) // Config.Synced; may be nil
@@ -49,7 +49,7 @@ type monitor struct {
 }
 
 // Write is part of wal.Monitor.
-func (m monitor) Write(write func() error) error { return m.store.watchNeeded("log entries", write) }
+func (m monitor) Write(write func() error) error { return m.store.watchEssential("log entries", write) }
 
 // Sync is part of wal.Monitor.
 func (m monitor) Sync(sync func() error) error {
@@ -89,10 +89,10 @@ func journalID(path string, bolt *raftboltdb.BoltStore) (wal.ID, error) {
 	var id wal.ID
 	known, err := bolt.Get(journalKey)
 	if err == nil {
-		if copy(id[:], known) < len(id) || len(known) > len(id) {
+		if len(known) != len(id) {
 			return id, dfs.Errorf(dfs.Corrupt, "its ID in raft.db has an invalid length of %d bytes", len(known))
 		}
-		return id, nil
+		return wal.ID(known), nil
 	}
 	if !errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return id, err
@@ -115,8 +115,8 @@ func journalID(path string, bolt *raftboltdb.BoltStore) (wal.ID, error) {
 	return id, bolt.Set(journalKey, id[:])
 }
 
-// refuseJournalAlone keeps a member that has lost raft.db, with its votes and most
-// of its entries, from beginning anew beside its journal.
+// refuseJournalAlone is called when dir has no raft.db, and fails if dir has a journal. Such a member has lost its
+// votes and most of its entries, and must not start as if it were new.
 func refuseJournalAlone(dir string) error {
 	path := filepath.Join(dir, journalName)
 	_, err := os.Stat(path)

@@ -11,23 +11,22 @@ import (
 // that are just behind.
 const logCacheSize = 512
 
-// Log is the log as raft sees it. A snapshot that was installed from
-// the leader replaces the log up to its index, also where a follower still
-// held other entries that were never committed. Raft itself leaves those in
-// place, is asked for the entry at the snapshot's index, finds the wrong term
-// there and gets the same snapshot again, for ever (hashicorp/raft#697).
-// Declaring the store monotonic does not help: raft then empties it, but goes
-// on to believe in the last entry it had, until the next restart.
+// Log is the log as raft sees it. In it, a snapshot that was installed from the leader replaces all entries up to
+// the snapshot's index.
+//
+// That matters on a follower that still holds other, uncommitted entries there, which raft itself leaves in place.
+// The leader's next append refers to the entry at the snapshot's index, the follower finds the wrong term in it, and
+// the leader sends the same snapshot again, for ever (hashicorp/raft#697). Declaring the store monotonic does not
+// help: raft then empties the store, but keeps its cached last entry until the next restart.
 type Log struct {
 	raft.LogStore                             // a raft.LogCache
 	base          atomic.Pointer[snapshotEnd] // the snapshot that has replaced the start of the log; see rebase
 	keepFor       raft.SnapshotStore          // the snapshots, with Config.KeepLog; else nil. See DeleteRange
 }
 
-// DeleteRange is part of raft.LogStore. After a snapshot raft keeps a fixed number of
-// entries, however far snapshots are apart. With Config.KeepLog it keeps all since the
-// previous snapshot: they complete that one if the newest is damaged, and let a
-// follower catch up that has spent minutes installing it.
+// DeleteRange is part of raft.LogStore. With Config.KeepLog, a compaction spares the entries since the previous
+// snapshot, whereas raft would keep only a fixed number. Those entries bring the previous snapshot up to date if the
+// newest is damaged, and let a follower catch up that has spent minutes installing the previous one.
 func (l *Log) DeleteRange(first, last uint64) error {
 	if l.keepFor != nil {
 		metas, err := l.keepFor.List()
@@ -37,7 +36,8 @@ func (l *Log) DeleteRange(first, last uint64) error {
 		// metas has the newest snapshot first. A range that ends within that snapshot is a compaction, and is cut
 		// off at the previous snapshot. A range that ends later removes entries that conflict with the leader's.
 		if len(metas) > 1 && last <= metas[0].Index {
-			if last = min(last, metas[1].Index); last < first {
+			last = min(last, metas[1].Index)
+			if last < first {
 				return nil
 			}
 		}
@@ -50,17 +50,17 @@ type snapshotEnd struct {
 	index, term uint64
 }
 
-// ReplaceBy is called when the state machine was restored from a snapshot.
+// ReplaceBy lets snapshot replace the entries up to its index, unless the log agrees with it. Call it when the state
+// machine was restored from that snapshot.
 func (l *Log) ReplaceBy(snapshot *raft.SnapshotMeta) error { return l.rebase(endOf(snapshot)) }
 
 func endOf(snapshot *raft.SnapshotMeta) snapshotEnd {
 	return snapshotEnd{index: snapshot.Index, term: snapshot.Term}
 }
 
-// rebase makes the log begin behind a snapshot that is the state now. When
-// the log holds the last entry of the snapshot, log and snapshot belong
-// together and nothing changes. Otherwise the snapshot takes the place of all
-// entries up to its end.
+// rebase makes the log agree with the snapshot that ends at end. If the log holds the last entry of the snapshot,
+// nothing changes. Otherwise rebase deletes all entries up to end, and records end in l.base. It returns
+// errRestartNeeded if the log's last entry, which it has then deleted, contradicted the snapshot.
 func (l *Log) rebase(end snapshotEnd) error {
 	var entry raft.Log
 	err := l.LogStore.GetLog(end.index, &entry)
@@ -70,34 +70,40 @@ func (l *Log) rebase(end snapshotEnd) error {
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
 		return err
 	}
-	contradicts, err := l.endsAgainst(end)
+	contradicts, err := l.lastEntryContradicts(end)
 	if err != nil {
 		return err
 	}
 	l.base.Store(&end)
 	first, err := l.FirstIndex()
-	if err != nil || first == 0 || first > end.index {
+	if err != nil {
 		return err
+	}
+	if first == 0 || first > end.index {
+		return nil // nothing to delete: the log is empty, or begins after the snapshot
 	}
 	if err := l.LogStore.DeleteRange(first, end.index); err != nil {
 		return err
 	}
 	if contradicts {
-		return errEndsAgainst
+		return errRestartNeeded
 	}
 	return nil
 }
 
-// errEndsAgainst asks for a restart of the NameNode. Raft caches the term of its last entry, and trusts that
+// errRestartNeeded asks for a restart of the NameNode. Raft caches the term of its last entry, and trusts that
 // over a snapshot with the same index. It would refuse all later entries, and get the snapshot again, for ever.
-var errEndsAgainst = errors.New("the Raft log ended just where the snapshot does, with an entry that was never committed: start this NameNode again")
+var errRestartNeeded = errors.New("the Raft log ended just where the snapshot does, with an entry that was never committed: start this NameNode again")
 
-// endsAgainst tells whether the last entry of the log has the index at which a
+// lastEntryContradicts tells whether the last entry of the log has the index at which a
 // snapshot ends, and another term.
-func (l *Log) endsAgainst(end snapshotEnd) (bool, error) {
+func (l *Log) lastEntryContradicts(end snapshotEnd) (bool, error) {
 	last, err := l.LastIndex()
-	if err != nil || last != end.index || last == 0 {
+	if err != nil {
 		return false, err
+	}
+	if last == 0 || last != end.index { // the log is empty, or ends elsewhere
+		return false, nil
 	}
 	var entry raft.Log
 	if err := l.LogStore.GetLog(last, &entry); err != nil {
@@ -106,25 +112,26 @@ func (l *Log) endsAgainst(end snapshotEnd) (bool, error) {
 	return entry.Term != end.term, nil
 }
 
-// rebaseAtStart drops a log whose last entry contradicts the newest snapshot (see endsAgainst), in case the last
-// process ended before its rebase. Raft has not read the end of the log yet, so no restart is needed.
+// rebaseAtStart drops a log whose last entry contradicts the newest snapshot. Such a log remains if the previous
+// process stored the snapshot, and ended before it called rebase.
 func (l *Log) rebaseAtStart(snapshots raft.SnapshotStore) error {
 	metas, err := snapshots.List()
 	if err != nil || len(metas) == 0 {
 		return err
 	}
 	end := endOf(metas[0])
-	contradicts, err := l.endsAgainst(end)
+	contradicts, err := l.lastEntryContradicts(end)
 	if err != nil || !contradicts {
 		return err
 	}
-	if err := l.rebase(end); !errors.Is(err, errEndsAgainst) {
-		return err
+	err = l.rebase(end)
+	if errors.Is(err, errRestartNeeded) {
+		return nil // raft has not read the log yet, so it has cached nothing
 	}
-	return nil
+	return err
 }
 
-// Term returns the term of an entry that is there.
+// Term returns the term of the entry at index; ok is false if that entry cannot be read.
 func (l *Log) Term(index uint64) (term uint64, ok bool) {
 	var entry raft.Log
 	if err := l.GetLog(index, &entry); err != nil {
@@ -141,7 +148,8 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 	switch {
 	case base == nil || index > base.index: // no snapshot has replaced the entry
 		return l.LogStore.GetLog(index, entry)
-	case index == base.index && index > 1: // nothing comes before the first entry
+	case index == base.index && index > 1:
+		// Entry 1 gets no placeholder. Raft needs no earlier entry to send it, and so would send the placeholder.
 		*entry = raft.Log{Index: base.index, Term: base.term, Type: raft.LogNoop}
 		return nil
 	}

@@ -43,13 +43,12 @@ func Salvage(dir string, machine raft.FSM) (Remains, error) {
 	return withRemains(dir, func(log *remainingLog) (Remains, error) { return log.restore(machine) })
 }
 
-// Look returns what dir, of a member that does not run, holds, without a look at
-// the state itself.
+// Look describes the log in dir, the directory of a member that does not run. It does not load the state.
 func Look(dir string) (Remains, error) {
-	return withRemains(dir, func(log *remainingLog) (Remains, error) { return log.follow(log.newest(), nil) })
+	return withRemains(dir, func(log *remainingLog) (Remains, error) { return log.replay(log.newestSnapshot(), nil) })
 }
 
-// withRemains opens what is left in dir for reading.
+// withRemains opens the log and the snapshots in dir for reading, calls use with them, and closes them.
 func withRemains(dir string, use func(*remainingLog) (Remains, error)) (remains Remains, err error) {
 	defer DamageAsError(&err)()
 	path := filepath.Join(dir, storeName)
@@ -91,22 +90,16 @@ func readRemains(dir string, bolt *raftboltdb.BoltStore) (*remainingLog, error) 
 	log := &remainingLog{bolt: bolt}
 	var err error
 	path := filepath.Join(dir, journalName)
-	switch known, failed := bolt.Get(journalKey); {
-	case failed == nil && len(known) == len(wal.ID{}):
-		log.journal, err = wal.Peek(path, wal.ID(known), bolt)
-	case failed == nil:
-		err = dfs.Errorf(dfs.Corrupt, "its ID in raft.db has an invalid length of %d bytes", len(known))
-	case !errors.Is(failed, raftboltdb.ErrKeyNotFound): // a missing key is fine: an earlier version had no journal
-		err = failed
-	}
+	log.journal, err = readJournal(path, bolt)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Corrupt, "cannot read %s: %w", path, err)
 	}
-	if log.current, err = bolt.GetUint64(keyCurrentTerm); err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
+	log.current, err = bolt.GetUint64(keyCurrentTerm)
+	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return nil, err
 	}
 	if _, err := os.Stat(filepath.Join(dir, "snapshots")); errors.Is(err, fs.ErrNotExist) {
-		return log, nil
+		return log, nil // there are no snapshots, and raft's store would create the directory
 	}
 	if err := checkSnapshotFiles(dir); err != nil {
 		return nil, err
@@ -120,6 +113,20 @@ func readRemains(dir string, bolt *raftboltdb.BoltStore) (*remainingLog, error) 
 	return log, err
 }
 
+// readJournal returns the entries of the journal at path that follow those of bolt.
+func readJournal(path string, bolt *raftboltdb.BoltStore) ([]*raft.Log, error) {
+	id, err := bolt.Get(journalKey)
+	switch {
+	case errors.Is(err, raftboltdb.ErrKeyNotFound):
+		return nil, nil // an earlier version had no journal
+	case err != nil:
+		return nil, err
+	case len(id) != len(wal.ID{}):
+		return nil, dfs.Errorf(dfs.Corrupt, "its ID in raft.db has an invalid length of %d bytes", len(id))
+	}
+	return wal.Peek(path, wal.ID(id), bolt)
+}
+
 // restore loads the newest readable snapshot, if there are any, into machine, and applies the entries after it.
 func (l *remainingLog) restore(machine raft.FSM) (Remains, error) {
 	var faults []error
@@ -129,26 +136,26 @@ func (l *remainingLog) restore(machine raft.FSM) (Remains, error) {
 			err = machine.Restore(content)
 		}
 		if err == nil {
-			return l.follow(meta, machine)
+			return l.replay(meta, machine)
 		}
 		faults = append(faults, dfs.Errorf(dfs.Corrupt, "snapshot %s: %w", meta.ID, err))
 	}
 	if len(faults) > 0 {
 		return Remains{}, dfs.Errorf(dfs.Corrupt, "no snapshot can be read: %w", errors.Join(faults...))
 	}
-	return l.follow(nil, machine)
+	return l.replay(nil, machine)
 }
 
-func (l *remainingLog) newest() *raft.SnapshotMeta {
+func (l *remainingLog) newestSnapshot() *raft.SnapshotMeta {
 	if len(l.metas) == 0 {
 		return nil
 	}
 	return l.metas[0]
 }
 
-// follow reads the entries after the snapshot meta, or all entries if meta is nil, and returns where the log
+// replay reads the entries after the snapshot meta, or all entries if meta is nil, and returns where the log
 // ends. It applies the commands to machine, unless that is nil.
-func (l *remainingLog) follow(meta *raft.SnapshotMeta, machine raft.FSM) (Remains, error) {
+func (l *remainingLog) replay(meta *raft.SnapshotMeta, machine raft.FSM) (Remains, error) {
 	remains := Remains{Current: l.current}
 	if meta != nil {
 		remains.Index, remains.Term = meta.Index, meta.Term
@@ -189,8 +196,8 @@ func (l *remainingLog) lastIndex() (uint64, error) {
 
 func (l *remainingLog) entry(index uint64) (*raft.Log, error) {
 	entry := new(raft.Log)
-	if n := len(l.journal); n > 0 && index >= l.journal[0].Index {
-		*entry = *l.journal[index-l.journal[0].Index]
+	if len(l.journal) > 0 && index >= l.journal[0].Index {
+		*entry = *l.journal[index-l.journal[0].Index] // a copy, because unseal changes it
 	} else if err := l.bolt.GetLog(index, entry); err != nil {
 		return nil, dfs.Errorf(dfs.Corrupt, "entry %d of the Raft log cannot be read: %w", index, err)
 	}

@@ -43,8 +43,8 @@ type Snapshots struct {
 	verified *atomic.Value // the ID of the snapshot that Open last found intact; may be nil
 }
 
-// Create is part of raft.SnapshotStore. It fails if another directory has replaced the one that was opened,
-// because a snapshot would make that look like the directory of a NameNode.
+// Create is part of raft.SnapshotStore. It begins a snapshot, unless another directory has replaced the one that
+// was opened: with a snapshot in it, that other directory would look like a NameNode's.
 func (s Snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	if s.check != nil {
 		if err := s.check(); err != nil {
@@ -53,7 +53,7 @@ func (s Snapshots) Create(version raft.SnapshotVersion, index, term uint64, conf
 	}
 	sink, err := s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
 	if err != nil {
-		return nil, errors.Join(err, s.removeBegun(err))
+		return nil, errors.Join(err, s.removeUnfinished(err))
 	}
 	// Raft does not hand out the file that it writes, so open it a second time, to sync and to truncate it.
 	unfinished := filepath.Join(s.dir, snapshotsName, sink.ID()+snapshotTmp)
@@ -64,9 +64,9 @@ func (s Snapshots) Create(version raft.SnapshotVersion, index, term uint64, conf
 	return &watchedSink{SnapshotSink: sink, unfinished: unfinished, state: state, steady: durable.Steady(sink, state.Sync), moved: s.moved, written: s.written}, nil
 }
 
-// removeBegun removes the directory of a snapshot in which raft could not make its files.
-// Only the failure tells which one that is: another snapshot may be under way.
-func (s Snapshots) removeBegun(failure error) error {
+// removeUnfinished removes the directory of a snapshot in which raft could not make its files. It takes the
+// directory's name from the path in failure, because other unfinished directories may belong to snapshots under way.
+func (s Snapshots) removeUnfinished(failure error) error {
 	var file *fs.PathError
 	if !errors.As(failure, &file) {
 		return nil
@@ -95,8 +95,9 @@ func (s *watchedSink) Close() error { return s.end(s.SnapshotSink.Close()) }
 // Cancel is part of raft.SnapshotSink.
 func (s *watchedSink) Cancel() error { return s.end(s.SnapshotSink.Cancel()) }
 
-// end frees the disk space of a snapshot that has failed. On a full disk raft's sink neither
-// removes nor closes its file, and what stayed would keep every later snapshot from fitting.
+// end closes s.state, and returns failure, the result of raft's Close or Cancel. If that has failed, end also frees
+// the snapshot's disk space. On a full disk raft's sink neither removes nor closes its file, which would keep every
+// later snapshot from fitting.
 func (s *watchedSink) end(failure error) error {
 	state := s.state
 	if state == nil {
@@ -114,7 +115,8 @@ func (s *watchedSink) end(failure error) error {
 	if err != nil {
 		return errors.Join(failure, err)
 	}
-	// A file that still has a name is a whole snapshot: something after its rename has failed.
+	// Raft's open descriptor keeps the blocks of the removed file, so truncate it. But if the file still has a name,
+	// raft had renamed the directory before the failure. Then the snapshot is complete, and must stay.
 	if stat, ok := info.Sys().(*syscall.Stat_t); ok && stat.Nlink == 0 {
 		return errors.Join(failure, state.Truncate(0))
 	}
@@ -186,18 +188,19 @@ func checkSnapshotFiles(dir string) error {
 	return nil
 }
 
-// checkSnapshot checks that the two files of one snapshot are regular files, and not too long.
+// checkSnapshot checks that the two files of one snapshot are regular files, and not too long; package owner reports
+// both faults as Corrupt. It ignores other errors, such as a missing file, because raft skips such a snapshot.
 func checkSnapshot(dir string) error {
-	content, err := owner.ReadFile(filepath.Join(dir, snapshotMeta), maxSnapshotMeta)
-	if dfs.CodeOf(err) == dfs.Corrupt {
-		return err
+	content, metaErr := owner.ReadFile(filepath.Join(dir, snapshotMeta), maxSnapshotMeta)
+	if dfs.CodeOf(metaErr) == dfs.Corrupt {
+		return metaErr
 	}
 	path := filepath.Join(dir, snapshotState)
 	if err := owner.CheckFile(path, maxSnapshotState); dfs.CodeOf(err) == dfs.Corrupt {
 		return err
 	}
 	var meta struct{ Size int64 }
-	if err != nil || json.Unmarshal(content, &meta) != nil {
+	if metaErr != nil || json.Unmarshal(content, &meta) != nil {
 		return nil // raft passes it over
 	}
 	info, err := os.Stat(path)

@@ -16,7 +16,7 @@ func TestRoomOfTheLog(t *testing.T) {
 	var taken []int64
 	var err error
 	free := int64(spaceLeft)
-	r := &spaceReserver{path: path, reserve: 100, free: func(string) (int64, error) { return free, nil }, take: func(_ string, length int64) error {
+	r := &spaceReserver{path: path, reserve: 100, free: func(string) (int64, error) { return free, nil }, allocate: func(_ string, length int64) error {
 		taken = append(taken, length)
 		return err
 	}}

@@ -30,7 +30,7 @@ func EntrySize(entry *raft.Log) int64 {
 	return int64(entryHeader + len(entry.Data) + len(entry.Extensions))
 }
 
-// Stats never waits for the disk.
+// Stats returns the directory's counters and fsync times. It never waits for the disk.
 func (d *Dir) Stats() Stats {
 	s := Stats{LogBytes: d.Store.stats.logBytes.Load(), SnapshotBytes: d.Store.stats.snapshotBytes.Load()}
 	s.SyncMedian, s.SyncLongest = d.Store.stats.syncTimes(time.Now())
@@ -41,10 +41,12 @@ func (d *Dir) Stats() Stats {
 type stats struct {
 	logBytes, snapshotBytes atomic.Int64
 
-	mu      sync.Mutex
-	recent  [recentSyncs]syncSample // a ring
-	count   int
-	longest []syncSample // the maximum of each suffix of the window: older ones are longer
+	mu     sync.Mutex
+	recent [recentSyncs]syncSample // a ring buffer of the last fsyncs, for the median
+	count  int                     // fsyncs so far
+	// longest has the fsyncs that may yet be the longest in the window, the oldest first. An fsync is dropped
+	// when it leaves the window, or when a later one takes at least as long.
+	longest []syncSample
 }
 
 type syncSample struct {
@@ -58,9 +60,10 @@ func (s *stats) recordSync(now time.Time, took time.Duration) {
 	sample := syncSample{now, took}
 	s.recent[s.count%recentSyncs] = sample
 	s.count++
-	s.longest = append(slices.DeleteFunc(s.longest, func(old syncSample) bool {
+	s.longest = slices.DeleteFunc(s.longest, func(old syncSample) bool {
 		return old.took <= took || now.Sub(old.at) > syncWindow
-	}), sample)
+	})
+	s.longest = append(s.longest, sample)
 }
 
 func (s *stats) syncTimes(now time.Time) (median, longest time.Duration) {

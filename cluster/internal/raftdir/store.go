@@ -64,7 +64,8 @@ func OpenStore(dir string, timeout time.Duration, report func(error)) (*Store, e
 	return openStore(dir, timeout, report, monitor{})
 }
 
-// openStore is OpenStore with the callbacks in disk, which observe the fsyncs of the journal.
+// openStore is OpenStore with callbacks that observe the fsyncs of the journal. The caller sets those in the
+// monitor disk, and openStore sets disk.store.
 func openStore(dir string, timeout time.Duration, report func(error), disk monitor) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, dfs.Errorf(dfs.Internal, "cannot make the directory of the Raft log: %w", err)
@@ -93,7 +94,7 @@ func openStore(dir string, timeout time.Duration, report func(error), disk monit
 	if err != nil {
 		return nil, openFailure(path, err)
 	}
-	reserver := &spaceReserver{path: path, reserve: spaceReserve, take: takeBlocks, free: freeBytes}
+	reserver := &spaceReserver{path: path, reserve: spaceReserve, allocate: takeBlocks, free: freeBytes}
 	if copiesOnWrite(dir) {
 		reserver.ballast = openBallast(dir)
 	}
@@ -129,7 +130,7 @@ func boltOptions(path string) raftboltdb.Options {
 	}
 }
 
-// readOnlyOptions also returns what must be called before the database is closed:
+// readOnlyOptions returns the options to open raft.db for reading. Call unlock before the database is closed:
 // bbolt does not unlock a file that it has opened for reading.
 func readOnlyOptions() (options *bbolt.Options, unlock func()) {
 	var file *os.File
@@ -140,8 +141,8 @@ func readOnlyOptions() (options *bbolt.Options, unlock func()) {
 	return &bbolt.Options{Timeout: lockTimeout, ReadOnly: true, OpenFile: open}, func() { owner.Unlock(file) }
 }
 
-// createStore makes the file under another name first: a crash in the middle
-// of it must not leave a file that cannot be opened.
+// createStore creates an empty raft.db in dir. It builds the file under another name and renames it, so that
+// a crash cannot leave a raft.db that cannot be opened.
 func createStore(dir string) error {
 	tmp := filepath.Join(dir, storeTmpName)
 	if err := os.Remove(tmp); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -226,9 +227,10 @@ func DamageAsError(err *error) func() {
 // RejoinAdvice is what an operator is to do with a member that has forgotten something.
 const RejoinAdvice = "remove this NameNode from the group (dfs admin remove ID), move its whole meta-dir away, and let it join again with a new one"
 
-// MustRejoin is the reason of a fault of an open log whose message has RejoinAdvice.
+// MustRejoin marks the errors of an open log whose message includes RejoinAdvice, so that callers do not add it again.
 const MustRejoin dfs.Reason = "must_rejoin"
 
+// openFailure turns an error in opening path into one that tells the operator what to do.
 func openFailure(path string, err error) error {
 	switch {
 	case errors.Is(err, bbolterrors.ErrTimeout):
@@ -241,27 +243,27 @@ func openFailure(path string, err error) error {
 	return dfs.Errorf(dfs.Corrupt, "cannot open %s: %w: %s", path, err, RejoinAdvice)
 }
 
-// Close leaves all entries in bolt, unless writing has failed before or there is no
-// space: then the journal keeps them for the next start.
+// Close stores the exact term and vote, moves the journal's entries to raft.db, and closes both files. If writing
+// has failed before, or the disk is full, the journal keeps its entries for the next start.
 func (s *Store) Close() error {
 	defer s.space.close()
 	s.votes.background.Wait()
-	var unsettled error
+	var voteErr, logErr error
 	if !s.broken.Load() {
-		// Store the exact term and vote. On a full disk the reserved term stays, which is safe (see votes).
-		if unsettled = s.votes.settle(); dfs.CodeOf(unsettled) == dfs.NoSpace {
-			unsettled = nil
+		voteErr = s.votes.settle()
+		if dfs.CodeOf(voteErr) == dfs.NoSpace {
+			voteErr = nil // the reserved term stays, which is safe (see votes)
 		}
 	}
-	end := s.log.Close
-	if s.broken.Load() {
-		end = s.log.Stop
+	if s.broken.Load() { // read again, because settle may have failed
+		logErr = s.log.Stop()
+	} else {
+		logErr = s.log.Close()
 	}
-	err := end()
-	if notWritten(err) {
-		err = nil
+	if refusedForSpace(logErr) {
+		logErr = nil
 	}
-	return errors.Join(unsettled, err, s.bolt.Close())
+	return errors.Join(voteErr, logErr, s.bolt.Close())
 }
 
 // fail stops all writing, and reports err if it is the first failure. Every caller waits until that report is
@@ -272,19 +274,20 @@ func (s *Store) fail(err error) error {
 	return err
 }
 
-// write runs a single write under the watchdog.
+// write runs a single write with all three safeguards below: attempt handles its failure, watchEssential a full
+// disk, and watch a disk that hangs. what names the write in errors.
 func (s *Store) write(what string, f func() error) error {
-	return s.attempt(what, func() error { return s.watchNeeded(what, f) })
+	return s.attempt(what, func() error { return s.watchEssential(what, f) })
 }
 
-// watchNeeded is watch for a write that Raft cannot do without. On a full disk it may use up the reserve
+// watchEssential is watch for a write that Raft cannot do without. On a full disk it may use up the reserve
 // (space.go).
-func (s *Store) watchNeeded(what string, f func() error) error {
+func (s *Store) watchEssential(what string, f func() error) error {
 	return s.space.spendOn(func() error { return s.watch(what, f) })
 }
 
-// watch reports a write that hangs. Raft would go on sending heartbeats for a leader
-// whose disk hangs (hashicorp/raft#503).
+// watch runs the write f, and fails the store if f takes longer than s.timeout. Raft would go on sending
+// heartbeats for a leader whose disk hangs (hashicorp/raft#503).
 func (s *Store) watch(what string, f func() error) error {
 	watchdog := runclock.AfterFunc(s.timeout, func() {
 		_ = s.fail(dfs.Errorf(dfs.Internal, "the disk has not completed a write (%s) for %s", what, s.timeout)) // reported
@@ -293,14 +296,16 @@ func (s *Store) watch(what string, f func() error) error {
 	return f()
 }
 
-// attempt runs a change unless an earlier one has failed, and reports its failure.
+// attempt runs the change f, unless the store has failed. An error of f fails the store, except that a full disk
+// only returns NoSpace.
 func (s *Store) attempt(what string, f func() error) error {
 	if s.broken.Load() {
 		return dfs.Errorf(dfs.Internal, "the Raft log is closed to writing after a failure")
 	}
-	if err := f(); notWritten(err) {
+	switch err := f(); {
+	case refusedForSpace(err):
 		return dfs.Errorf(dfs.NoSpace, "the disk is full (%s): %w", what, err) // not fatal here; see StoreLogs
-	} else if err != nil {
+	case err != nil:
 		return s.fail(dfs.Errorf(dfs.Internal, "the disk failed (%s): %w", what, err))
 	}
 	return nil
@@ -316,7 +321,7 @@ func (s *Store) LastIndex() (uint64, error) { return s.log.LastIndex() }
 func (s *Store) GetLog(index uint64, entry *raft.Log) error {
 	err := s.log.GetLog(index, entry)
 	if errors.Is(err, raft.ErrLogNotFound) {
-		return err // by identity: raft compares
+		return err // not wrapped, because raft compares it with ==
 	}
 	if err == nil {
 		err = unseal(index, entry)
@@ -330,12 +335,8 @@ func (s *Store) GetLog(index uint64, entry *raft.Log) error {
 // StoreLog is part of raft.LogStore.
 func (s *Store) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs is part of raft.LogStore. Raft goes on after an error, and in two cases as if there were none, so
-// those are fatal and need a restart.
-//
-// First, raft has just deleted conflicting entries to store these (s.cut). It still believes in the old end of
-// the log, and would acknowledge entries after a hole. Second, a leader could not store a configuration, and
-// still takes it for the latest.
+// StoreLogs is part of raft.LogStore. It appends entries to the log. A full disk is returned as NoSpace, and is
+// fatal only where raft would go on as if the entries were stored (see raftAssumesStored).
 func (s *Store) StoreLogs(entries []*raft.Log) error {
 	err := s.storeLogs(entries)
 	if err == nil {
@@ -346,11 +347,24 @@ func (s *Store) StoreLogs(entries []*raft.Log) error {
 		}
 		return nil
 	}
-	if s.cut.Load() || s.leads != nil && s.leads() && slices.ContainsFunc(entries, isConfiguration) {
+	if s.raftAssumesStored(entries) {
 		return s.fail(dfs.Errorf(dfs.Internal, "the Raft log could not store entries that Raft relies on (%w); if the disk is full, free some space; then start this NameNode again", err))
 	}
 	return err
 }
+
+// raftAssumesStored tells whether raft's own state would be wrong, until a restart, after a failure to store entries.
+func (s *Store) raftAssumesStored(entries []*raft.Log) bool {
+	if s.cut.Load() {
+		// Raft has just deleted conflicting entries to store these. It still believes in the old end of the log,
+		// and would acknowledge entries after a hole.
+		return true
+	}
+	// A leader takes a configuration for the latest even if it could not store it.
+	return s.isLeader() && slices.ContainsFunc(entries, isConfiguration)
+}
+
+func (s *Store) isLeader() bool { return s.leads != nil && s.leads() }
 
 func isConfiguration(entry *raft.Log) bool { return entry.Type == raft.LogConfiguration }
 
@@ -360,9 +374,9 @@ func (s *Store) storeLogs(entries []*raft.Log) error {
 	if err := s.space.admit(s.log.Pending()); err != nil {
 		return err
 	}
-	// Only a follower is refused here, since raft would make a leader step down. A leader calls
-	// Dir.AdmitCommands before it appends.
-	if leads := s.leads != nil && s.leads(); !leads && slices.ContainsFunc(entries, isCommand) {
+	// Only a follower's commands are checked here, because an error would make a leader step down. A leader makes
+	// the same check earlier, with Dir.AdmitCommands.
+	if !s.isLeader() && slices.ContainsFunc(entries, isCommand) {
 		if err := s.space.admitCommands(); err != nil {
 			return err
 		}
@@ -378,9 +392,9 @@ func (s *Store) storeLogs(entries []*raft.Log) error {
 	return s.attempt("log entries", func() error { return store(sealed) })
 }
 
-// maySyncLater tells whether raft may go on before entries are durable. Raft counts them
-// as stored here at once, so their commit must depend on a response that waits for
-// AwaitDurable. A new configuration may leave this member as the only voter.
+// maySyncLater tells whether StoreLogs may return before entries are durable. Raft counts them as stored here at
+// once. That is safe only on a leader that needs a follower's response to commit, because such responses are held back
+// until AwaitDurable returns. Configurations are excluded, as one may leave this member as the only voter.
 func (s *Store) maySyncLater(entries []*raft.Log) bool {
 	return s.replicates != nil && s.replicates() && !slices.ContainsFunc(entries, isConfiguration)
 }
@@ -395,27 +409,29 @@ func (s *Store) AwaitDurable(ctx context.Context, index uint64) error {
 // long range at either end of the log goes in batches, from that end inwards: the log
 // has no hole after any of them.
 func (s *Store) DeleteRange(first, last uint64) error {
-	begin, err := s.FirstIndex()
+	logFirst, err := s.FirstIndex()
 	if err != nil {
 		return err
 	}
-	end, err := s.LastIndex()
+	logLast, err := s.LastIndex()
 	if err != nil {
 		return err
 	}
-	remove := func(first, last uint64) error {
-		return s.attempt("deleting log entries", func() error { return s.log.DeleteRange(first, last) })
+	remove := func(from, to uint64) error {
+		return s.attempt("deleting log entries", func() error { return s.log.DeleteRange(from, to) })
 	}
-	if last >= end { // the end of the log
+	switch {
+	case last >= logLast: // the range includes the end of the log: delete backwards
 		s.cut.Store(true)
-		for ; end >= max(first, begin)+deleteBatch; end -= deleteBatch {
-			if err := remove(end-deleteBatch+1, end); err != nil {
+		lowest := max(first, logFirst)
+		for to := logLast; to >= lowest+deleteBatch; to -= deleteBatch {
+			if err := remove(to-deleteBatch+1, to); err != nil {
 				return err
 			}
 		}
-	} else if first <= begin { // its beginning
-		for ; begin+deleteBatch <= last; begin += deleteBatch {
-			if err := remove(begin, begin+deleteBatch-1); err != nil {
+	case first <= logFirst: // the range includes the beginning of the log: delete forwards
+		for from := logFirst; from+deleteBatch <= last; from += deleteBatch {
+			if err := remove(from, from+deleteBatch-1); err != nil {
 				return err
 			}
 		}
@@ -433,7 +449,7 @@ func seal(entry *raft.Log) *raft.Log {
 	return &sealed
 }
 
-// unseal undoes seal in place.
+// unseal undoes seal in place. It fails if the checksum is wrong, or if entry is not the one at index.
 func unseal(index uint64, entry *raft.Log) error {
 	n := len(entry.Data) - checksumSize
 	if n < 0 || entry.Index != index {

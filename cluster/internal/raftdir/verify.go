@@ -25,10 +25,10 @@ type storedMeta struct {
 // Open is part of raft.SnapshotStore. It reads the whole snapshot first, so that
 // raft falls back to an older one when it is damaged.
 //
-// Raft's store does the same, but a large snapshot takes minutes. Its Open shows no
-// progress meanwhile, which looks like a stalled main loop, and a leader calls it for
-// every attempt to reach a follower that is down. So a snapshot that has passed once
-// is opened at once, and verified again only as it is read.
+// Raft's own Open does that too, but reading a large snapshot takes minutes, so this one differs in two ways. It
+// reports progress, without which the main loop would look stalled. And it opens a snapshot that has passed before
+// at once, and verifies it only as it is read, because a leader calls Open for every attempt to reach a follower
+// that is down.
 func (s Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	dir := filepath.Join(s.dir, snapshotsName, id)
 	content, err := owner.ReadFile(filepath.Join(dir, snapshotMeta), maxSnapshotMeta)
@@ -48,7 +48,8 @@ func (s Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return &meta.SnapshotMeta, &snapshotReader{bufio.NewReader(checked), file, &meta.SnapshotMeta}, nil
 	}
 	// Read it through once for the checksum, and rewind.
-	if _, err = bufio.NewReaderSize(checked, verifyBuffer).WriteTo(progress(s.moved)); err == nil {
+	_, err = bufio.NewReaderSize(checked, verifyBuffer).WriteTo(progress(s.moved))
+	if err == nil {
 		_, err = file.Seek(0, io.SeekStart)
 	}
 	if err != nil {
@@ -66,7 +67,8 @@ func (s Snapshots) recordVerified(id string) {
 	}
 }
 
-// verifier reads a snapshot, and withholds its last bytes when it is damaged.
+// verifier reads a snapshot and computes its checksum. If that is wrong, it returns an error in place of the last
+// bytes, so that nobody receives a damaged snapshot in full.
 type verifier struct {
 	snapshots Snapshots
 	file      *os.File
@@ -80,7 +82,8 @@ func (v *verifier) Read(p []byte) (int, error) {
 	n, err := v.file.Read(p)
 	v.crc.Write(p[:n]) // never fails
 	v.left -= int64(n)
-	if (v.left <= 0 || err == io.EOF) && !bytes.Equal(v.crc.Sum(nil), v.meta.CRC) {
+	atEnd := v.left <= 0 || err == io.EOF
+	if atEnd && !bytes.Equal(v.crc.Sum(nil), v.meta.CRC) {
 		v.snapshots.recordVerified("")
 		return 0, dfs.Errorf(dfs.Corrupt, "CRC mismatch in %s", v.file.Name())
 	}

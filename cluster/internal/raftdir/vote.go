@@ -29,9 +29,9 @@ var (
 // lets a member move to a later term at any time. A vote in a reserved term
 // therefore needs no write.
 //
-// A restart in T+1 would depose the leader of T. So the reservation is settled in
-// the background once T has a leader: the vote is stored, and only then T. A later
-// vote in T reserves it again.
+// A restart in T+1 would depose the leader of T. So once T has a leader, the reservation
+// is settled in the background: first the vote is stored, and then T replaces T+1 as the
+// current term. A later vote in T reserves T again.
 //
 //	a crash                       restarts in
 //	before T+1 is stored          the previous term; raft has not acted in T
@@ -49,9 +49,9 @@ type votes struct {
 
 	mu       sync.Mutex
 	term     uint64 // as raft has set it
-	vote     vote   // likewise
-	voteTerm uint64 // raft sets this first; it takes effect with the candidate
-	floor    uint64 // a restart begins in this term or a later one; above term while that is reserved
+	vote     vote   // as raft has set it
+	voteTerm uint64 // the term of the next vote: raft sets it first, and setCandidate then completes the vote
+	floor    uint64 // a restart begins in this term or a later one; term is reserved while this is higher
 	settling bool   // the goroutine of settleInBackground runs
 
 	background sync.WaitGroup
@@ -83,14 +83,15 @@ func (v *votes) current() (term uint64, last vote) {
 	return v.term, v.vote
 }
 
-// setTerm enters a term. Raft also sets the term that it is in already: at its
-// start, and when a candidate hears from the leader.
+// setTerm enters a term and reserves it. It does nothing for the current term, which raft
+// sets again at its start, and when a candidate hears from the leader.
 func (v *votes) setTerm(term uint64) error {
 	if current, _ := v.current(); term == current {
 		return nil
 	}
 	floor := term + 1
-	if term <= 1 { // nobody votes in these, and hasState recognizes a bootstrap by them
+	if term <= 1 {
+		// Terms 0 and 1 are stored exactly. Nobody votes in them, and hasState must see them to undo a bootstrap.
 		floor = term
 	}
 	return v.reserve(floor, func() { v.term = term })
@@ -102,10 +103,12 @@ func (v *votes) setVoteTerm(term uint64) {
 	v.voteTerm = term
 }
 
-// setCandidate completes a vote.
+// setCandidate completes the vote that setVoteTerm has begun. It writes to the disk only if the vote's term is not
+// reserved, and then only to reserve it.
 func (v *votes) setCandidate(candidate string) error {
 	v.mu.Lock()
 	cast := vote{v.voteTerm, candidate}
+	// floor is the term to store if the vote's term is not reserved yet.
 	reserved, floor := v.floor > cast.term, max(v.term, cast.term)+1
 	if reserved {
 		v.vote = cast
@@ -117,11 +120,12 @@ func (v *votes) setCandidate(candidate string) error {
 	return v.reserve(floor, func() { v.vote = cast })
 }
 
-// reserve stores floor as the current term, and then makes a change under mu.
+// reserve stores floor on the disk as the current term. If that succeeds, it calls change with mu held.
 func (v *votes) reserve(floor uint64, change func()) error {
 	v.writing.Lock()
 	defer v.writing.Unlock()
-	if err := v.guard("term", func() error { return v.stable.SetUint64(keyCurrentTerm, floor) }); err != nil {
+	commit := func() error { return v.stable.SetUint64(keyCurrentTerm, floor) }
+	if err := v.guard("term", commit); err != nil {
 		return err
 	}
 	v.mu.Lock()
@@ -131,8 +135,8 @@ func (v *votes) reserve(floor uint64, change func()) error {
 	return nil
 }
 
-// settleInBackground is called when entries were stored, which shows that the election
-// is over. Any earlier, the commits of settle would delay the next election.
+// settleInBackground starts settle in a goroutine, if the term is reserved. It is called when entries were stored,
+// which shows that the election is over. Any earlier, the commits of settle would delay the next election.
 func (v *votes) settleInBackground() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -164,15 +168,19 @@ func (v *votes) settleStep() (done bool, err error) {
 	v.writing.Lock()
 	defer v.writing.Unlock()
 	v.mu.Lock()
-	term, last, reserved := v.term, v.vote, v.floor > v.term
-	if last == v.stored {
-		v.floor = term // before the commit: a vote cast during it must reserve again
+	term, last := v.term, v.vote
+	reserved := v.floor > v.term
+	voteIsStored := last == v.stored
+	if voteIsStored {
+		// This step ends the reservation, if there is one. Record that before the commit, so that a vote which
+		// is cast during the commit reserves the term again.
+		v.floor = term
 	}
 	v.mu.Unlock()
-	next := v.stored
+	next := v.stored // the vote that is on the disk after this step
 	var commit func() error
 	switch {
-	case !reserved && last == v.stored: // the disk has the exact term and vote
+	case voteIsStored && !reserved: // the disk has the exact term and vote
 		return true, nil
 	case last.candidate != v.stored.candidate:
 		next.candidate = last.candidate
@@ -198,9 +206,9 @@ func (s *Store) Set(key, value []byte) error {
 	return s.write("a key", func() error { return s.bolt.Set(key, value) })
 }
 
-// SetUint64 is part of raft.StableStore. Raft panics when it cannot save its term, so
-// that failure is reported and not returned. The store takes no vote and no entry
-// afterwards: the member promises nothing in a term that it will forget.
+// SetUint64 is part of raft.StableStore. Raft panics when it cannot save its term, so that error fails the store,
+// and is not returned. A failed store takes no vote and no entry, so the member promises nothing in a term that it
+// will forget.
 func (s *Store) SetUint64(key []byte, value uint64) error {
 	switch string(key) {
 	case string(keyVoteTerm):
@@ -215,26 +223,31 @@ func (s *Store) SetUint64(key []byte, value uint64) error {
 	return nil
 }
 
-// enterTerm first waits for the entries that this member appended as leader. The next
-// leader may send the same ones, and raft acknowledges those without storing them again.
+// enterTerm waits until the whole log is durable, and then sets the term. Entries that this member appended as the
+// leader may not be durable yet. The next leader may send the same ones, and raft acknowledges those without storing
+// them again.
 func (s *Store) enterTerm(term uint64) error {
-	if err := s.AwaitDurable(context.Background(), math.MaxUint64); err != nil { // the watchdog bounds it
+	// The wait needs no timeout, because Store.watch reports an fsync that hangs.
+	if err := s.AwaitDurable(context.Background(), math.MaxUint64); err != nil {
 		return err
 	}
 	return s.votes.setTerm(term)
 }
 
-// Get is part of raft.StableStore.
+// Get is part of raft.StableStore. It answers the vote's candidate from memory, as the disk may not have it yet.
 func (s *Store) Get(key []byte) ([]byte, error) {
-	if _, last := s.votes.current(); string(key) == string(keyVoteCandidate) && last.candidate != "" {
+	_, last := s.votes.current()
+	if string(key) == string(keyVoteCandidate) && last.candidate != "" {
 		return []byte(last.candidate), nil
 	}
 	return s.bolt.Get(key)
 }
 
-// GetUint64 is part of raft.StableStore.
+// GetUint64 is part of raft.StableStore. It answers the current term and the vote's term from memory, as the disk
+// may have other values. While they are unset it asks raft.db, which returns the "not found" that raft expects.
 func (s *Store) GetUint64(key []byte) (uint64, error) {
-	switch term, last := s.votes.current(); {
+	term, last := s.votes.current()
+	switch {
 	case string(key) == string(keyCurrentTerm) && term > 0:
 		return term, nil
 	case string(key) == string(keyVoteTerm) && last.term > 0:
