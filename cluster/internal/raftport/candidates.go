@@ -14,8 +14,8 @@ import (
 // configuration (Ongaro's dissertation, section 4.1). hashicorp/raft refuses such a candidate, so
 // that a removed member cannot disturb the group (hashicorp/raft#477 and #526).
 //
-// Three places therefore trust an unknown node if its log is more up to date than the one they compare it
-// with: passAsVoter, isVouchedFor, and seat.Config.Ahead. The log of a removed member is not.
+// So passAsVoter, isVouchedFor and seat.Config.Ahead trust an unknown node if its log is ahead of the log of the
+// member that does not know it. A removed member gains nothing by this, because its log is not ahead.
 
 // isAhead tells whether one log is more up to date than another, as an election compares them.
 func isAhead(one, other member.Info) bool {
@@ -30,7 +30,7 @@ func isAhead(one, other member.Info) bool {
 // voter. Raft uses the ID for that check alone. It tells candidates apart by their addresses, so it still gives
 // one vote in a term, and none while it has a leader.
 func (rc *receiver) passAsVoter(header *raft.RPCHeader, lastTerm, lastIndex uint64) {
-	voters := slices.DeleteFunc(slices.Clone(rc.view.Members()), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
+	voters := rc.view.voters()
 	known := slices.ContainsFunc(voters, func(s raft.Server) bool { return string(s.ID) == string(header.ID) })
 	candidate := member.Info{LastIndex: lastIndex, LastTerm: lastTerm}
 	if !known && len(voters) > 0 && isAhead(candidate, rc.view.Self()) {

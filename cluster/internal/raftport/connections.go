@@ -52,20 +52,23 @@ func (c *connections) removeStranger(conn *trackedConn) {
 	}
 }
 
-// makeSlot records that conn carries raft messages of the member id. If that member now has more than
+// addForMember records that conn carries raft messages of the member id. If that member now has more than
 // maxPerMember such connections, it closes the least recently used one.
-func (c *connections) makeSlot(conn *trackedConn, id dfs.NodeID) {
-	var unused *trackedConn
+func (c *connections) addForMember(conn *trackedConn, id dfs.NodeID) {
+	var unused *trackedConn // the member's least recently used connection other than conn
 	c.mu.Lock()
-	conn.carried = true
+	conn.forRaft = true
 	conn.used.Store(c.uses.Add(1))
 	count := 0
 	for other := range c.open {
-		if !other.carried || other.peer != id {
+		if !other.forRaft || other.peer != id {
 			continue
 		}
 		count++
-		if other != conn && (unused == nil || other.used.Load() < unused.used.Load()) {
+		if other == conn {
+			continue
+		}
+		if unused == nil || other.used.Load() < unused.used.Load() {
 			unused = other
 		}
 	}
@@ -75,9 +78,8 @@ func (c *connections) makeSlot(conn *trackedConn, id dfs.NodeID) {
 	}
 }
 
-// track registers conn, so that the method close closes it. After close, it closes conn at once and returns nil.
-// track sets no limit: accepted connections are limited by addStranger and makeSlot, and dialled ones not at
-// all.
+// track registers conn, so that it is closed with the port. If the port is closed already, track closes conn and
+// returns nil. It sets no limit: addStranger and addForMember limit accepted connections, and dialled ones have none.
 func (c *connections) track(conn net.Conn) *trackedConn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -98,49 +100,51 @@ type trackedConn struct {
 	owner    *connections
 	closed   atomic.Bool
 
-	vouched bool          // the dialler is a member only by the word of others (vouch.go); set before carried
+	vouched bool          // the dialler is a member only by the word of others (vouch.go); set before forRaft
 	used    atomic.Uint64 // owner.uses at its last message
 
 	// The process at the other end, and the state of the connection; guarded by owner.mu.
 	peer     dfs.NodeID // "" until the other end has said who it is
 	nonce    uint64     // tells the processes of that member apart; see member.Incarnation
-	carried  bool       // it was accepted for raft messages, and counts toward maxPerMember
+	forRaft  bool       // it was accepted for raft messages, and counts toward maxPerMember
 	greeting bool       // its greeting awaits a response, so hangUp must not close it yet
-	ended    bool       // hangUp came during the greeting: close it after the response
+	hungUp   bool       // hangUp came during the greeting: close it after the response
 }
 
-// greets records which process has dialled, before that is admitted, so that a hangUp in the meantime reaches
-// this connection as well.
-func (c *connections) greets(conn *trackedConn, id dfs.NodeID, nonce uint64) {
+// beginGreeting records which process has dialled. It is called before the process is admitted, so that a hangUp
+// during the admission reaches this connection as well.
+func (c *connections) beginGreeting(conn *trackedConn, id dfs.NodeID, nonce uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	conn.peer, conn.nonce, conn.greeting = id, nonce, true
+	conn.peer, conn.nonce = id, nonce
+	conn.greeting = true
 }
 
-// belongsTo records which process has responded on a connection that this node has dialled.
-func (c *connections) belongsTo(conn *trackedConn, id dfs.NodeID, nonce uint64) {
+// setPeer records which process has responded on a connection that this node has dialled.
+func (c *connections) setPeer(conn *trackedConn, id dfs.NodeID, nonce uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	conn.peer, conn.nonce = id, nonce
 }
 
-// responded ends the greeting of a connection and tells whether it may go on.
-func (c *connections) responded(conn *trackedConn) bool {
+// endGreeting records that the greeting of conn has got its response. It returns false if hangUp was called for the
+// connection meanwhile; the caller must then close it.
+func (c *connections) endGreeting(conn *trackedConn) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	conn.greeting = false
-	return !conn.ended
+	return !conn.hungUp
 }
 
-// hangUp closes raft's connections with all processes that act as id, except the process whose nonce is but.
-func (c *connections) hangUp(id dfs.NodeID, but uint64) {
+// hangUp closes raft's connections with all processes that act as id, except the process with keepNonce.
+func (c *connections) hangUp(id dfs.NodeID, keepNonce uint64) {
 	var others []*trackedConn
 	c.mu.Lock()
 	for conn := range c.open {
 		switch {
-		case conn.peer != id || conn.nonce == but: // another member, or the process to keep
+		case conn.peer != id || conn.nonce == keepNonce: // another member, or the process to keep
 		case conn.greeting: // let it get its response first
-			conn.ended = true
+			conn.hungUp = true
 		default:
 			others = append(others, conn)
 		}
@@ -183,8 +187,8 @@ func (c *connections) unlessClosed(f func()) bool {
 	return true
 }
 
-// secure has the connection go on inside TLS, after the handshake.
-func (t *trackedConn) secure(secured *tls.Conn) {
+// useTLS makes all further reads and writes go through secured, whose handshake must be complete.
+func (t *trackedConn) useTLS(secured *tls.Conn) {
 	state := secured.ConnectionState()
 	t.Conn, t.tls = secured, &state
 }

@@ -74,8 +74,8 @@ func (t *Transport) QuorumContact(otherVoters []raft.Server) time.Time {
 	return times[len(times)/2] // newest first, so a majority is at least this recent
 }
 
-// StepDown makes raft a follower if it leads in term. Raft has no call for that, but
-// yields to a heartbeat of its own term; this one names no leader.
+// StepDown makes raft a follower if it leads in term. Raft has no call for that, but a leader steps down when it
+// gets a heartbeat of its own term. So StepDown passes it such a heartbeat, which names no leader.
 func (t *Transport) StepDown(ctx context.Context, term uint64) {
 	t.tellRaft(ctx, &raft.AppendEntriesRequest{ProtocolVersion: raft.ProtocolVersionMax, Term: term})
 }

@@ -13,16 +13,17 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Dial opens a connection for raft.
+// Dial opens a connection for raft. It greets the other side, and checks that it may act as the member it claims to be.
 func (p *Port) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(p.ctx, timeout)
 	defer cancel()
 	addr := string(address)
 	knewCluster := p.view.Self().ClusterID != ""
-	q := dialRequest{kind: wire.KindRaft, expected: p.view.memberAt(addr)}
-	conn, w, err := p.dial(ctx, addr, q)
-	if err != nil && !knewCluster && p.view.Self().ClusterID != "" { // the rejection has supplied the cluster ID
-		conn, w, err = p.dial(ctx, addr, q)
+	request := dialRequest{kind: wire.KindRaft, expected: p.view.memberAt(addr)}
+	conn, w, err := p.dial(ctx, addr, request)
+	// A node without a cluster ID is refused, but can learn the ID from the rejection (see introduce). Then try again.
+	if err != nil && !knewCluster && p.view.Self().ClusterID != "" {
+		conn, w, err = p.dial(ctx, addr, request)
 	}
 	if err == nil {
 		err = p.checkSeat(ctx, conn, w.Info, addr)
@@ -37,15 +38,16 @@ func (p *Port) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 	return newOutgoing(conn), nil
 }
 
-// checkSeat closes a connection to a process that is too old, or may not act as the member it
-// says it is.
+// checkSeat admits the process that has responded at addr to its seat. It closes conn and returns an error instead
+// if the process runs too old a version, or may not act as the member it claims to be.
 func (p *Port) checkSeat(ctx context.Context, conn *trackedConn, info member.Info, addr string) error {
 	if err := p.view.checkFloor(info); err != nil {
 		conn.Close()
 		return err
 	}
-	p.connections.belongsTo(conn, info.ID, info.Incarnation.Nonce)
-	verdict, reason := p.Seats.Admit(ctx, seat.Claim{Info: info, There: p.Seats.Address(info.ID) == addr})
+	p.connections.setPeer(conn, info.ID, info.Incarnation.Nonce)
+	atConfiguredAddress := p.Seats.Address(info.ID) == addr
+	verdict, reason := p.Seats.Admit(ctx, seat.Claim{Info: info, There: atConfiguredAddress})
 	if verdict == wire.StatusOK {
 		return nil
 	}
@@ -57,24 +59,26 @@ func (p *Port) checkSeat(ctx context.Context, conn *trackedConn, info member.Inf
 type dialRequest struct {
 	kind     wire.Kind
 	expected dfs.NodeID // "" when it is not known who is there
-	about    dfs.NodeID // asks the other side whether this node is a member; "" for no such request
+	about    dfs.NodeID // a node whose membership the other side is asked to confirm; "" for none
 }
 
-// dial connects and greets.
-func (p *Port) dial(ctx context.Context, addr string, q dialRequest) (*trackedConn, wire.Welcome, error) {
+// dial connects to addr, or to where its member has moved, and performs the handshake. A rejection is an error.
+func (p *Port) dial(ctx context.Context, addr string, request dialRequest) (*trackedConn, wire.Welcome, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	conn, err := p.connect(ctx, p.moved.resolve(listing{q.expected, addr}))
+	currentAddr := p.moved.resolve(listing{request.expected, addr})
+	conn, err := p.connect(ctx, currentAddr)
 	if err != nil {
 		return nil, wire.Welcome{}, err
 	}
 	// Close the connection when ctx ends, whatever the handshake waits for.
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	w, err := p.introduce(conn, q)
+	w, err := p.introduce(conn, request)
 	if err == nil {
 		err = p.checkPeer(conn, w.Info.ID)
 	}
-	if !stop() && err == nil {
+	closedByCtx := !stop()
+	if closedByCtx && err == nil {
 		err = dfs.Errorf(dfs.Unavailable, "the NameNode at %s does not respond: %w", addr, ctx.Err())
 	}
 	if err != nil {
@@ -84,13 +88,14 @@ func (p *Port) dial(ctx context.Context, addr string, q dialRequest) (*trackedCo
 	return conn, w, nil
 }
 
-// introduce performs the dialling side of the handshake.
-func (p *Port) introduce(conn net.Conn, q dialRequest) (wire.Welcome, error) {
+// introduce performs the dialling side of the handshake. A rejection is returned as an error, and is also reported
+// to Config.Learn or Config.Outcast if it tells this node something about itself.
+func (p *Port) introduce(conn net.Conn, request dialRequest) (wire.Welcome, error) {
 	me := p.view.Self()
 	h := wire.Hello{
-		Kind: q.kind, Cluster: me.ClusterID, ID: me.ID, Instance: me.Instance, Expected: q.expected,
+		Kind: request.kind, Cluster: me.ClusterID, ID: me.ID, Instance: me.Instance, Expected: request.expected,
 		PeersDigest: me.PeersDigest, Term: me.Term, LastIndex: me.LastIndex, Standing: me.Standing,
-		About: q.about, Address: string(p.address),
+		About: request.about, Address: string(p.address),
 	}
 	if _, err := conn.Write(h.Marshal()); err != nil {
 		return wire.Welcome{}, dfs.Errorf(dfs.Unavailable, "the connection broke: %w", err)
@@ -109,8 +114,9 @@ func (p *Port) introduce(conn net.Conn, q dialRequest) (wire.Welcome, error) {
 	err = dfs.Errorf(w.Status.Code(), "refused: %s", w.Reason)
 	switch w.Status {
 	case wire.StatusWrongCluster:
-		// This node has no cluster ID yet, and takes that of the member that it meant to reach.
-		if me.ClusterID == "" && q.expected != "" && w.Info.ID == q.expected && w.Info.ClusterID != "" {
+		// A node without a cluster ID adopts that of the member that it meant to reach.
+		reachedExpected := request.expected != "" && w.Info.ID == request.expected
+		if me.ClusterID == "" && reachedExpected && w.Info.ClusterID != "" {
 			p.learn(w.Info.ClusterID)
 		}
 	case wire.StatusSuperseded, wire.StatusForgetful: // this process may not act as its member

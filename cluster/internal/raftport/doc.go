@@ -11,10 +11,10 @@
 //
 //	socket.go       it is accepted, with TLS if the cluster has a secret
 //	connections.go  it counts toward the limit on strangers
-//	greet.go        it says who it is; welcome.go, vouch.go and cluster/internal/seat decide
-//	receive.go      its messages are read, within pace.go's time
-//	validate.go        and validated, together with terms.go
-//	candidates.go   a candidate counts although this node has missed its joining
+//	greet.go        it says who it is; welcome.go, vouch.go and cluster/internal/seat admit or refuse it
+//	receive.go      its messages are read, within the time limits of pace.go
+//	validate.go     they are validated, their terms by terms.go
+//	candidates.go   a candidate can get a vote although this node does not know yet that it has joined
 //	heartbeat.go    a heartbeat does not wait for a main loop that is busy
 //	install.go      a snapshot is received into a file first
 //	                then raft gets them from Transport.Consumer
@@ -35,5 +35,6 @@
 // # Lock order
 //
 // connections.mu is taken last: under terms.mu, seat.Table.mu and raftdir's
-// Incoming.mu. It, Transport.mu, addresses.mu, contacts.mu, followers.mu and vouching.mu are leaves.
+// Incoming.mu. No other lock is taken under connections.mu, Transport.mu, addresses.mu, contacts.mu,
+// followers.mu or vouching.mu.
 package raftport

@@ -34,7 +34,8 @@ func (f *followers) recordReplicated(id raft.ServerID, acked seat.Memory) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	known := f.replicated[id]
-	if acked.Term > known.Term || acked.Term == known.Term && acked.Index > known.Index {
+	furtherInTerm := acked.Term == known.Term && acked.Index > known.Index
+	if acked.Term > known.Term || furtherInTerm {
 		f.replicated[id] = acked
 	}
 }
@@ -62,17 +63,17 @@ func (t *Transport) Replicated(id raft.ServerID, term uint64) uint64 {
 	return 0
 }
 
-// awaitReachable holds replication to a follower back, after a request has failed, until it
-// responds to a heartbeat. Raft doubles its pause after each failed attempt to replicate,
-// up to ten seconds, and does not cut it short when the follower returns. Its heartbeats
-// pause for half a heartbeat timeout at most.
+// awaitReachable waits, if the last request to a follower has failed, until the follower responds to a heartbeat.
+// This lets a follower that returns get its entries at once. Raft doubles its pause after each failed attempt to
+// replicate, up to ten seconds, and does not cut the pause short when the follower returns. So the attempts are held
+// back here instead of failing. Heartbeats are retried after half a heartbeat timeout at most.
 //
 // The wait also ends when this node no longer leads in term, or the follower is no longer a member.
 //
 // After a wait it returns errOutdated, so that raft makes its request anew.
 func (t *Transport) awaitReachable(id raft.ServerID, term uint64) error {
 	view := t.receiver.view
-	var outdated error
+	var outdated error // stays nil if there is no wait
 	for t.followers.isUnreachable(id) && view.TermLed() == term && isIn(view.Members(), dfs.NodeID(id)) {
 		if err := dfs.Sleep(t.receiver.ctx, reachablePoll); err != nil {
 			return err

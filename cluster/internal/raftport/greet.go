@@ -22,17 +22,18 @@ func (p *Port) admitConnection(raw net.Conn) {
 	p.connections.addStranger(conn)
 	p.tasks.Go(func() {
 		if h, keep := p.greet(conn); keep {
-			p.carry(conn, h)
+			p.handOff(conn, h)
 			return
 		}
 		conn.Close()
 	})
 }
 
-// listen performs the TLS handshake, if any, and returns the body of the dialler's greeting.
-func (p *Port) listen(conn *trackedConn) (body []byte, err error) {
+// readGreeting performs the TLS handshake, if any, and returns the body of the dialler's greeting. Afterwards conn no
+// longer counts as a stranger, and has handshakeTimeout for the rest of the handshake.
+func (p *Port) readGreeting(conn *trackedConn) (body []byte, err error) {
 	defer p.connections.removeStranger(conn)
-	if err := conn.SetDeadline(time.Now().Add(firstWords)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(greetingTimeout)); err != nil {
 		return nil, err
 	}
 	if err := p.respondTLS(conn); err != nil {
@@ -48,24 +49,13 @@ func (p *Port) listen(conn *trackedConn) (body []byte, err error) {
 // greet performs the accepting side of the handshake and tells whether the
 // connection goes on to raft.
 func (p *Port) greet(conn *trackedConn) (h wire.Hello, keep bool) {
-	body, err := p.listen(conn)
+	body, err := p.readGreeting(conn)
 	if err != nil {
 		p.logger.Debug("no handshake on a Raft connection", "from", conn.RemoteAddr(), "error", err)
 		return h, false
 	}
 	me := p.view.Self()
-	response := wire.Welcome{Info: me}
-	h, err = wire.ParseHello(body)
-	if rejection := p.checkPeer(conn, h.ID); rejection != nil {
-		// A stranger learns the name of this node, and nothing of its state.
-		response.Info, err = member.Info{ID: me.ID, Standing: nobody()}, rejection
-	}
-	if err != nil {
-		response.Status, response.Reason = wire.StatusInvalid, err.Error()
-	} else if response.Status, response.Reason = validate(h, me); response.Status == wire.StatusOK {
-		response.IsMember, response.Answers = p.view.has(h.About)
-		response.Status, response.Reason = p.slotFor(conn, h)
-	}
+	h, response := p.judgeGreeting(conn, body, me)
 	// A cluster wants to talk to this node, which does not take part in raft yet. See Config.Contact.
 	if response.Status == wire.StatusNotReady && !me.Ready && h.Cluster != "" {
 		p.contact(h.Cluster)
@@ -80,18 +70,46 @@ func (p *Port) greet(conn *trackedConn) (h wire.Hello, keep bool) {
 	if _, err := conn.Write(response.Marshal()); err != nil {
 		return h, false
 	}
-	// Keep only a welcomed connection for raft, not a probe, and lift the deadline of the handshake.
-	return h, p.connections.responded(conn) && response.Status == wire.StatusOK && h.Kind == wire.KindRaft && conn.SetDeadline(time.Time{}) == nil
+	stillWanted := p.connections.endGreeting(conn)
+	welcomedForRaft := response.Status == wire.StatusOK && h.Kind == wire.KindRaft // a probe ends here
+	if !stillWanted || !welcomedForRaft {
+		return h, false
+	}
+	err = conn.SetDeadline(time.Time{}) // lifts the deadline of the handshake
+	return h, err == nil
 }
 
-// slotFor decides whether the dialler is a member, and whether it is the process that may act as that member. If
-// so, it counts the connection toward the member's limit; see makeSlot.
-func (p *Port) slotFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
+// judgeGreeting parses the body of a greeting, admits or refuses the dialler, and returns the response to send.
+// me is what this node says of itself.
+func (p *Port) judgeGreeting(conn *trackedConn, body []byte, me member.Info) (wire.Hello, wire.Welcome) {
+	h, parseErr := wire.ParseHello(body)
+	// The peer is checked before parseErr, because an untrusted peer may learn only the name of this node.
+	if err := p.checkPeer(conn, h.ID); err != nil {
+		nameOnly := member.Info{ID: me.ID, Standing: placeholderStanding()}
+		return h, wire.Welcome{Status: wire.StatusInvalid, Reason: err.Error(), Info: nameOnly}
+	}
+	if parseErr != nil {
+		return h, wire.Welcome{Status: wire.StatusInvalid, Reason: parseErr.Error(), Info: me}
+	}
+	response := wire.Welcome{Info: me}
+	response.Status, response.Reason = validateHello(h, me)
+	if response.Status != wire.StatusOK {
+		return h, response
+	}
+	response.IsMember, response.Answers = p.view.hasMember(h.About)
+	response.Status, response.Reason = p.admitDialler(conn, h)
+	return h, response
+}
+
+// admitDialler decides whether the dialler is a member, and whether it is the process that may act as that member.
+// If so, it counts the connection toward the member's limit. A probe passes all these checks.
+func (p *Port) admitDialler(conn *trackedConn, h wire.Hello) (wire.Status, string) {
 	if err := p.view.checkFloor(h.Info()); err != nil && h.Kind == wire.KindRaft {
 		return wire.StatusLevel, err.Error()
 	}
-	// This node's configuration lacks the dialler, but may be outdated: ask the other members.
-	if is, known := p.view.has(h.ID); h.Kind == wire.KindRaft && known && !is {
+	// If this node's configuration lacks the dialler, it may be outdated: ask the other members.
+	is, known := p.view.hasMember(h.ID)
+	if h.Kind == wire.KindRaft && known && !is {
 		ctx, cancel := context.WithTimeout(p.ctx, vouchTimeout)
 		defer cancel()
 		if verdict, reason := p.vouchFor(ctx, h); verdict != wire.StatusOK {
@@ -99,22 +117,21 @@ func (p *Port) slotFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
 		}
 		conn.vouched = true
 	}
-	verdict, reason := p.seatFor(conn, h)
+	verdict, reason := p.claimSeat(conn, h)
 	if verdict == wire.StatusOK && h.Kind == wire.KindRaft {
-		p.connections.makeSlot(conn, h.ID)
+		p.connections.addForMember(conn, h.ID)
 	}
 	return verdict, reason
 }
 
-// seatFor decides whether the dialler is the process that may act as the member
-// it says it is. A probe needs no seat.
-func (p *Port) seatFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
+// claimSeat gives the dialler the seat of the member that it claims to be, or returns why not. A probe needs no seat.
+func (p *Port) claimSeat(conn *trackedConn, h wire.Hello) (wire.Status, string) {
 	info := h.Info()
 	if h.Kind != wire.KindRaft {
 		p.Seats.HeardOf(info)
 		return wire.StatusOK, ""
 	}
-	p.connections.greets(conn, h.ID, info.Incarnation.Nonce)
+	p.connections.beginGreeting(conn, h.ID, info.Incarnation.Nonce)
 	ctx, cancel := context.WithTimeout(p.ctx, seat.DialBackTimeout+time.Second)
 	defer cancel()
 	return p.Seats.Admit(ctx, seat.Claim{Info: info})

@@ -10,18 +10,16 @@ func isHeartbeat(q *raft.AppendEntriesRequest) bool {
 // isCurrentHeartbeat tells whether command is a heartbeat that may be acknowledged
 // without raft's main loop, when that is busy with an fsync, a snapshot or a replay.
 //
-// Raft's own fast path handles every heartbeat beside the main loop, and may change
-// term and state under it (hashicorp/raft#695). This one changes nothing, and takes
-// only heartbeats of the current term. Their acknowledgement means one thing: at some
-// moment after the heartbeat was sent, this member had not entered a later term.
-// That is true, because the term is read after the heartbeat has arrived, and raft
-// raises it before it votes or stores anything in the next one. It is all that the
-// leader's lease and a linearizable read (Transport.MajoritySince) rely on. A
-// heartbeat acknowledges no entries.
+// Raft's own fast path handles every heartbeat concurrently with the main loop, and may change the term and the state
+// under it (hashicorp/raft#695). This fast path changes nothing, and takes only heartbeats of the current term.
 //
-// Raft does not learn of such a heartbeat, and need not: what keeps its loop busy
-// for long is a request of the leader, and it notes the contact when that ends. A
-// loop that hangs is ended by the watchdogs.
+// It is safe because an acknowledged heartbeat covers no entries, and promises only that this member had not entered
+// a later term at some moment after the heartbeat was sent. The leader's lease and linearizable reads
+// (Transport.MajoritySince) rely on nothing more. The promise holds, because the term is read after the heartbeat has
+// arrived, and raft raises its term before it votes or stores anything in a later term.
+//
+// Raft never sees such a heartbeat, but does not miss the leader either. Only a request of the leader keeps the main
+// loop busy for long, and raft notes the contact when that request ends. The watchdogs end a main loop that hangs.
 func (rc *receiver) isCurrentHeartbeat(command any) bool {
 	q, ok := command.(*raft.AppendEntriesRequest)
 	if !ok || !isHeartbeat(q) || q.ProtocolVersion != raft.ProtocolVersionMax {

@@ -8,9 +8,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// install receives the snapshot that q announces, and lets raft install it. The
-// connection ends with it.
-func (c *carried) install(q *raft.InstallSnapshotRequest) error {
+// install receives the snapshot that q announces, lets raft install it, and sends the response. The caller
+// closes the connection afterwards.
+func (c *session) install(q *raft.InstallSnapshotRequest) error {
 	snapshot, err := c.incoming.Begin(c.from.id, q.Term, q.Size, c.conn)
 	if err != nil {
 		return c.refuseSnapshot(err)
@@ -26,14 +26,14 @@ func (c *carried) install(q *raft.InstallSnapshotRequest) error {
 	if err := snapshot.Verify(); err != nil {
 		return c.refuseSnapshot(dfs.Errorf(dfs.Corrupt, "the snapshot cannot be used: %w", err))
 	}
-	response, err := c.ask(raft.RPC{Command: q, Reader: io.LimitReader(snapshot, q.Size)})
+	response, err := c.callRaft(raft.RPC{Command: q, Reader: io.LimitReader(snapshot, q.Size)})
 	if err != nil {
 		return err
 	}
 	return c.respond(response)
 }
 
-func (c *carried) refuseSnapshot(reason error) error {
+func (c *session) refuseSnapshot(reason error) error {
 	c.logger.Warn("refused a snapshot of another NameNode", "node", c.from.id, "error", reason)
 	return c.respond(raft.RPCResponse{Error: reason})
 }

@@ -1,7 +1,6 @@
 package raftport
 
 import (
-	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -36,7 +35,7 @@ func (m *moved) resolve(l listing) string {
 	return l.addr
 }
 
-func (m *moved) any() bool {
+func (m *moved) hasAny() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return len(m.to) > 0
@@ -54,24 +53,27 @@ func (m *moved) replace(to map[listing]string) (before map[listing]string) {
 // at the member's own port. Until the next call, those members are dialled where they were found, and package
 // seat treats such a process like one at the configured address.
 func (p *Port) FindMoved(hosts []string) {
-	if p.view.Leader() != "" && !p.moved.any() {
+	if p.view.Leader() != "" && !p.moved.hasAny() {
 		return // no search is needed: members that move tell the leader where they are
 	}
-	candidates := make(map[listing][]string) // the listed address first
+	candidates := make(map[listing][]string) // the addresses to try for each member, the configured one first
+	var allAddrs []string
 	for _, s := range p.view.Members() {
 		addrs := p.candidatesFor(s, hosts)
 		if dfs.NodeID(s.ID) != p.view.ID && len(addrs) > 1 {
 			candidates[listing{dfs.NodeID(s.ID), addrs[0]}] = addrs
+			allAddrs = append(allAddrs, addrs...)
 		}
 	}
-	found := p.whoIsAtEach(slices.Concat(slices.Collect(maps.Values(candidates))...))
+	found := p.whoIsAtEach(allAddrs)
 	cluster := p.view.Self().ClusterID
 	to := make(map[listing]string)
 	for l, addrs := range candidates {
 		at := slices.IndexFunc(addrs, func(addr string) bool {
-			return found[addr].ID == l.id && found[addr].Ready && found[addr].ClusterID == cluster
+			info := found[addr]
+			return info.ID == l.id && info.Ready && info.ClusterID == cluster
 		})
-		if at > 0 { // 0 is the listed address, and -1 means not found
+		if at > 0 { // 0 is the configured address, and -1 means not found
 			to[l] = addrs[at]
 		}
 	}

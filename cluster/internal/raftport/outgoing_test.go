@@ -72,7 +72,7 @@ func TestStuckReceiver(t *testing.T) {
 		if err := o.SetDeadline(time.Now().Add(rpcTimeout)); err != nil {
 			t.Fatal(err)
 		}
-		if left := time.Until(deadlines.read); left > rpcTimeout || o.limit.Load() != 0 {
+		if left := time.Until(deadlines.read); left > rpcTimeout || o.snapshotDeadline.Load() != 0 {
 			t.Errorf("a heartbeat has %s", left)
 		}
 	})

@@ -13,12 +13,12 @@ import (
 type pacedReader struct {
 	conn  net.Conn
 	begun bool      // a message is being read
-	since time.Time // of the first read within the message; zero when all of it has come at once
+	since time.Time // of the first Read after begin; zero until then
 	moved int64     // bytes read of this message
 	armed bool      // conn has a read deadline
 }
 
-// pause waits for the next message from now on.
+// pause is called between messages. Reads then have no deadline until begin is called.
 func (p *pacedReader) pause() { p.begun, p.since, p.moved = false, time.Time{}, 0 }
 
 // begin is called when the next message has begun.
@@ -32,7 +32,7 @@ func (p *pacedReader) Read(b []byte) (int, error) {
 	n, err := p.conn.Read(b)
 	p.moved += int64(n)
 	if errors.Is(err, net.ErrClosed) {
-		err = io.EOF // by this node: the end of the connection, and no error
+		err = io.EOF // this node has closed the connection, which is an ordinary end
 	}
 	return n, err
 }
@@ -51,7 +51,9 @@ func (p *pacedReader) arm() error {
 		p.since = now
 	}
 	deadline := now.Add(messageIdle)
-	if last := p.since.Add(messageGrace + time.Duration(float64(p.moved)/slowestPace*float64(time.Second))); last.Before(deadline) {
+	transferTime := time.Duration(float64(p.moved) / slowestPace * float64(time.Second))
+	last := p.since.Add(messageGrace + transferTime) // when the message as a whole becomes too slow
+	if last.Before(deadline) {
 		deadline = last
 	}
 	p.armed = true

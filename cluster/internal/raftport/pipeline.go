@@ -20,31 +20,33 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 	})
 	p.cancel = cancel
 	p.believes = func(term uint64) error { return t.terms.check(term, nil) }
-	t.addLine(p, line{id, changes})
-	p.closed = func() { t.removeLine(p) }
+	t.addPipeline(p, pipelineTarget{id, changes})
+	p.onClose = func() { t.removePipeline(p) }
 	return p.begin(), nil
 }
 
 // pipeline wraps raft's pipeline, to validate each response before raft sees it.
 //
 // It also closes itself after a response that makes raft stop reading responses: a newer term, a rejection or a
-// failure. Raft may be sending at that moment, and waits for a free slot in the pipeline, which only reading a
-// response makes. It would wait for ever, go on with heartbeats of an old term and never shut down.
+// failure. At that moment raft may be blocked in a send, waiting for a slot that only reading a response frees.
+// Without the close it would wait for ever, go on with heartbeats of an old term, and never shut down.
 type pipeline struct {
 	raft.AppendPipeline
 	record    func(*raft.AppendEntriesRequest) error // takes each acknowledged request; an error hides it from raft
-	believes  func(term uint64) error                // refuses an implausible term; nil accepts all
+	believes  func(term uint64) error                // refuses an implausible term
 	cancel    func()                                 // makes record return, if it waits
 	responses chan raft.AppendFuture                 // validated, for raft
 	ended     chan struct{}                          // closed by Close
-	closed    func()                                 // told of Close; nil for nobody
+	onClose   func()                                 // called by Close; may be nil
 	once      sync.Once
 	relay     sync.WaitGroup // waits for passOn
 }
 
-func newPipeline(inner raft.AppendPipeline, note func(*raft.AppendEntriesRequest) error) *pipeline {
-	p := &pipeline{AppendPipeline: inner, record: note, cancel: func() {}, responses: make(chan raft.AppendFuture), ended: make(chan struct{})}
-	return p
+func newPipeline(inner raft.AppendPipeline, record func(*raft.AppendEntriesRequest) error) *pipeline {
+	return &pipeline{
+		AppendPipeline: inner, record: record, believes: func(uint64) error { return nil }, cancel: func() {},
+		responses: make(chan raft.AppendFuture), ended: make(chan struct{}),
+	}
 }
 
 // begin starts the goroutine that passes responses on to raft.
@@ -67,10 +69,12 @@ func (p *pipeline) passOn() {
 		select {
 		case resp := <-p.AppendPipeline.Consumer():
 			request, response := resp.Request(), resp.Response()
-			// Raft does not look at resp.Error: it also believes a response that was cut off.
+			// resp.Error is ignored on purpose. Raft ignores it too, and counts a success even in a response that
+			// was cut off, so such a response must be validated like any other.
 			good := response.Success && response.Term <= request.Term
-			if p.believes != nil && p.believes(response.Term) != nil || good && p.record(request) != nil {
-				_ = p.AppendPipeline.Close() // raft notices when it sends the next one
+			if p.believes(response.Term) != nil || // an implausible term
+				(good && p.record(request) != nil) { // an acknowledgement that raft must not see
+				_ = p.AppendPipeline.Close() // raft notices when it sends the next request
 				return
 			}
 			select {
@@ -78,7 +82,7 @@ func (p *pipeline) passOn() {
 			case <-p.ended:
 				return
 			}
-			if !response.Success || response.Term > request.Term {
+			if !response.Success || response.Term > request.Term { // raft reads no further response after this one
 				_ = p.AppendPipeline.Close() // raft closes it, too, and sees the error
 				return
 			}
@@ -97,8 +101,8 @@ func (p *pipeline) Close() error {
 	p.cancel()
 	err := p.AppendPipeline.Close()
 	p.relay.Wait()
-	if p.closed != nil {
-		p.closed()
+	if p.onClose != nil {
+		p.onClose()
 	}
 	return err
 }

@@ -19,7 +19,7 @@ import (
 const (
 	handshakeTimeout = 5 * time.Second
 	ProbeTimeout     = 2 * time.Second // to ask which node is at an address
-	firstWords       = 2 * time.Second // for the dialler's greeting, which comes in one packet
+	greetingTimeout  = 2 * time.Second // for the dialler's greeting, which comes in one packet
 )
 
 // Port is the raft.StreamLayer: TCP with a handshake, so that a node never
@@ -34,7 +34,7 @@ type Port struct {
 	contact     func(dfs.ClusterID)            // Config.Contact
 	outcast     func(error)                    // Config.Outcast
 	learn       func(dfs.ClusterID)            // Config.Learn
-	carry       func(*trackedConn, wire.Hello) // takes over a connection that was welcomed for raft
+	handOff     func(*trackedConn, wire.Hello) // takes over a connection that was welcomed for raft
 	Seats       *seat.Table                    // which process may act as each member
 	vouching    vouching                       // asks others about a dialler that is no known member
 	logger      hclog.Logger
@@ -63,16 +63,16 @@ type Config struct {
 	View     *View
 	Logger   hclog.Logger
 
-	Contact func(dfs.ClusterID) // told when a cluster wants to talk raft to a node that is not ready
-	Outcast func(error)         // told when this process may not act as the member it is
-	Learn   func(dfs.ClusterID) // told the cluster's ID, if this node has none and a dialled member names it
+	Contact func(dfs.ClusterID) // called when a cluster wants to talk raft to this node before it is ready
+	Outcast func(error)         // called when this process turns out to have no right to act as its member
+	Learn   func(dfs.ClusterID) // called with the cluster's ID, if this node has none and a dialled member names it
 
 	// TLSIdentity returns this node's certificate and whom it trusts. Without it the port talks
 	// to everybody, without TLS.
 	TLSIdentity func() *credential.TLSIdentity
 }
 
-// New makes a port that serves nobody yet.
+// New returns a Port. It can dial at once, and accepts connections after Serve.
 func New(c Config) *Port {
 	p := &Port{
 		network:     c.Network,
@@ -101,12 +101,12 @@ func New(c Config) *Port {
 	if p.learn == nil {
 		p.learn = func(dfs.ClusterID) {}
 	}
-	p.carry = p.offer // until NewTransport replaces it
+	p.handOff = p.offer // until NewTransport replaces it
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.Seats = seat.New(seat.Config{
 		Address: c.View.AddressOf, Known: c.View.Known, TermLed: c.View.TermLed,
 		Ask: p.whoIsAt, HangUp: p.connections.hangUp, Spawn: p.spawn,
-		Ahead: func(they member.Info) bool { return c.View.Leader() == "" && isAhead(they, c.View.Self()) },
+		Ahead: func(other member.Info) bool { return c.View.Leader() == "" && isAhead(other, c.View.Self()) },
 	})
 	return p
 }
@@ -138,11 +138,11 @@ func (p *Port) Serve() {
 	})
 }
 
-// RecordRejection logs why a node does not talk to this one, but not at each of
-// raft's many attempts.
+// RecordRejection logs why the node at addr has refused a connection. Raft retries often, so the same rejection
+// is logged only once in rejectionLogEvery.
 func (p *Port) RecordRejection(addr string, err error) {
 	if dfs.CodeOf(err) == dfs.Unavailable {
-		return // down; raft says so itself
+		return // the node is down, which raft logs itself
 	}
 	if p.addresses.isNews(addr, err.Error()) {
 		p.logger.Warn("a member refuses the Raft connection", "error", err)
@@ -181,7 +181,7 @@ func (p *Port) Close() error {
 	return err
 }
 
-// spawn runs f in the background, unless the port is closed.
+// spawn runs f in the background and returns true. If the port is closed, it only returns false.
 func (p *Port) spawn(f func()) bool {
 	return p.connections.unlessClosed(func() { p.tasks.Go(f) })
 }

@@ -98,7 +98,7 @@ func TestJudge(t *testing.T) {
 		{"not ready for raft, but for questions", wire.Hello{Kind: wire.KindProbe, Cluster: clusterA, ID: "nn1"}, empty, wire.StatusOK},
 	}
 	for _, c := range cases {
-		if got, reason := validate(c.h, c.me); got != c.want || (reason == "") != (got == wire.StatusOK) {
+		if got, reason := validateHello(c.h, c.me); got != c.want || (reason == "") != (got == wire.StatusOK) {
 			t.Errorf("%s: status %d, %q", c.name, got, reason)
 		}
 	}

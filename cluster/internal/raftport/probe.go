@@ -21,7 +21,7 @@ type Response struct {
 	Err  error
 }
 
-// ProbeAll asks members at once who they are; the responses come in their order.
+// ProbeAll probes all members concurrently, and returns their responses in the same order.
 func (p *Port) ProbeAll(ctx context.Context, members []raft.Server) []Response {
 	responses := make([]Response, len(members))
 	var tasks sync.WaitGroup
@@ -32,8 +32,8 @@ func (p *Port) ProbeAll(ctx context.Context, members []raft.Server) []Response {
 	return responses
 }
 
-// Probe asks who is at addr, and waits no longer than ProbeTimeout. expected may
-// be empty.
+// Probe asks who is at addr, and waits no longer than ProbeTimeout. If expected is not empty, any other node refuses
+// the probe. A member that responds at its configured address claims its seat.
 func (p *Port) Probe(ctx context.Context, addr string, expected dfs.NodeID) (member.Info, error) {
 	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
 	defer cancel()
@@ -41,20 +41,22 @@ func (p *Port) Probe(ctx context.Context, addr string, expected dfs.NodeID) (mem
 	return w.Info, err
 }
 
-// probeAbout asks who is at addr, and asks whether a node is a member of the group.
+// probeAbout asks who is at addr, and reports the response to p.Seats. Unless about is empty, it also asks whether
+// that node is a member of the group.
 func (p *Port) probeAbout(ctx context.Context, addr string, expected, about dfs.NodeID) (wire.Welcome, error) {
 	conn, w, err := p.dial(ctx, addr, dialRequest{kind: wire.KindProbe, expected: expected, about: about})
 	if err != nil {
 		return wire.Welcome{}, err
 	}
 	conn.Close()
-	if w.Info.Generation <= p.view.Self().Generation { // one of a later history has no seat in this one
+	// A node of a later generation (after a restore or a recovery) has no seat in this node's group.
+	if w.Info.Generation <= p.view.Self().Generation {
 		p.Seats.Meet(w.Info, addr)
 	}
 	return w, nil
 }
 
-// whoIsAt asks who is at addr, for a dial-back.
+// whoIsAt asks who is at addr. Unlike Probe it reports nothing to p.Seats, which calls it to verify a claim.
 func (p *Port) whoIsAt(addr string) (member.Info, error) {
 	ctx, cancel := context.WithTimeout(p.ctx, seat.DialBackTimeout)
 	defer cancel()
@@ -70,14 +72,14 @@ func (p *Port) whoIsAt(addr string) (member.Info, error) {
 // Unavailable means that nothing responds there; any other error is a rejection by something that does.
 func Ask(ctx context.Context, id dfs.NodeID, addr string) (member.Info, error) {
 	v := noView()
-	v.Self = func() member.Info { return member.Info{ID: id, Standing: nobody()} }
-	s := New(Config{Network: network.FromContext(ctx), View: v, Logger: hclog.NewNullLogger()})
-	defer s.cancel()
-	w, err := s.probeAbout(ctx, addr, "", "")
+	v.Self = func() member.Info { return member.Info{ID: id, Standing: placeholderStanding()} }
+	p := New(Config{Network: network.FromContext(ctx), View: v, Logger: hclog.NewNullLogger()})
+	defer p.cancel()
+	w, err := p.probeAbout(ctx, addr, "", "") // any node may respond, and no membership is asked about
 	return w.Info, err
 }
 
-// nobody returns a placeholder member.Standing for a node that is in no group. It supports every feature level.
-func nobody() member.Standing {
+// placeholderStanding returns a valid member.Standing that describes no real process. It supports every feature level.
+func placeholderStanding() member.Standing {
 	return member.Standing{Incarnation: member.Incarnation{Nonce: 1}, Levels: member.Levels{Min: 1, Max: math.MaxUint64}, Level: 1}
 }

@@ -22,13 +22,13 @@ const (
 	messageIdle     = 5 * time.Second  // for the next bytes of a message that has begun
 	messageGrace    = 15 * time.Second // beyond what its bytes take at slowestPace
 	slowestPace     = 32 << 10         // bytes a second
-	responseTimeout = 10 * time.Second // for a response to be taken
+	responseTimeout = 10 * time.Second // for the peer to read a response
 	maxIndexJump    = 1 << 40          // entries that another node may be ahead
 )
 
 // receiver is the accepting side of raft's transport. It reads each message, within limits on size and time, and
-// validates it before Raft's main loop sees it. So that loop never waits for another node, and nothing is made
-// durable that the loop could not continue from.
+// validates it before Raft's main loop sees it. As a result the main loop never waits for another node, and never
+// stores anything that it could not process afterwards.
 //
 // It has no goroutine besides that of the connection, which waits for raft's response and writes it.
 type receiver struct {
@@ -38,10 +38,10 @@ type receiver struct {
 	header     raft.RPCHeader // of this node
 	terms      *terms         // refuses implausible terms
 	contacts   contacts
-	boycott    atomic.Pointer[boycott] // the leader whose messages were last barred for a while; nil for none
-	reign      atomic.Pointer[reign]   // leader and term of the last message of a leader; nil for none
-	handedOver atomic.Uint64           // the last term for which a leader has told this node to stand
-	incoming   *raftdir.Incoming       // takes snapshots
+	ban        atomic.Pointer[leaderBan]  // the latest ban, which may have expired; nil for none
+	lastLeader atomic.Pointer[leaderTerm] // the sender of the last message from a leader; nil for none
+	handedOver atomic.Uint64              // the last term for which a leader has told this node to stand
+	incoming   *raftdir.Incoming          // takes snapshots
 	logger     hclog.Logger
 }
 
@@ -59,7 +59,7 @@ func newReceiver(p *Port, in *raftdir.Incoming, logger hclog.Logger) *receiver {
 	return rc
 }
 
-// sender is who speaks on a connection.
+// sender is the node at the other end of an accepted connection.
 type sender struct {
 	id      dfs.NodeID
 	vouched bool   // others say that it is a member, though this node does not know it
@@ -72,31 +72,32 @@ func (rc *receiver) serve(conn *trackedConn, h wire.Hello) {
 	defer rc.contacts.recordEnd(conn)
 	from := &sender{id: h.ID, vouched: conn.vouched}
 	paced := &pacedReader{conn: conn}
-	c := &carried{receiver: rc, conn: conn, from: from, paced: paced,
+	c := &session{receiver: rc, conn: conn, from: from, paced: paced,
 		r: bufio.NewReaderSize(paced, receiveBuffer), responses: make(chan raft.RPCResponse, 1)}
 	for {
-		err := c.next()
+		err := c.serveMessage()
 		if err == nil {
 			continue
 		}
-		var said wire.Fault
-		if errors.As(err, &said) || errors.Is(err, os.ErrDeadlineExceeded) {
+		// Log only what the sender has done wrong: a bad message, or too slow a one.
+		var fault wire.Fault
+		if errors.As(err, &fault) || errors.Is(err, os.ErrDeadlineExceeded) {
 			rc.logger.Warn("closed a connection from another NameNode", "node", from.id, "from", conn.RemoteAddr(), "error", err)
 		}
 		return
 	}
 }
 
-// carried is the state of one accepted connection while the receiver serves it.
-type carried struct {
+// session is the state of one accepted connection while the receiver serves it.
+type session struct {
 	*receiver
-	conn      *trackedConn
-	from      *sender
-	paced     *pacedReader          // conn, with deadlines while a message is read
-	r         *bufio.Reader         // on paced
-	responses chan raft.RPCResponse // from raft
-	packed    []byte                // buffer for the encoded response
-	until     time.Time             // the current write deadline
+	conn          *trackedConn
+	from          *sender
+	paced         *pacedReader          // conn, with deadlines while a message is read
+	r             *bufio.Reader         // on paced
+	responses     chan raft.RPCResponse // from raft
+	packed        []byte                // buffer for the encoded response
+	writeDeadline time.Time             // as last set on conn
 }
 
 var (
@@ -104,8 +105,9 @@ var (
 	errNoMember  = wire.Fault{Err: errors.New("it is not a member of the Raft group")}
 )
 
-// next carries one message to raft, and the response back.
-func (c *carried) next() error {
+// serveMessage reads one message, passes it to raft unless it is refused, and sends the response. An error means
+// that the connection must be closed.
+func (c *session) serveMessage() error {
 	c.paced.pause() // a connection may be idle between messages
 	kind, err := c.r.ReadByte()
 	if err != nil {
@@ -135,18 +137,19 @@ func (c *carried) next() error {
 	case rejection != nil: // refused, but the connection goes on
 		return c.respond(raft.RPCResponse{Error: rejection})
 	}
-	if q, ok := m.Command.(*raft.AppendEntriesRequest); ok && q.Term >= c.view.Term() {
+	if q, ok := m.Command.(*raft.AppendEntriesRequest); ok && q.Term >= c.view.Term() { // not from a deposed leader
 		c.contacts.recordLeader(c.conn)
 	}
-	response, err := c.ask(raft.RPC{Command: m.Command})
+	response, err := c.callRaft(raft.RPC{Command: m.Command})
 	if err != nil {
 		return err
 	}
 	return c.respond(response)
 }
 
-// ask hands a message to raft and waits for its response.
-func (c *carried) ask(rpc raft.RPC) (raft.RPCResponse, error) {
+// callRaft hands a message to raft and waits for its response. While raft is busy, it acknowledges a heartbeat of
+// the current term itself.
+func (c *session) callRaft(rpc raft.RPC) (raft.RPCResponse, error) {
 	rpc.RespChan = c.responses
 	select {
 	case c.consume <- rpc:
@@ -170,10 +173,10 @@ func (c *carried) ask(rpc raft.RPC) (raft.RPCResponse, error) {
 
 // respond writes a response. It renews the write deadline only when less than half of responseTimeout is left, so
 // that most responses need no new one.
-func (c *carried) respond(response raft.RPCResponse) error {
-	if now := time.Now(); c.until.Sub(now) < responseTimeout/2 {
-		c.until = now.Add(responseTimeout)
-		if err := c.conn.SetWriteDeadline(c.until); err != nil {
+func (c *session) respond(response raft.RPCResponse) error {
+	if now := time.Now(); c.writeDeadline.Sub(now) < responseTimeout/2 {
+		c.writeDeadline = now.Add(responseTimeout)
+		if err := c.conn.SetWriteDeadline(c.writeDeadline); err != nil {
 			return err
 		}
 	}

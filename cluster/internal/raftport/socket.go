@@ -50,11 +50,12 @@ func (p *Port) connect(ctx context.Context, addr string) (*trackedConn, error) {
 	}
 	secured, err := tlsIdentity.Connect(ctx, conn.socket, credential.Identity{Role: dfs.RoleNameNode})
 	if err == nil {
-		conn.secure(secured)
+		conn.useTLS(secured)
 		return conn, nil
 	}
 	conn.Close()
-	switch hungUp := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET); {
+	hungUp := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) // as a node without TLS does
+	switch {
 	case hungUp && tlsIdentity.Mode == dfs.ModeMixed:
 		return p.connectPlain(ctx, addr)
 	case hungUp:
@@ -77,19 +78,24 @@ func (p *Port) connectPlain(ctx context.Context, addr string) (*trackedConn, err
 	return conn, nil
 }
 
-// respondTLS makes the handshake that a dialler begins, if any, within the deadline of conn.
+// respondTLS performs the server's side of a TLS handshake, within the deadline of conn, if this node has a secret
+// and the dialler begins one. Otherwise conn stays plain, and checkPeer decides later whether that is allowed.
 func (p *Port) respondTLS(conn *trackedConn) error {
 	if !p.tlsIdentity().Mode.HasSecret() {
 		return nil
 	}
-	if begins, err := edge.BeginsTLS(conn.socket); err != nil || !begins {
+	beginsTLS, err := edge.BeginsTLS(conn.socket)
+	if err != nil {
 		return err
+	}
+	if !beginsTLS {
+		return nil
 	}
 	secured := tls.Server(conn.socket, credential.ServerConfig(p.tlsIdentity))
 	if err := secured.Handshake(); err != nil {
 		return err
 	}
-	conn.secure(secured)
+	conn.useTLS(secured)
 	return nil
 }
 
@@ -110,7 +116,7 @@ func (p *Port) checkPeer(conn *trackedConn, id dfs.NodeID) error {
 	return nil
 }
 
-// CheckPeers closes the connections that would not be made any more. It is called when
+// CheckPeers closes the connections whose peers this node no longer trusts. It is called when the result of
 // Config.TLSIdentity has changed.
 func (p *Port) CheckPeers() {
 	for _, conn := range p.connections.ofMembers() {

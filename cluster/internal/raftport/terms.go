@@ -13,25 +13,24 @@ import (
 )
 
 const (
-	// maxTermJump is how far others may raise the term within termPeriod: more
-	// than a group can elect in half a year that never settles on a leader, and
-	// as far as sixteen restores go, each of which begins 2^20 terms later.
+	// maxTermJump is how far other nodes may raise this node's term within termPeriod. It allows for half a year of
+	// continuous elections, or for sixteen restores, each of which skips 2^20 terms.
 	maxTermJump = 1 << 24
 	termPeriod  = time.Hour
 	askEvery    = time.Second // the members are asked for their terms at most this often
 )
 
-// terms validates the terms that other nodes report. A term only grows and is never forgotten, so one near the
-// largest number would let nobody lead again. A jump of more than maxTermJump is therefore refused.
+// terms validates the terms that other nodes report. A term only grows and is never forgotten, so a term near the
+// largest number would leave no room for further elections. A jump of more than maxTermJump is therefore refused.
 //
 // A member that has really missed so many elections asks the other members, and accepts the term that a majority
-// of them has reached. One that is just joining, and knows no members, asks the node at the address of the
-// leader that contacts it.
+// of them has reached. A node that is just joining knows no members, so it dials the address of the leader that
+// contacts it, and asks there.
 type terms struct {
 	current func() uint64 // of this node
-	// ask calls told, later, with the term that a majority has reached; while no
-	// members are known, with that of the node at addr. addr may be empty.
-	ask func(addr string, told func(uint64))
+	// ask finds out in the background which term a majority has reached, and passes it to report. While no
+	// members are known, it reports the term of the node at addr instead. addr may be empty.
+	ask func(addr string, report func(uint64))
 	now func() time.Time
 
 	mu          sync.Mutex
@@ -46,7 +45,7 @@ func newTerms() *terms {
 }
 
 // check refuses a term that elections cannot explain. addr is the address that the sender of the term claims, or
-// empty.
+// empty. On a rejection check also asks the members for their terms, so that a retry passes if they confirm the term.
 func (t *terms) check(term uint64, addr []byte) error {
 	own := t.current()
 	if term <= own {
@@ -59,7 +58,8 @@ func (t *terms) check(term uint64, addr []byte) error {
 		t.base, t.begun = own, now
 	}
 	// Accept a term at most maxTermJump above the known one. min keeps the subtraction from wrapping around.
-	if known := max(t.base, t.attested); term <= wire.MaxTerm && term-min(term, known) <= maxTermJump {
+	known := max(t.base, t.attested)
+	if term <= wire.MaxTerm && term-min(term, known) <= maxTermJump {
 		return nil
 	}
 	if now.Sub(t.requestedAt) >= askEvery {
@@ -76,21 +76,20 @@ func (t *terms) learn(term uint64) {
 	t.attested = max(t.attested, term)
 }
 
-// reachedByMost returns the highest term that a majority of a group of so many members has reached. terms are
-// those of the members that responded; if they are no majority, it returns 0. For 9, 7 and 4 of three members it
-// is 7.
-func reachedByMost(terms []uint64, members int) uint64 {
-	slices.SortFunc(terms, func(a, b uint64) int { return cmp.Compare(b, a) })
-	if most := members/2 + 1; len(terms) >= most {
-		return terms[most-1]
+// majorityTerm returns the highest term that a majority of the group has reached: 7 for three members in the terms
+// 9, 7 and 4. It sorts reported, the terms of the members that responded, and returns 0 if they are no majority.
+func majorityTerm(reported []uint64, groupSize int) uint64 {
+	slices.SortFunc(reported, func(a, b uint64) int { return cmp.Compare(b, a) }) // highest first
+	if majority := groupSize/2 + 1; len(reported) >= majority {
+		return reported[majority-1]
 	}
 	return 0
 }
 
 // askTerms is terms.ask: it asks all voters for their terms, in the background.
-func (p *Port) askTerms(addr string, told func(uint64)) {
+func (p *Port) askTerms(addr string, report func(uint64)) {
 	p.spawn(func() {
-		voters := slices.DeleteFunc(slices.Clone(p.view.Members()), func(m raft.Server) bool { return m.Suffrage != raft.Voter })
+		voters := p.view.voters()
 		if len(voters) == 0 && addr != "" {
 			voters = []raft.Server{{Address: raft.ServerAddress(addr)}}
 		}
@@ -101,7 +100,7 @@ func (p *Port) askTerms(addr string, told func(uint64)) {
 			}
 		}
 		if len(voters) > 0 {
-			told(reachedByMost(reached, len(voters)))
+			report(majorityTerm(reached, len(voters)))
 		}
 	})
 }

@@ -53,7 +53,7 @@ func TestTerms(t *testing.T) {
 		members int
 		want    uint64
 	}{{nil, 3, 0}, {[]uint64{9}, 3, 0}, {[]uint64{9, 3}, 3, 3}, {[]uint64{3, 9, 8}, 3, 8}, {[]uint64{9}, 1, 9}, {[]uint64{9, 9}, 4, 0}, {[]uint64{9, 1, 9}, 4, 1}} {
-		if got := reachedByMost(c.said, c.members); got != c.want {
+		if got := majorityTerm(c.said, c.members); got != c.want {
 			t.Errorf("of %d members %v say their term, and most have reached %d", c.members, c.said, got)
 		}
 	}

@@ -21,35 +21,23 @@ const (
 	rpcTimeout           = 10 * time.Second
 )
 
-// Transport wraps raft's NetworkTransport, and changes it in the following ways. pipeline.go and votes.go
-// describe one more change each.
+// Transport wraps raft's NetworkTransport, and changes it in these ways:
 //
-// The accepting side is replaced. See receiver.
-//
-// A response with an implausible term is treated as a failure. See terms.
-//
-// A follower hears of no commit beyond the entries that it was asked about. See
-// bound.
-//
-// Raft's fast path for heartbeats is off: it can raise the term behind the back of
-// a node that has just won an election (hashicorp/raft#695). heartbeat.go has a
-// safe one.
-//
-// It remembers when each peer last acknowledged this leader, by the time the
-// request was sent. Raft's VerifyLeader also counts a response to a request
-// that was under way already when it was called: a leader that was paused for
-// longer than an election would find such responses in its sockets, and take
-// itself for the leader still.
-//
-// It remembers what each peer has acknowledged and voted for, and does not count
-// the response of a process that another one has replaced since. See package seat.
-//
-// Raft sees no acknowledgement of an entry before that is durable on this node. See
-// accept.
-//
-// A follower compares the content of the previous entry, not only its term. See validateContent.
-//
-// A follower that returns gets its entries at once. See awaitReachable.
+//   - The accepting side is replaced by receiver, which validates each message.
+//   - A response with an implausible term is treated as a failure. See terms.
+//   - The commit index in a request never exceeds the last entry of that request. See bound.
+//   - Raft's fast path for heartbeats is off, because it can raise the term behind the back of a node that has
+//     just won an election (hashicorp/raft#695). heartbeat.go has a safe fast path.
+//   - The Transport records when each acknowledged request was sent, so that MajoritySince can confirm leadership.
+//     Raft's VerifyLeader also counts responses to requests that were sent before it was called. A leader that was
+//     paused for longer than an election would find such responses in its sockets, and believe that it still leads.
+//   - The Transport records what each peer has acknowledged and voted for. It discards a response if the process
+//     that sent it has been replaced since. See package seat.
+//   - Raft sees no acknowledgement of an entry before the entry is durable on this node. See accept.
+//   - A follower compares the content of the previous entry, not only its term. See validateContent.
+//   - A follower that becomes reachable again gets its entries at once. See awaitReachable.
+//   - A pipeline closes itself when raft stops reading its responses. See pipeline.
+//   - A vote request is repeated if its pooled connection was closed. See skipClosedConnections.
 type Transport struct {
 	*raft.NetworkTransport
 	seats     *seat.Table
@@ -58,31 +46,32 @@ type Transport struct {
 	followers *followers
 	spawn     func(func()) bool // Port.spawn
 
-	clock atomic.Uint64 // counts events; orders them without trusting a wall clock
-	mu    sync.Mutex
-	acks  map[raft.ServerID]ack // the latest of each peer; guarded by mu
-	next  chan struct{}         // closed at the next acknowledgement; nil when nobody waits for it; guarded by mu
-	lines map[*pipeline]line    // that raft has open; guarded by mu
+	clock     atomic.Uint64 // counts events; orders them without trusting a wall clock
+	mu        sync.Mutex
+	acks      map[raft.ServerID]ack        // the latest of each peer; guarded by mu
+	nextAck   chan struct{}                // closed at the next acknowledgement; nil without waiters; guarded by mu
+	pipelines map[*pipeline]pipelineTarget // that raft has open; guarded by mu
 }
 
-// line says which process a pipeline leads to: the one that held the seat of id when the pipeline was opened.
+// pipelineTarget is the process that a pipeline leads to: the holder of the seat of id when the pipeline was opened.
 // changes is the seat's count of changes at that time; see seat.Table.State.
-type line struct {
+type pipelineTarget struct {
 	id      raft.ServerID
 	changes uint64
 }
 
-// ack says that a peer was in term, and not in a later one, at some moment
-// after the event numbered sent.
+// ack is a peer's acknowledgement of a request. It proves that the peer had not entered a later term than the
+// request's at some moment after the request was sent.
 type ack struct {
-	term uint64
-	sent uint64
+	term uint64 // of the request
+	sent uint64 // Transport.clock when the request was sent
 }
 
-// NewTransport makes what raft speaks through p. Snapshots go to in first.
-func NewTransport(p *Port, in *raftdir.Incoming, logger hclog.Logger) *Transport {
-	receiver := newReceiver(p, in, logger)
-	p.carry = receiver.serve
+// NewTransport returns raft's transport over p, and makes p hand its accepted connections to that transport.
+// A received snapshot is stored in incoming before raft sees it.
+func NewTransport(p *Port, incoming *raftdir.Incoming, logger hclog.Logger) *Transport {
+	receiver := newReceiver(p, incoming, logger)
+	p.handOff = receiver.serve
 	return &Transport{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream:  p,
@@ -96,7 +85,7 @@ func NewTransport(p *Port, in *raftdir.Incoming, logger hclog.Logger) *Transport
 		followers: newFollowers(),
 		spawn:     p.spawn,
 		acks:      make(map[raft.ServerID]ack),
-		lines:     make(map[*pipeline]line),
+		pipelines: make(map[*pipeline]pipelineTarget),
 	}
 }
 
@@ -106,25 +95,31 @@ func (t *Transport) Consumer() <-chan raft.RPC { return t.receiver.consume }
 // SetHeartbeatHandler does nothing, which raft.Transport allows.
 func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// AppendEntries also carries the heartbeats.
+// AppendEntries sends entries or a heartbeat to a follower, and records its acknowledgement. It is part of
+// raft.Transport, so a rejection by the follower is reported in resp, not as an error.
 func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	bound(args)
-	trim(args)
+	bound(args) // limits the commit index to the entries sent
+	trim(args)  // limits the size of the message
 	if !isHeartbeat(args) {
 		if err := t.awaitReachable(id, args.Term); err != nil {
 			return err
 		}
-		// For the follower's validateContent. A pipeline needs no checksum: it continues a request that succeeded here.
+		// The checksum lets the follower compare the content of the previous entry (validateContent).
+		// Pipelined requests need none, because raft opens a pipeline only after a request has succeeded here.
 		wire.SetPrevChecksum(args, t.receiver.view.Checksum(args.PrevLogEntry, args.PrevLogTerm))
 	}
-	sent, changes := t.Now(), t.changes(id)
+	sent := t.Now()
+	changes := t.changes(id)
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
 	t.followers.recordRequest(id, err)
 	if err == nil {
 		err = t.terms.check(resp.Term, nil)
 	}
-	if err != nil || !resp.Success || resp.Term > args.Term {
+	if err != nil {
 		return err
+	}
+	if !resp.Success || resp.Term > args.Term {
+		return nil // rejected: there is no acknowledgement to record
 	}
 	if err := t.accept(t.receiver.ctx, id, changes, args); err != nil {
 		return err
@@ -133,7 +128,8 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	return nil
 }
 
-// accept returns nil when raft may see that a follower has carried out args.
+// accept records that follower id has acknowledged args, once the entries are durable on this node. If it returns
+// an error, raft must not see the acknowledgement. changes is the result of t.changes before args was sent.
 //
 // A leader syncs its log while it replicates, and raft counts the leader's copy before that sync has ended. But
 // each commit needs a follower's response, too. accept holds the response back until the sync has ended, so
@@ -165,10 +161,14 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	if err == nil {
 		err = t.terms.check(resp.Term, nil)
 	}
-	if err != nil || !resp.Success || resp.Term > args.Term {
+	if err != nil {
 		return err
 	}
-	return t.seats.Remember(dfs.NodeID(id), changes, seat.Memory{Term: args.Term, Index: args.LastLogIndex, LastTerm: args.LastLogTerm})
+	if !resp.Success || resp.Term > args.Term {
+		return nil // rejected: there is no acknowledgement to record
+	}
+	acked := seat.Memory{Term: args.Term, Index: args.LastLogIndex, LastTerm: args.LastLogTerm}
+	return t.seats.Remember(dfs.NodeID(id), changes, acked)
 }
 
 // changes returns how often the process that acts as id has changed. It is read before a request, so that
@@ -178,16 +178,16 @@ func (t *Transport) changes(id raft.ServerID) uint64 {
 	return changes
 }
 
-func (t *Transport) addLine(p *pipeline, l line) {
+func (t *Transport) addPipeline(p *pipeline, target pipelineTarget) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.lines[p] = l
+	t.pipelines[p] = target
 }
 
-func (t *Transport) removeLine(p *pipeline) {
+func (t *Transport) removePipeline(p *pipeline) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.lines, p)
+	delete(t.pipelines, p)
 }
 
 // HoldsOldLine tells whether raft still has a pipeline open to a process that has
@@ -196,15 +196,15 @@ func (t *Transport) HoldsOldLine(id raft.ServerID) bool {
 	changes := t.changes(id)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, l := range t.lines {
-		if l.id == id && l.changes != changes {
+	for _, target := range t.pipelines {
+		if target.id == id && target.changes != changes {
 			return true
 		}
 	}
 	return false
 }
 
-// appended is what a follower acknowledges that has carried out args.
+// appended returns the term and the last entry that a follower acknowledges when it accepts args.
 func appended(args *raft.AppendEntriesRequest) seat.Memory {
 	m := seat.Memory{Term: args.Term, Index: args.PrevLogEntry, LastTerm: args.PrevLogTerm}
 	if n := len(args.Entries); n > 0 {
@@ -213,12 +213,13 @@ func appended(args *raft.AppendEntriesRequest) seat.Memory {
 	return m
 }
 
-// bound keeps the commit index within what the request compares: "the index of
-// the last new entry", as the Raft paper has it in figure 2. Raft takes the end
-// of the follower's log instead, and sends a commit index that is newer than the
-// entries beside it, by as much as it waited before it tried a peer again. After
-// a snapshot a follower may hold more entries than the request speaks of, that
-// were never committed: it would apply them.
+// bound lowers the commit index of a request to the last entry that the request covers, so that a follower never
+// applies an entry that it has not compared with the leader's log.
+//
+// The Raft paper (figure 2) has the follower cap the commit index at "the index of the last new entry".
+// hashicorp/raft caps it at the end of the follower's log instead, and its leader may send a commit index far beyond
+// the entries of the request. After a snapshot, a follower may still hold entries in that range that were never
+// committed, and would apply them.
 func bound(args *raft.AppendEntriesRequest) {
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
 }
@@ -231,20 +232,20 @@ func (t *Transport) acknowledge(id raft.ServerID, a ack) {
 		return
 	}
 	t.acks[id] = a
-	if t.next != nil {
-		close(t.next)
-		t.next = nil
+	if t.nextAck != nil {
+		close(t.nextAck)
+		t.nextAck = nil
 	}
 }
 
-// Heard returns a channel that is closed when a peer acknowledges something anew.
+// Heard returns a channel that is closed at the next acknowledgement of any peer, when MajoritySince may have changed.
 func (t *Transport) Heard() <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.next == nil {
-		t.next = make(chan struct{})
+	if t.nextAck == nil {
+		t.nextAck = make(chan struct{})
 	}
-	return t.next
+	return t.nextAck
 }
 
 // Now advances the logical clock, and returns a value to pass to MajoritySince.
@@ -261,7 +262,9 @@ func (t *Transport) MajoritySince(since, term uint64, self raft.ServerID, c raft
 			continue
 		}
 		voters++
-		if a := t.acks[s.ID]; s.ID == self || a.term == term && a.sent > since {
+		latest := t.acks[s.ID]
+		acknowledged := latest.term == term && latest.sent > since
+		if s.ID == self || acknowledged {
 			votes++
 		}
 	}

@@ -13,18 +13,19 @@ import (
 // errPreserved refuses every message while this node's log must stay as it is. See View.Preserved.
 var errPreserved = dfs.Errorf(dfs.Conflict, "this NameNode keeps its log as it is, because the others have lost committed entries; see 'dfs status'")
 
-// boycott is the rejection of all messages of a leader that has contradicted a committed entry. It could
-// commit nothing here, and its heartbeats would keep it in office for ever.
-type boycott struct {
+// leaderBan makes this node refuse all messages of a leader that has contradicted a committed entry. Such a leader
+// can commit nothing here, yet would stay leader for ever if its heartbeats were acknowledged.
+type leaderBan struct {
 	id    dfs.NodeID
 	until time.Time
 	cause error
 }
 
-// boycottTime is long enough for the others to elect one of their own.
-const boycottTime = 5 * time.Second
+// banTime is long enough for the other members to elect another leader.
+const banTime = 5 * time.Second
 
-// validate refuses a message that a correct member cannot have sent, or that this node must not accept now.
+// validate refuses a message that a correct member cannot have sent, or that this node must not accept now. It also
+// adjusts the message for raft (see bound and passAsVoter), and records bans and leadership transfers.
 func (rc *receiver) validate(m wire.Message, from *sender) error {
 	if err := rc.validateSender(m.Header, from); err != nil {
 		return err
@@ -32,8 +33,8 @@ func (rc *receiver) validate(m wire.Message, from *sender) error {
 	if rc.view.preserved() {
 		return errPreserved
 	}
-	if b := rc.boycott.Load(); b != nil && b.id == from.id && time.Now().Before(b.until) {
-		return b.cause
+	if ban := rc.ban.Load(); ban != nil && ban.id == from.id && time.Now().Before(ban.until) {
+		return ban.cause
 	}
 	if err := rc.terms.check(m.Term, m.Header.Addr); err != nil {
 		return err
@@ -41,24 +42,22 @@ func (rc *receiver) validate(m wire.Message, from *sender) error {
 	// passAsVoter (candidates.go) lets raft consider a candidate whose joining this node has missed.
 	switch q := m.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		if err := rc.validateLeader(reign{from.id, q.Term}); err != nil {
+		if err := rc.validateLeader(leaderTerm{from.id, q.Term}); err != nil {
 			return err
 		}
 		err := rc.validateEntries(q)
-		// A deposed leader may well have other entries, which were never committed.
-		if dfs.CodeOf(err) == dfs.Conflict && q.Term >= rc.view.Term() && rc.view.Contradicted != nil {
-			rc.boycott.Store(&boycott{from.id, time.Now().Add(boycottTime), err})
-			rc.view.Contradicted(err)
+		if dfs.CodeOf(err) == dfs.Conflict {
+			rc.banIfCurrent(leaderTerm{from.id, q.Term}, err)
 		}
 		return err
 	case *raft.RequestVoteRequest:
 		rc.passAsVoter(&q.RPCHeader, q.LastLogTerm, q.LastLogIndex)
-		return validateEnd(q.Term, q.LastLogIndex, q.LastLogTerm)
+		return validateLogEnd(q.Term, q.LastLogIndex, q.LastLogTerm)
 	case *raft.RequestPreVoteRequest:
 		rc.passAsVoter(&q.RPCHeader, q.LastLogTerm, q.LastLogIndex)
-		return validateEnd(q.Term, q.LastLogIndex, q.LastLogTerm)
+		return validateLogEnd(q.Term, q.LastLogIndex, q.LastLogTerm)
 	case *raft.InstallSnapshotRequest:
-		if err := rc.validateLeader(reign{from.id, q.Term}); err != nil {
+		if err := rc.validateLeader(leaderTerm{from.id, q.Term}); err != nil {
 			return err
 		}
 		return rc.validateSnapshot(q)
@@ -71,8 +70,19 @@ func (rc *receiver) validate(m wire.Message, from *sender) error {
 	return nil
 }
 
-// reign is a leader and its term.
-type reign struct {
+// banIfCurrent bans a leader whose entries contradict this node's log, and tells the View. It spares a deposed
+// leader, which may well have other entries that were never committed.
+func (rc *receiver) banIfCurrent(leader leaderTerm, contradiction error) {
+	deposed := leader.term < rc.view.Term()
+	if deposed || rc.view.Contradicted == nil {
+		return
+	}
+	rc.ban.Store(&leaderBan{id: leader.id, until: time.Now().Add(banTime), cause: contradiction})
+	rc.view.Contradicted(contradiction)
+}
+
+// leaderTerm is a leader and its term.
+type leaderTerm struct {
 	id   dfs.NodeID
 	term uint64
 }
@@ -84,18 +94,20 @@ var errDoubted = dfs.Errorf(dfs.Unavailable, "this NameNode knows a later term, 
 //
 // Raft's own response would reveal this node's later term, and depose the leader before its log was compared. If
 // the leader was rolled back, this node could then be elected, and overwrite what the leader has committed.
-func (rc *receiver) validateLeader(sender reign) error {
-	if last := rc.reign.Load(); rc.view.NewLeader != nil && (last == nil || *last != sender) {
+func (rc *receiver) validateLeader(leader leaderTerm) error {
+	last := rc.lastLeader.Load()
+	isNew := last == nil || *last != leader
+	if isNew && rc.view.NewLeader != nil {
 		rc.view.NewLeader()
-		rc.reign.Store(new(sender))
+		rc.lastLeader.Store(new(leader))
 	}
-	if sender.term < rc.view.Term() && rc.view.DoubtsLeader != nil && rc.view.DoubtsLeader() {
+	if leader.term < rc.view.Term() && rc.view.DoubtsLeader != nil && rc.view.DoubtsLeader() {
 		return errDoubted
 	}
 	return nil
 }
 
-// validateSender checks that a message is in the name of the node that has greeted, that this node is a member or
+// validateSender checks that a message is in the name of the node that has greeted, that the sender is a member or
 // was vouched for by members (vouch.go), and that its address is well-formed.
 func (rc *receiver) validateSender(h *raft.RPCHeader, from *sender) error {
 	if string(h.ID) != string(from.id) {
@@ -104,7 +116,8 @@ func (rc *receiver) validateSender(h *raft.RPCHeader, from *sender) error {
 	if members := rc.view.Members(); len(members) > 0 && !from.vouched && !isIn(members, from.id) {
 		return errNoMember
 	}
-	if !bytes.Equal(h.Addr, from.addr) || len(h.Addr) == 0 {
+	alreadyValidated := len(h.Addr) > 0 && bytes.Equal(h.Addr, from.addr)
+	if !alreadyValidated {
 		if _, err := dfs.ParseHostPort(string(h.Addr)); err != nil {
 			return dfs.Errorf(dfs.Invalid, "%s advertises the invalid address %.80q", from.id, h.Addr)
 		}
@@ -113,22 +126,24 @@ func (rc *receiver) validateSender(h *raft.RPCHeader, from *sender) error {
 	return nil
 }
 
-// validateEnd refuses an impossible end of a log: the entry index of lastTerm, in a message of term.
-func validateEnd(term, index, lastTerm uint64) error {
-	if lastTerm > term || index > wire.MaxIndex || (index == 0) != (lastTerm == 0) {
-		return dfs.Errorf(dfs.Invalid, "a log cannot end with entry %d of term %d in term %d", index, lastTerm, term)
+// validateLogEnd refuses a last index and last term that no log can have in messageTerm.
+func validateLogEnd(messageTerm, lastIndex, lastTerm uint64) error {
+	onlyOneIsZero := (lastIndex == 0) != (lastTerm == 0) // both are 0 for an empty log
+	if lastTerm > messageTerm || lastIndex > wire.MaxIndex || onlyOneIsZero {
+		return dfs.Errorf(dfs.Invalid, "a log cannot end with entry %d of term %d in term %d",
+			lastIndex, lastTerm, messageTerm)
 	}
 	return nil
 }
 
 // validateEntries makes sure that raft can store the entries, and read them again:
 // they follow each other, are of kinds that it knows, and do not contradict what
-// is committed. It bounds the commit index as the sender should have.
+// is committed. It also lowers the commit index of q to its last entry, in case the sender has not.
 func (rc *receiver) validateEntries(q *raft.AppendEntriesRequest) error {
 	if q.Term == 0 {
 		return dfs.Errorf(dfs.Invalid, "term 0 has no leader")
 	}
-	if err := validateEnd(q.Term, q.PrevLogEntry, q.PrevLogTerm); err != nil {
+	if err := validateLogEnd(q.Term, q.PrevLogEntry, q.PrevLogTerm); err != nil {
 		return err
 	}
 	if err := rc.validateContent(q.PrevLogEntry, q.PrevLogTerm, wire.PrevChecksum(q)); err != nil {
@@ -138,14 +153,17 @@ func (rc *receiver) validateEntries(q *raft.AppendEntriesRequest) error {
 	committed := uint64(0) // entries up to this index must not be replaced
 	if len(q.Entries) > 0 {
 		committed = rc.view.Committed()
-	}
-	if len(q.Entries) > 0 && q.PrevLogEntry < rc.view.Last() && rc.view.Proven != nil { // they may replace others
-		committed = rc.view.Proven()
+		// Entries that overlap this log may replace some of it, so commits from before a restart count as well.
+		overlapsLog := q.PrevLogEntry < rc.view.Last()
+		if overlapsLog && rc.view.Proven != nil {
+			committed = rc.view.Proven()
+		}
 	}
 	index, term := q.PrevLogEntry, q.PrevLogTerm
 	for _, e := range q.Entries {
 		index++
-		if e.Index != index || e.Term < term || e.Term > q.Term || e.Term == 0 {
+		badTerm := e.Term == 0 || e.Term < term || e.Term > q.Term // terms only grow, up to the leader's
+		if e.Index != index || badTerm {
 			return dfs.Errorf(dfs.Invalid, "entry %d of term %d does not follow entry %d of term %d in term %d", e.Index, e.Term, index-1, term, q.Term)
 		}
 		term = e.Term
@@ -186,8 +204,9 @@ func (rc *receiver) validateEntry(e *raft.Log, committed uint64) error {
 	return nil
 }
 
-// validateContent refuses a leader that has another entry under an index and term of this log. Raft would take
-// the two for equal, and append the commands of a rolled-back history to those of the true one.
+// validateContent compares the leader's checksum of an entry with that of the entry of the same index and term here.
+// They differ only if the leader was rolled back. Raft would take the two entries for equal, and append the commands
+// of the rolled-back history to those of the true one.
 func (rc *receiver) validateContent(index, term uint64, checksum uint32) error {
 	if checksum == 0 { // not known; see wire.Checksum
 		return nil
@@ -200,10 +219,11 @@ func (rc *receiver) validateContent(index, term uint64, checksum uint32) error {
 
 // validateSnapshot validates the metadata of a snapshot. Its content is verified later, in install.
 func (rc *receiver) validateSnapshot(q *raft.InstallSnapshotRequest) error {
-	if q.LastLogIndex == 0 || q.ConfigurationIndex > q.LastLogIndex || q.SnapshotVersion != raft.SnapshotVersionMax || q.Size == 0 {
+	empty := q.LastLogIndex == 0 || q.Size == 0
+	if empty || q.ConfigurationIndex > q.LastLogIndex || q.SnapshotVersion != raft.SnapshotVersionMax {
 		return dfs.Errorf(dfs.Invalid, "a snapshot up to entry %d, of version %d, with %d bytes, and members of entry %d, is invalid", q.LastLogIndex, q.SnapshotVersion, q.Size, q.ConfigurationIndex)
 	}
-	if err := validateEnd(q.Term, q.LastLogIndex, q.LastLogTerm); err != nil {
+	if err := validateLogEnd(q.Term, q.LastLogIndex, q.LastLogTerm); err != nil {
 		return err
 	}
 	if last := rc.view.Last(); q.LastLogIndex > last && q.LastLogIndex-last > maxIndexJump {

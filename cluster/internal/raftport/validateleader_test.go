@@ -18,16 +18,16 @@ func TestADoubtedLeaderIsNotDeposed(t *testing.T) {
 	view.DoubtsLeader = func() bool { return doubts }
 	rc := &receiver{view: view}
 	for i, step := range []struct {
-		sender   reign
+		sender   leaderTerm
 		compared bool // the leader has confirmed the committed entries before
 		refused  bool
 		told     int
 	}{
-		{reign{"nn3", 5}, false, true, 1},
-		{reign{"nn3", 5}, false, true, 1},
-		{reign{"nn3", 5}, true, false, 1},
-		{reign{"nn3", 7}, false, false, 2},
-		{reign{"nn2", 7}, false, false, 3},
+		{leaderTerm{"nn3", 5}, false, true, 1},
+		{leaderTerm{"nn3", 5}, false, true, 1},
+		{leaderTerm{"nn3", 5}, true, false, 1},
+		{leaderTerm{"nn3", 7}, false, false, 2},
+		{leaderTerm{"nn2", 7}, false, false, 3},
 	} {
 		doubts = doubts && !step.compared
 		if err := rc.validateLeader(step.sender); (err != nil) != step.refused || told != step.told {

@@ -10,9 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// View is what a port has to know of the member that it belongs to. All of it is
-// asked at greetings or for each message, from several goroutines, and must be
-// quick.
+// View is how a port reads the state of the member that it belongs to. The functions are called at greetings or
+// for each message, from several goroutines, and must be quick.
 type View struct {
 	ID         dfs.NodeID                                // of this node
 	Floor      uint64                                    // the feature level that another member must support
@@ -30,12 +29,12 @@ type View struct {
 
 	// These six may be nil.
 	Proven       func() uint64 // like Committed, but includes commits known from before a restart
-	Contradicted func(error)   // is told when the present leader contradicts a committed entry
-	Preserved    func() bool   // the log must stay as it is, so all messages are refused
-	NewLeader    func()        // is called before the first message of another leader or term is taken
-	DoubtsLeader func() bool   // the leader may be of a history that was rolled back
+	Contradicted func(error)   // called when the present leader contradicts a committed entry
+	Preserved    func() bool   // whether the log must stay as it is, so that all messages are refused
+	NewLeader    func()        // called before the first message of a new leader or term is passed to raft
+	DoubtsLeader func() bool   // whether the leader's log may have been rolled back, and is still to be compared
 
-	Connected func(member.Info) // is told how a member has responded to a new connection for raft
+	Connected func(member.Info) // called with a member's greeting when this node has dialled it for raft
 
 	// AwaitDurable alone may wait: until the entries up to index are durable on this node.
 	// It is nil for a log that stores synchronously.
@@ -71,7 +70,7 @@ func (v *View) memberAt(addr string) dfs.NodeID {
 	return ""
 }
 
-// AddressOf is where the configuration has another member; "" when it has not.
+// AddressOf returns the configured address of another member. It returns "" for this node and for a non-member.
 func (v *View) AddressOf(id dfs.NodeID) string {
 	if id == v.ID {
 		return ""
@@ -84,11 +83,17 @@ func (v *View) AddressOf(id dfs.NodeID) string {
 	return ""
 }
 
-// has tells whether the latest configuration has id. known is false while this node has no configuration yet,
-// and so must accept one from a node that it does not know.
-func (v *View) has(id dfs.NodeID) (is, known bool) {
+// hasMember tells whether the latest configuration has id. known is false while this node has no configuration
+// yet, and so cannot tell members from other nodes.
+func (v *View) hasMember(id dfs.NodeID) (is, known bool) {
 	members := v.Members()
 	return isIn(members, id), len(members) > 0
+}
+
+// voters returns the members that have a vote, in a new slice.
+func (v *View) voters() []raft.Server {
+	members := slices.Clone(v.Members())
+	return slices.DeleteFunc(members, func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 }
 
 func isIn(servers []raft.Server, id dfs.NodeID) bool {

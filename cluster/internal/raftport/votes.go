@@ -19,8 +19,11 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 	if err == nil {
 		err = t.terms.check(resp.Term, nil)
 	}
-	if err != nil || !resp.Granted {
+	if err != nil {
 		return err
+	}
+	if !resp.Granted {
+		return nil // there is no vote to record
 	}
 	return t.seats.Remember(dfs.NodeID(id), changes, seat.Memory{Term: args.Term})
 }
@@ -34,9 +37,9 @@ func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, 
 	return t.terms.check(resp.Term, nil)
 }
 
-// skipClosedConnections repeats a request until it has used up the closed connections of raft's pool.
-// A follower sends nothing, so it keeps those to a peer that has restarted. Raft asks for each vote
-// only once, and would lose an election timeout to them. Asking twice for one vote is safe.
+// skipClosedConnections repeats a request while it fails on a closed connection, at most once for each connection
+// in raft's pool. A follower sends nothing, so its pool keeps the dead connections to a peer that has restarted. Raft
+// asks for each vote only once, so each such connection would cost an election timeout. Asking twice is safe.
 func skipClosedConnections(request func() error) error {
 	err := request()
 	for range maxPooledConnections {

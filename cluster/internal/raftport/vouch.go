@@ -13,22 +13,17 @@ import (
 )
 
 const (
-	vouchTimeout  = 2 * time.Second // within handshakeTimeout
-	maxVouching   = 4               // strangers that are asked about at once
-	strangerFor   = 2 * time.Second // how long a refused node is refused without asking the members again
-	maxOfStranger = 64              // strangers that are remembered
+	vouchTimeout      = 2 * time.Second // within handshakeTimeout
+	maxVouching       = 4               // diallers that are asked about at once
+	strangerTTL       = 2 * time.Second // how long a refused node is refused without asking the members again
+	maxKnownStrangers = 64              // refused nodes that are remembered
 )
 
-// vouching finds out whether a node that wants to talk raft is a member that this
-// one does not know yet. Raft's own rule is that the configuration of the receiver
-// does not matter: the leader may have joined while this node was away, or this
-// node may hold a change that was never committed. But then others know it.
+// vouching limits the inquiries about diallers that this node's configuration lacks.
 //
-// So the members that this node knows are asked. Only when none of them can be
-// reached is the dialler taken at its word, provided that the same process, of the
-// same cluster, responds at the address it gave: all of them may have been replaced.
-// A member that has no configuration yet cannot say; while only such members are
-// reached, everybody of the cluster is taken for a member.
+// Such a dialler may still be a member: it may have joined while this node was away, or this node may hold a change
+// of members that was never committed. Other members then know the dialler, so this node asks them to vouch for it.
+// isVouchedFor has the rules.
 type vouching struct {
 	mu        sync.Mutex
 	underWay  int                      // diallers that are being asked about
@@ -36,27 +31,27 @@ type vouching struct {
 }
 
 // begin starts an inquiry about id, which end must finish. It returns false instead if too many are under way,
-// or if id was refused within strangerFor.
+// or if id was refused within strangerTTL.
 func (v *vouching) begin(id dfs.NodeID) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.underWay >= maxVouching || time.Since(v.strangers[id]) < strangerFor {
+	if v.underWay >= maxVouching || time.Since(v.strangers[id]) < strangerTTL {
 		return false
 	}
 	v.underWay++
 	return true
 }
 
-// end finishes an inquiry. good means that id is a member; otherwise id is remembered as a stranger.
-func (v *vouching) end(id dfs.NodeID, good bool) {
+// end finishes an inquiry. Unless id is a member, it is remembered as a stranger.
+func (v *vouching) end(id dfs.NodeID, isMember bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.underWay--
-	if good {
+	if isMember {
 		delete(v.strangers, id)
 		return
 	}
-	if v.strangers == nil || len(v.strangers) >= maxOfStranger {
+	if v.strangers == nil || len(v.strangers) >= maxKnownStrangers {
 		v.strangers = make(map[dfs.NodeID]time.Time)
 	}
 	v.strangers[id] = time.Now()
@@ -69,18 +64,24 @@ func (p *Port) vouchFor(ctx context.Context, h wire.Hello) (wire.Status, string)
 		return wire.StatusStranger, rejection
 	}
 	others := slices.DeleteFunc(slices.Clone(p.view.Members()), func(m raft.Server) bool { return m.ID == raft.ServerID(p.view.ID) })
-	good := p.isVouchedFor(ctx, h, others)
-	p.vouching.end(h.ID, good)
-	if !good {
+	isMember := p.isVouchedFor(ctx, h, others)
+	p.vouching.end(h.ID, isMember)
+	if !isMember {
 		return wire.StatusStranger, rejection
 	}
 	return wire.StatusOK, ""
 }
 
-// isVouchedFor asks the other members about the dialler. One yes admits it, and otherwise one no refuses it. If
-// members were reached but none could say, it is admitted. If none was reached, isWhereItSays decides.
+// isVouchedFor asks the other members whether the dialler is a member. The first of these rules that applies decides:
+//
+//   - If a member confirms it, the dialler is admitted.
+//   - If a member denies it, the dialler is refused.
+//   - If only members without a configuration were reached, which cannot tell, the dialler is admitted.
+//   - If no member was reached, all of them may have been replaced. The dialler is admitted if it responds at the
+//     address that it gave.
 func (p *Port) isVouchedFor(ctx context.Context, h wire.Hello, others []raft.Server) bool {
-	reached, responded := 0, 0 // members that were reached, and those of them that said no
+	responded := 0    // members that have responded with a denial
+	unconfigured := 0 // members that have no configuration yet
 	responses := make(chan wire.Welcome, len(others))
 	for _, m := range others {
 		p.spawn(func() {
@@ -100,10 +101,10 @@ func (p *Port) isVouchedFor(ctx context.Context, h wire.Hello, others []raft.Ser
 			case w.Answers && p.view.Leader() == "" && isAhead(h.Info(), w.Info):
 				// This member's log is behind the dialler's. It may have missed the same change of
 				// members as this node, so its denial does not count.
-			case w.Answers: // it knows the members, and the dialler is none
-				reached, responded = reached+1, responded+1
-			case w.Info.ID != "": // it has no configuration yet
-				reached++
+			case w.Answers: // the member has a configuration, and the dialler is not in it
+				responded++
+			case w.Info.ID != "": // the member was reached, but cannot tell
+				unconfigured++
 			}
 		case <-ctx.Done():
 		}
@@ -111,7 +112,7 @@ func (p *Port) isVouchedFor(ctx context.Context, h wire.Hello, others []raft.Ser
 	switch {
 	case responded > 0:
 		return false
-	case reached > 0:
+	case unconfigured > 0:
 		return true
 	}
 	return p.isWhereItSays(h)
@@ -123,6 +124,10 @@ func (p *Port) isWhereItSays(h wire.Hello) bool {
 		return false
 	}
 	found, err := p.whoIsAt(h.Address)
-	return err == nil && found.ID == h.ID && found.Ready && found.ClusterID != "" && found.ClusterID == h.Cluster &&
-		found.Incarnation.Nonce == h.Incarnation.Nonce
+	if err != nil {
+		return false
+	}
+	sameCluster := found.ClusterID != "" && found.ClusterID == h.Cluster
+	sameProcess := found.ID == h.ID && found.Incarnation.Nonce == h.Incarnation.Nonce
+	return sameCluster && sameProcess && found.Ready
 }

@@ -8,14 +8,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// validate decides whether a dialler is welcome, whichever process it is.
-func validate(h wire.Hello, me member.Info) (wire.Status, string) {
+// validateHello makes the checks of a greeting that need only what the two nodes say of themselves.
+func validateHello(h wire.Hello, me member.Info) (wire.Status, string) {
 	switch {
+	// Once this node has a cluster ID, the dialler must name the same. Only a probe may name none.
 	case h.Cluster != me.ClusterID && me.ClusterID != "" && (h.Cluster != "" || h.Kind == wire.KindRaft):
 		return wire.StatusWrongCluster, "this is " + string(me.ID) + " of cluster " + string(me.ClusterID)
 	case h.Expected != "" && h.Expected != me.ID:
 		return wire.StatusWrongNode, "this is " + string(me.ID)
-	case h.Kind != wire.KindRaft:
+	case h.Kind != wire.KindRaft: // a probe needs no further checks
 		return wire.StatusOK, ""
 	case h.ID == me.ID:
 		return wire.StatusWrongNode, "this node is " + string(me.ID) + " too: no two NameNodes may share an ID"
@@ -39,7 +40,7 @@ func validateStanding(they, me member.Info) (wire.Status, string) {
 	return wire.StatusOK, ""
 }
 
-// TooOld says that node cannot take part at a level, and which version could.
+// TooOld returns the message that node does not support the feature level. needs is the version to install.
 func TooOld(node member.Info, level uint64, needs string) string {
 	return fmt.Sprintf("%s cannot read what the Raft group writes (feature level %d): it runs version %q, which supports levels %d to %d; install version %s on it",
 		node.ID, level, node.Version, node.Levels.Min, node.Levels.Max, orNewer(needs))
@@ -52,6 +53,7 @@ func orNewer(version string) string {
 	return version + " or newer"
 }
 
+// replacedHistory returns the message that node id and another node are of different generations of the cluster.
 func replacedHistory(id dfs.NodeID, its, other uint64) string {
 	older := "its own has been replaced"
 	if its > other {
