@@ -4,7 +4,7 @@
 // other has acknowledged and voted for (docs/decisions/0005-identity-and-formation.md).
 //
 // A Table is told of everybody who claims to be a member, and of what each member
-// acknowledges. It dials nobody and closes nothing itself: Config says who does.
+// acknowledges. It dials and closes connections only through the callbacks of its Config.
 //
 // Table.mu is the only lock. Config.Address, TermLed, HangUp and Spawn are called
 // under it, and must not call back into the Table.

@@ -13,20 +13,23 @@ import (
 
 const (
 	DialBackTimeout = 2 * time.Second     // within the five seconds of a handshake
-	maxClaims       = 4                   // that wait for one dial-back; raft tries a refused one again
+	maxClaims       = 4                   // claims that may wait for one dial-back; raft retries a refused claim
 	maxSeats        = 2 * member.MaxPeers // before those of former members are forgotten
 )
 
 // Table says which process may act as each of the other members, that is, holds its seat. A seat belongs to the
-// process that responds at the address that the configuration has for the ID, one incarnation at a time. With
-// two of them, one would forget what the other has acknowledged and voted for.
+// process that responds at the member's configured address, and to one process at a time.
 //
-// A process that is not known yet must have everything that its ID has acknowledged. If it was not found at the
-// configured address, the Table dials that address (a dial-back), and refuses the process while another one with
-// the same meta-dir responds there. If nobody responds, the member has moved, or can be reached one way only.
+// A process that claims a seat must still have every term and entry that its member has acknowledged. If the process
+// was not found at the configured address, the Table dials that address (a dial-back), and refuses the claim if
+// another process of that member responds there. If nobody responds, the claim is admitted: the member has moved,
+// or can be reached in one direction only.
 //
-// A restarted process is a new one. So members also probe each other's addresses on their own (see Meet), which
-// saves an election the wait for a dial-back.
+// A restarted process must claim its seat anew. Members probe each other in the background (see Meet), so that an
+// election seldom has to wait for a dial-back.
+//
+// A claim is compared with two sources: the seat, which is what this node has seen itself, and the member's record
+// in the replicated state, which is called said throughout this file.
 type Table struct {
 	Config
 
@@ -36,11 +39,11 @@ type Table struct {
 
 // Config has the callbacks of a Table. Address, TermLed, HangUp and Spawn are called while the Table is locked.
 type Config struct {
-	Address func(dfs.NodeID) string                // in the configuration; "" when it is no other member
+	Address func(dfs.NodeID) string                // the configured address; "" for this node and for a non-member
 	Known   func(dfs.NodeID) (member.Known, bool)  // what the replicated state says of a member
 	TermLed func() uint64                          // the term in which this node leads, 0 when it does not
 	Ask     func(addr string) (member.Info, error) // dials addr, and asks who is there
-	HangUp  func(id dfs.NodeID, but uint64)        // closes raft's connections with all processes but one
+	HangUp  func(id dfs.NodeID, keepNonce uint64)  // closes raft's connections with all other processes of id
 	Spawn   func(func()) bool                      // runs a function in the background, unless shutting down
 
 	// Ahead tells whether this node has no leader, and an older log than another node. It may be nil.
@@ -49,24 +52,24 @@ type Config struct {
 
 // seat records which process acts as one Raft member. It is guarded by Table.mu.
 type seat struct {
-	taken    bool               // instance and holder name the present holder, not a former one
-	instance string             // the ID of the holder's meta-dir
-	holder   member.Incarnation // the process: its count of starts, and its random nonce
-	said     member.Incarnation // the member's incarnation in the replicated state, when the seat was taken
-	lost     uint64             // nonce of the previous holder, which never gets the seat back
-	doubt    bool               // another process has been heard of
-	changes  uint64             // how often a holder was replaced or removed
-	acked    Memory             // by the processes of this meta-dir
-	check    *dialBack          // under way
-	waiting  int                // claims that wait for the dial-back
+	taken     bool               // instance and holder name the present holder, not a former one
+	instance  string             // the ID of the holder's meta-dir
+	holder    member.Incarnation // the process: its count of starts, and its random nonce
+	recorded  member.Incarnation // the member's incarnation in the replicated state, when the seat was taken
+	lostNonce uint64             // of the previous holder, which never gets the seat back
+	disputed  bool               // a process other than the holder has been heard of; see HeardOf
+	changes   uint64             // how often a holder was replaced or removed
+	acked     Memory             // what the processes of this meta-dir have acknowledged
+	check     *dialBack          // the dial-back that is under way, or nil
+	waiting   int                // claims that wait for the dial-back
 }
 
-// Memory is what a member has acknowledged, and so must not forget. Its term must never be lower than Term. It
-// must have the entries up to Index and LastTerm only as long as the leader of that term leads.
+// Memory is what a member has acknowledged, and so must not forget. The member's term must never fall below Term.
+// Its log must reach the entry Index for as long as the leader of Term leads.
 type Memory struct {
-	Term     uint64 // of the leader, or of the vote
-	Index    uint64
-	LastTerm uint64 // of the entry at index
+	Term     uint64 // of the acknowledged leader, or of the vote
+	Index    uint64 // of the last acknowledged entry
+	LastTerm uint64 // of the entry at Index
 }
 
 // dialBack is one attempt to find out which process responds at a member's configured address.
@@ -76,34 +79,37 @@ type dialBack struct {
 	err      error
 }
 
-// Claim is made when a node says who it is.
+// Claim is a process's request to act as the member Info.ID.
 type Claim struct {
 	member.Info
-	There   bool // found at the address in the configuration
-	Blind   bool // nothing is known of its log
-	Ordered bool // by an operator, to take the seat although the holder lives
+	There   bool // the process was found at the member's configured address
+	Blind   bool // nothing is known of its term and log, so they are not checked
+	Ordered bool // an operator has ordered it to take the seat, even from a holder that still runs
 }
 
 // New returns a table in which nobody has a seat.
 func New(c Config) *Table { return &Table{Config: c, held: make(map[dfs.NodeID]*seat)} }
 
-// Admit decides whether a process may act as the member it says it is. One that
-// may has the seat then, and the connections of the one before are closed.
+// Admit decides whether a process may act as the member it claims to be, and returns the reason if not. An admitted
+// process gets the seat, and the connections of the previous holder are closed. Admit may wait for a dial-back.
 func (t *Table) Admit(ctx context.Context, c Claim) (wire.Status, string) {
-	return t.Decide(ctx, c, true)
+	const take = true
+	return t.Decide(ctx, c, take)
 }
 
-// Decide is Admit if take is set. Otherwise it only tells whether the claim would be admitted.
+// Decide is like Admit, but gives the seat to the claimant only if take is set. Either way, a holder whose claim
+// is refused can lose the seat, and a process that the dial-back finds can get it.
 func (t *Table) Decide(ctx context.Context, c Claim, take bool) (wire.Status, string) {
 	addr := t.Address(c.ID)
 	if addr == "" {
 		return wire.StatusOK, "" // there is no seat to take
 	}
-	said := t.saidOf(c)
+	said := t.recordForClaim(c)
 	t.mu.Lock()
 	s := t.seat(c.ID)
-	verdict, reason, sure := s.look(c, said, t.TermLed())
-	if verdict != wire.StatusOK || sure || c.There { // decided without a dial-back
+	verdict, reason, sure := s.evaluate(c, said, t.TermLed())
+	needsDialBack := verdict == wire.StatusOK && !sure && !c.There
+	if !needsDialBack {
 		if verdict == wire.StatusOK && take {
 			t.give(s, c, said)
 		}
@@ -120,21 +126,23 @@ func (t *Table) Decide(ctx context.Context, c Claim, take bool) (wire.Status, st
 	s.waiting++
 	check := t.dialBack(s, addr)
 	t.mu.Unlock()
+
 	select {
 	case <-check.done:
 	case <-ctx.Done():
 	}
-	said = t.saidOf(c)
+
+	said = t.recordForClaim(c) // the record may have changed during the wait
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s.waiting--
 	select {
 	case <-check.done:
-	default:
+	default: // ctx has ended first
 		return wire.StatusNotReady, "timed out identifying the process at " + addr
 	}
 	// Evaluate again: another process may have taken the seat while mu was released.
-	verdict, reason, sure = s.look(c, said, t.TermLed())
+	verdict, reason, sure = s.evaluate(c, said, t.TermLed())
 	if verdict == wire.StatusOK && !sure && t.respondsFor(s, c, check, said) {
 		verdict, reason = wire.StatusSuperseded, string(c.ID)+" already runs at "+addr+": stop it before starting a replacement"
 	}
@@ -147,43 +155,50 @@ func (t *Table) Decide(ctx context.Context, c Claim, take bool) (wire.Status, st
 // respondsFor tells whether a dial-back has found another process that is entitled to the seat which c claims.
 // If so, it gives the seat to that process.
 func (t *Table) respondsFor(s *seat, c Claim, check *dialBack, said member.Known) bool {
-	a := check.response
-	// Nobody responded, or another member did, or the claimant itself.
-	if check.err != nil || a.ID != c.ID || a.Instance == c.Instance && a.Incarnation.Nonce == c.Incarnation.Nonce {
-		return false
+	found := check.response
+	if check.err != nil || found.ID != c.ID {
+		return false // nobody responded, or another member did
 	}
-	if a.Instance != c.Instance && !a.Ready {
+	sameMetaDir := found.Instance == c.Instance
+	if sameMetaDir && found.Incarnation.Nonce == c.Incarnation.Nonce {
+		return false // the claimant itself
+	}
+	if !sameMetaDir && !found.Ready {
 		return false // a new, empty meta-dir that waits to join
 	}
-	there := Claim{Info: a, There: true}
-	if verdict, _, _ := s.look(there, said, t.TermLed()); verdict != wire.StatusOK {
+	there := Claim{Info: found, There: true}
+	if verdict, _, _ := s.evaluate(there, said, t.TermLed()); verdict != wire.StatusOK {
 		return false
 	}
 	t.give(s, there, said)
 	return true
 }
 
-// look evaluates a claim by what is known already, without a dial-back. said is what the replicated state says
+// evaluate evaluates a claim by what is known already, without a dial-back. said is what the replicated state says
 // of the member, and leads is the term in which this node leads, or 0. sure means that no dial-back is needed.
 // The caller holds mu.
-func (s *seat) look(c Claim, said member.Known, leads uint64) (verdict wire.Status, reason string, sure bool) {
-	// news means that the replicated state has recorded another incarnation since the seat was taken. Then even
-	// the holder is checked again.
-	news := said.Incarnation != s.said
-	if s.holds(c) && !news {
+func (s *seat) evaluate(c Claim, said member.Known, leads uint64) (verdict wire.Status, reason string, sure bool) {
+	if s.holds(c) && !s.isOutdated(said) {
 		return wire.StatusOK, "", true
 	}
-	// The replicated state names exactly this process, and the seat knows nothing newer.
-	confirmed := c.Incarnation == said.Incarnation && (news || !s.taken)
 	if !c.Ordered {
-		if again := s.comesAgain(c, said, news); again != "" {
-			return wire.StatusSuperseded, again, true
+		if reason := s.whySuperseded(c, said); reason != "" {
+			return wire.StatusSuperseded, reason, true
 		}
 	}
-	if lacks := s.lacks(c, said, news, leads); lacks != "" {
-		return wire.StatusForgetful, lacks, true
+	if reason := s.whyForgetful(c, said, leads); reason != "" {
+		return wire.StatusForgetful, reason, true
 	}
+	// The replicated state confirms a claimant that it names, unless a process has taken the seat since that record.
+	hasCurrentHolder := s.taken && !s.isOutdated(said)
+	confirmed := c.Incarnation == said.Incarnation && !hasCurrentHolder
 	return wire.StatusOK, "", c.Ordered || confirmed
+}
+
+// isOutdated tells whether the replicated state has recorded another incarnation since the seat was taken. Then even
+// the holder must be checked again.
+func (s *seat) isOutdated(said member.Known) bool {
+	return said.Incarnation != s.recorded
 }
 
 // holds tells whether the claimant is the present holder.
@@ -191,37 +206,35 @@ func (s *seat) holds(c Claim) bool {
 	return s.taken && s.instance == c.Instance && s.holder.Nonce == c.Incarnation.Nonce
 }
 
-// comesAgain returns the reason to refuse a process that was already replaced by another, or is a copy of one
-// that was. It returns "" if nothing shows that.
-func (s *seat) comesAgain(c Claim, said member.Known, news bool) string {
+// whySuperseded returns the reason to refuse a process that was already replaced by another, or runs on a copy of
+// the meta-dir of such a process. It returns "" if nothing shows that.
+func (s *seat) whySuperseded(c Claim, said member.Known) string {
 	const advice = ": stop one of the two permanently"
 	id := string(c.ID)
+	// Is the holder, or the process in the replicated state, a later start of the claimant's meta-dir?
+	hasCurrentHolder := s.taken && !s.isOutdated(said)
+	holderIsLater := hasCurrentHolder && s.instance == c.Instance && c.Incarnation.ReplacedBy(s.holder)
+	recordedIsLater := said.Instance == c.Instance && c.Incarnation.ReplacedBy(said.Incarnation)
 	switch {
-	case c.Incarnation.Nonce == s.lost: // the previous holder
+	case c.Incarnation.Nonce == s.lostNonce: // the previous holder
 		return "another process has replaced this " + id + advice
 	case said.Instance != "" && said.Instance != c.Instance:
 		return "the Raft group knows " + id + " by another meta-dir than this one; if that is lost, 'dfs admin remove " + id + "', then let it join again"
-	// The holder, or the process in the replicated state, is a later start of the same meta-dir.
-	case s.taken && !news && s.instance == c.Instance && c.Incarnation.ReplacedBy(s.holder),
-		said.Instance == c.Instance && c.Incarnation.ReplacedBy(said.Incarnation):
+	case holderIsLater || recordedIsLater:
 		return "a later start of " + id + " is known, so this meta-dir was rolled back or copied; if it runs twice" + advice +
 			"; otherwise a server rejoins by itself, and a separate NameNode must be replaced"
 	}
 	return ""
 }
 
-// lacks returns the reason to refuse a process that has forgotten a term or entries that its member
-// acknowledged, or "". It compares the claim first with the replicated state, and then with the acknowledgements
-// that this node has seen. Of those, entries count only while this node still leads in their term: another
-// leader may remove entries that were never committed.
-//
-// The holder of the seat is exempt from the second comparison, since it may have acknowledged more after its
-// claim.
-func (s *seat) lacks(c Claim, said member.Known, news bool, leads uint64) string {
+// whyForgetful returns the reason to refuse a process that has forgotten a term or entries that its member
+// acknowledged, or "". leads is the term in which this node leads, or 0.
+func (s *seat) whyForgetful(c Claim, said member.Known, leads uint64) string {
 	if c.Blind {
 		return ""
 	}
-	if said.Instance == c.Instance && said.Incarnation != c.Incarnation && (news || !s.holds(c)) {
+	// First compare the claim with the replicated state, if that records another start of the same meta-dir.
+	if said.Instance == c.Instance && said.Incarnation != c.Incarnation {
 		if c.LastIndex < said.Index {
 			return forgetful(c.ID, "acknowledged entries up to", said.Index, c.LastIndex)
 		}
@@ -229,12 +242,15 @@ func (s *seat) lacks(c Claim, said member.Known, news bool, leads uint64) string
 			return forgetful(c.ID, "been in term", said.Term, c.Term)
 		}
 	}
+	// Then compare it with the acknowledgements that this node has seen from the same meta-dir. The holder is exempt,
+	// because it may have acknowledged more since it made the claim.
 	if s.instance != c.Instance || s.holds(c) {
 		return ""
 	}
 	if c.Term < s.acked.Term {
 		return forgetful(c.ID, "been in term", s.acked.Term, c.Term)
 	}
+	// Acknowledged entries count only while this node leads in their term: a later leader may remove uncommitted ones.
 	if c.Term > s.acked.Term || leads != s.acked.Term {
 		return ""
 	}
@@ -251,17 +267,20 @@ func forgetful(id dfs.NodeID, what string, known, has uint64) string {
 	return fmt.Sprintf("NameNode %s has %s %d and comes back with %d: its meta-dir is an old copy. Remove it ('dfs admin remove %s') and let it join again, with a new meta-dir", id, what, known, has, id)
 }
 
-// give lets c have the seat. The caller holds mu.
+// give makes c the holder of the seat, and closes the connections of a holder that it replaces. The caller holds mu.
 func (t *Table) give(s *seat, c Claim, said member.Known) {
 	replaced := s.taken && !s.holds(c)
 	if s.instance != c.Instance {
 		s.acked = Memory{}
 	}
 	if replaced {
-		s.lost = s.holder.Nonce
+		s.lostNonce = s.holder.Nonce
 		s.changes++
 	}
-	s.taken, s.instance, s.holder, s.said, s.doubt = true, c.Instance, c.Incarnation, said.Incarnation, false
+	s.taken = true
+	s.instance, s.holder = c.Instance, c.Incarnation
+	s.recorded = said.Incarnation
+	s.disputed = false
 	if replaced {
 		t.HangUp(c.ID, c.Incarnation.Nonce)
 	}
@@ -269,13 +288,14 @@ func (t *Table) give(s *seat, c Claim, said member.Known) {
 
 // vacate takes the seat from the process that has it. The caller holds mu.
 func (t *Table) vacate(s *seat, id dfs.NodeID) {
-	s.taken, s.lost = false, s.holder.Nonce
+	s.taken = false
+	s.lostNonce = s.holder.Nonce
 	s.changes++
-	t.HangUp(id, ^s.lost) // a nonce that differs from the holder's, so all connections close
+	t.HangUp(id, ^s.lostNonce) // a nonce that differs from the holder's, so all connections close
 }
 
-// dialBack asks who responds at addr; claims that come meanwhile share the response.
-// The caller holds mu.
+// dialBack starts to ask who responds at addr, or returns the seat's dial-back if one is under way. During shutdown
+// it starts nothing, and the result is never done. The caller holds mu.
 func (t *Table) dialBack(s *seat, addr string) *dialBack {
 	if s.check != nil {
 		return s.check
@@ -294,30 +314,36 @@ func (t *Table) dialBack(s *seat, addr string) *dialBack {
 	return check
 }
 
-// Meet is told of every node that was found at an address. A member at its configured address claims its seat.
+// Meet reports that a probe has found a node at addr. If the node is a ready member at its configured address,
+// Meet claims the seat on its behalf.
 func (t *Table) Meet(found member.Info, addr string) {
 	if found.Ready && t.Address(found.ID) == addr {
-		_, _ = t.Admit(context.Background(), Claim{Info: found, There: true}) // a refusal is repeated when it connects
+		// The verdict is not needed: a refused process is refused again when it connects.
+		_, _ = t.Admit(context.Background(), Claim{Info: found, There: true})
 	}
 }
 
-// HeardOf is told of a process that has not claimed its seat. If another process holds it, the seat is no longer
-// Settled.
+// HeardOf reports a process that has made contact without claiming its seat. If another process holds the seat,
+// the seat is no longer Settled.
 func (t *Table) HeardOf(c member.Info) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if s := t.held[c.ID]; s != nil && s.taken && !s.holds(Claim{Info: c}) {
-		s.doubt = true
+		s.disputed = true
 	}
 }
 
-// Settled tells whether it is known who has the seat of a member.
+// Settled tells whether the seat of a member has a holder that neither HeardOf nor the replicated state has put in
+// doubt since.
 func (t *Table) Settled(id dfs.NodeID) bool {
-	said := t.said(id)
+	said := t.recordOf(id)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.held[id]
-	return s != nil && s.taken && !s.doubt && s.said == said.Incarnation
+	if s == nil {
+		return false
+	}
+	return s.taken && !s.disputed && !s.isOutdated(said)
 }
 
 // State returns who has the seat of id, what it has acknowledged, and how often
@@ -352,9 +378,9 @@ func (t *Table) Remember(id dfs.NodeID, changes uint64, m Memory) error {
 	return nil
 }
 
-// said returns what the replicated state says of a member, or the zero value. A record of its removal is
+// recordOf returns what the replicated state says of a member, or the zero value. A record of its removal is
 // ignored, because it says nothing about a member that the configuration has.
-func (t *Table) said(id dfs.NodeID) member.Known {
+func (t *Table) recordOf(id dfs.NodeID) member.Known {
 	k, ok := t.Known(id)
 	if !ok || k.Removed {
 		return member.Known{}
@@ -362,12 +388,13 @@ func (t *Table) said(id dfs.NodeID) member.Known {
 	return k
 }
 
-// saidOf is said for a claim, but drops the recorded meta-dir (Instance) if that must be outdated. Only a leader
+// recordForClaim is like recordOf, but drops the recorded meta-dir (Instance) if that must be outdated. Only a leader
 // gives a new meta-dir a log, and only after the old one was removed. So a claimant with another meta-dir and a
 // log ahead of this node's has joined while this node was away.
-func (t *Table) saidOf(c Claim) member.Known {
-	k := t.said(c.ID)
-	if k.Instance != "" && k.Instance != c.Instance && t.Ahead != nil && t.Ahead(c.Info) {
+func (t *Table) recordForClaim(c Claim) member.Known {
+	k := t.recordOf(c.ID)
+	otherMetaDir := k.Instance != "" && k.Instance != c.Instance
+	if otherMetaDir && t.Ahead != nil && t.Ahead(c.Info) {
 		k.Instance = ""
 	}
 	return k
