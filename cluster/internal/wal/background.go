@@ -15,19 +15,19 @@ type pendingSync struct {
 	err   error         // set before done is closed
 }
 
-// StartLogs is StoreLogs, but may return before the entries are durable: they can be
-// read then, and a power cut can still take them. AwaitDurable tells when that is over.
-// Every other change of the log waits for it.
+// StartLogs is like StoreLogs, but may return while the entries are still being synced. They can be read at once,
+// but a power cut can lose them until AwaitDurable returns. Every other change of the log waits for the sync.
 func (l *Log) StartLogs(entries []*raft.Log) error {
 	if len(entries) == 0 {
 		return nil
 	}
 	l.changes.Lock()
 	pending, err := l.writeLogs(entries)
-	if pending == nil {
+	if pending == nil { // the write has failed, or needs no sync
 		l.changes.Unlock()
 		return err
 	}
+	// The goroutine takes over the lock, so that no change begins before the sync has ended.
 	go func() {
 		defer l.changes.Unlock()
 		l.finishSync(pending)
@@ -52,13 +52,14 @@ func (l *Log) writeLogs(entries []*raft.Log) (*pendingSync, error) {
 	return pending, nil
 }
 
-// finishSync carries out a pending sync. One that fails stays pending for ever, so
-// that its entries never count as durable. The caller holds changes.
+// finishSync syncs the last record, and wakes the callers of AwaitDurable. After a failure l.unsynced stays set for
+// ever, so that the record's entries never count as durable. The caller holds l.changes.
 func (l *Log) finishSync(pending *pendingSync) {
 	defer close(pending.done)
 	pending.err = l.guard("log entries", l.file.syncRecord)
 	if pending.err != nil {
-		_ = l.file.giveUp(pending.err) // also if the guard refused: no record may follow this one
+		// No record may follow an unsynced one, even if the guard has failed without trying the sync.
+		_ = l.file.giveUp(pending.err)
 		return
 	}
 	l.mu.Lock()

@@ -116,7 +116,7 @@ func TestChangesWaitForTheSync(t *testing.T) {
 		"StartLogs":   func(l *Log) error { return l.StartLogs(entries(5, 5, 1, 100)) },
 		"a gap":       func(l *Log) error { return l.StartLogs(entries(9, 9, 1, 100)) },
 		"DeleteRange": func(l *Log) error { return l.DeleteRange(1, 1) },
-		"checkpoint":  (*Log).turn,
+		"checkpoint":  (*Log).checkpoint,
 		"Close":       (*Log).Close,
 		"Stop":        (*Log).Stop,
 	} {

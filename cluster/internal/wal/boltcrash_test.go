@@ -94,7 +94,7 @@ func TestPowerFailureInBolt(t *testing.T) {
 		want = next.in(want)
 		next = step{store: []*raft.Log{}} // nothing is under way
 		if i%3 == 0 {
-			if err := l.turn(); err != nil {
+			if err := l.checkpoint(); err != nil {
 				t.Fatal(err)
 			}
 		}

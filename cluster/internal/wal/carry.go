@@ -2,7 +2,6 @@ package wal
 
 import (
 	"errors"
-	"math"
 	"slices"
 	"time"
 )
@@ -26,34 +25,35 @@ func (l *Log) run() {
 			return
 		}
 		timer.Stop()
-		if err := l.turn(); err != nil {
+		if err := l.checkpoint(); err != nil {
 			// The guard has reported the failure. Try again, since a full disk may have space later.
 			signal(l.wake)
 		}
 	}
 }
 
-// turn is one round of the mover: it carries the pending entries, and then tidies the journal. Each step has a
-// call of l.guard, and so a timeout, to itself, since each may have to wait for an append.
-func (l *Log) turn() error {
+// checkpoint is one round of the mover: it carries the pending entries, and then empties the journal if that is due.
+// Either step may have to wait for an append, so each gets its own call of l.guard, and with it its own timeout.
+func (l *Log) checkpoint() error {
 	if err := l.guard("checkpointing log entries", l.carry); err != nil {
 		return err
 	}
-	return l.guard("emptying the journal of the log", l.tidy)
+	return l.guard("emptying the journal of the log", l.emptyIfDue)
 }
 
-// tidy empties the journal when nothing has come since it was carried, or when it
-// is half full.
-func (l *Log) tidy() error {
+// emptyIfDue empties the journal if the log is idle (nothing is pending), or if the journal is half full.
+func (l *Log) emptyIfDue() error {
 	l.changes.Lock()
 	defer l.changes.Unlock()
-	if l.Pending() > 0 && l.file.used() < l.file.capacity()/2 {
-		return nil
+	idle := l.Pending() == 0
+	halfFull := l.file.used() >= l.file.capacity()/2
+	if idle || halfFull {
+		return l.drain(l.last)
 	}
-	return l.settle(l.last)
+	return nil
 }
 
-// carry brings what is pending now to the store behind, where it is durable then.
+// carry copies the pending entries that are synced to the store behind, and then drops them from memory.
 func (l *Log) carry() error {
 	l.carrying.Lock()
 	defer l.carrying.Unlock()
@@ -61,22 +61,22 @@ func (l *Log) carry() error {
 	if len(batch) == 0 {
 		return nil
 	}
-	if err := l.behind(func() error { return l.base.StoreLogs(batch) }); err != nil {
+	if err := l.writeBase(func() error { return l.base.StoreLogs(batch) }); err != nil {
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.pending = slices.Clone(l.pending[len(batch):]) // the old array would keep all of them
-	l.bytes -= payload(batch)
+	l.pending = slices.Clone(l.pending[len(batch):]) // a mere reslice would keep the carried entries in memory
+	l.bytes -= payloadSize(batch)
 	return nil
 }
 
 var errBehind = errors.New("the log behind the journal is not written to after a failure")
 
-// behind runs a change of base, unless an earlier one has failed. After a failed fsync, a successful write does
-// not prove that entries are durable, so the journal must not be emptied. A full disk does not count as a
-// failure. The caller holds carrying.
-func (l *Log) behind(change func() error) error {
+// writeBase runs a change of base, unless an earlier change has failed. A failure is final, because after a failed
+// fsync a successful write does not prove that entries are durable, and so the journal must never be emptied again.
+// Only a full disk may be retried. The caller holds l.carrying.
+func (l *Log) writeBase(change func() error) error {
 	if l.failed != nil {
 		return l.failed
 	}
@@ -87,9 +87,9 @@ func (l *Log) behind(change func() error) error {
 	return err
 }
 
-// settle carries everything and empties the journal. limit is the last index that the store behind may hold from
-// now on without the journal. The caller holds changes.
-func (l *Log) settle(limit uint64) error {
+// drain carries all pending entries and empties the journal. limit is the last index that the store behind may hold
+// from now on without a record in the journal; Open checks it. The caller holds l.changes.
+func (l *Log) drain(limit uint64) error {
 	if err := l.carry(); err != nil {
 		return err
 	}
@@ -99,25 +99,24 @@ func (l *Log) settle(limit uint64) error {
 	return l.file.reset(limit)
 }
 
-// Close carries everything and closes the journal, not the store behind it, which
-// may be used without a journal then. Only the first call of Close or Stop does
-// anything.
+// Close carries all pending entries and closes the journal. The store behind stays open, and may be used without
+// a journal from then on. Only the first call of Close or Stop does anything.
 func (l *Log) Close() error {
-	return l.end(func() error { return l.settle(math.MaxUint64) })
+	return l.end(func() error { return l.drain(noLimit) })
 }
 
-// Stop closes the journal as it is, after a failure. What it holds is carried when
-// it is opened again.
+// Stop closes the journal without carrying anything, for use after a failure. The next Open carries its entries.
 func (l *Log) Stop() error { return l.end(func() error { return nil }) }
 
 // end stops the mover, runs finish and closes the file. Later calls return the result of the first.
 func (l *Log) end(finish func() error) error {
-	l.closing.Do(func() {
+	l.closeOnce.Do(func() {
 		close(l.stop)
 		<-l.ended
 		l.changes.Lock() // a background sync may still use the file
 		defer l.changes.Unlock()
-		l.closed = errors.Join(finish(), l.file.storage.Close())
+		finishErr := finish()
+		l.closeErr = errors.Join(finishErr, l.file.storage.Close())
 	})
-	return l.closed
+	return l.closeErr
 }

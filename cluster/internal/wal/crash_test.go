@@ -68,7 +68,7 @@ func (w *world) run(t *testing.T, rng *rand.Rand, steps, life int) {
 		case 0:
 			err = l.carry()
 		case 1:
-			err = l.turn()
+			err = l.checkpoint()
 		}
 		if err != nil {
 			w.wantDead(t, err)
@@ -277,7 +277,7 @@ func TestOlderGeneration(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := l.turn(); err != nil {
+	if err := l.checkpoint(); err != nil {
 		t.Fatal(err)
 	}
 	if err := l.StoreLogs(entries(20, 21, 1, 100)); err != nil { // as long as the first

@@ -10,27 +10,28 @@
 //     durable in one of them before StoreLogs returns, and readable from memory
 //     until it is in the store behind.
 //   - StartLogs returns before the fdatasync, which goes on in the background. Until
-//     that has ended, no other change begins and its entries are not carried.
-//   - The journal holds appends only, each entry after the one before it. All
-//     else (deleting, storing what does not follow the last entry) is done by the
-//     store behind, after everything was carried there and the journal was
-//     emptied. So to carry the journal again, from its beginning, never brings
-//     back what was deleted.
+//     the fdatasync has ended, no other change begins and its entries are not carried.
+//   - The journal holds only appends of consecutive entries. Any other change (a deletion,
+//     or entries that do not follow the last one) goes directly to the store behind,
+//     after all entries were carried and the journal was emptied. So replaying the
+//     journal from its beginning never brings back a deleted entry.
 //   - A process appends only to a journal that it has emptied itself: Open carries
-//     what the last one left.
+//     the entries that the previous process left.
 //
 // # A torn tail is not damage
 //
-// A record is written only after the fdatasync of the one before. So any record,
-// however broken, that is followed by the header of another one was durable: then
-// Open refuses. Only what nothing follows was perhaps never acknowledged. To make
-// this rare, a mark, a header without entries, is written behind a record once it is
-// durable, without an fdatasync of its own; the next record takes its place.
+// A record is written only after the fdatasync of the previous record. So a broken record
+// that is followed by a valid header was once durable: it is damaged, and Open refuses the
+// journal. A broken record that nothing follows may never have been acknowledged, and is
+// dropped as torn. So that a durable record is seldom the last, a mark (a header without
+// entries) is written after it. The mark is not synced, and the next record overwrites it.
 //
-// Two more things narrow that gap. A journal at rest is emptied, and the first sector
-// says how far the store behind may reach, so a journal that has lost carried records
-// is noticed. What remains: a record of the last second before a power failure is taken
-// for torn if exactly that record is damaged. The other members still have it.
+// Two more measures keep damage from passing for a torn tail. An idle journal is emptied.
+// And the journal's head holds a limit: the last index that the store behind may hold
+// without a record in the journal. So Open notices if the journal has lost carried records.
+//
+// One case remains: if a power failure loses the mark of the last record, and exactly that
+// record is damaged, it is taken for torn. The other members still have its entries.
 //
 // # What each crash leaves
 //

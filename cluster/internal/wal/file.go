@@ -2,7 +2,6 @@ package wal
 
 import (
 	"errors"
-	"math"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -34,9 +33,9 @@ type file struct {
 	head    head   // as last written to the first sector
 	end     int64  // offset of the end of the last record, where its mark lies
 	written int64  // offset up to which the file has been written at least once
-	touched bool   // a write was tried since it was emptied; even one to a full disk may have left a record
+	touched bool   // the journal may hold a record: a write, even a failed one, was tried since it was emptied
 	buffer  []byte // reused to encode records
-	failed  error  // of the first write that failed, after which there is none
+	failed  error  // a final failure, which all later writes return
 }
 
 var errFailed = errors.New("the journal cannot be written to after a failure")
@@ -44,10 +43,10 @@ var errFailed = errors.New("the journal cannot be written to after a failure")
 // used returns how many bytes of records there are.
 func (f *file) used() int64 { return f.end - recordsFrom }
 
-// capacity is how many bytes of records, marks left out, there can be.
+// capacity returns how many bytes of records the journal can hold, leaving room for the mark after the last.
 func (f *file) capacity() int64 { return f.head.size - recordsFrom - recordHead }
 
-// append makes a record of entries, for which there must be room, durable.
+// append writes entries as one record, and syncs it. The caller has made sure that there is room.
 func (f *file) append(entries []*raft.Log) error {
 	if err := f.writeRecord(entries); err != nil {
 		return err
@@ -55,29 +54,30 @@ func (f *file) append(entries []*raft.Log) error {
 	return f.syncRecord()
 }
 
-// writeRecord is the first half of append. After it nothing but syncRecord may follow.
+// writeRecord writes entries as one record, without a sync. After a success, the next call must be syncRecord.
 func (f *file) writeRecord(entries []*raft.Log) error {
 	record := f.head.appendRecord(f.buffer[:0], f.end, entries)
 	end := f.end + int64(len(record))
-	b := record
+	padded := record
 	// If the record and its mark reach unwritten blocks, append zeros up to the next multiple of chunkSize.
-	if need := end + recordHead; need > f.written {
-		ahead := min((need+chunkSize-1)/chunkSize*chunkSize, f.head.size)
-		b = append(b, make([]byte, ahead-end)...)
+	if markEnd := end + recordHead; markEnd > f.written {
+		chunkEnd := (markEnd + chunkSize - 1) / chunkSize * chunkSize
+		paddedEnd := min(chunkEnd, f.head.size)
+		padded = append(padded, make([]byte, paddedEnd-end)...)
 	}
 	if cap(record) <= chunkSize { // do not keep a huge buffer
 		f.buffer = record[:0]
 	}
 	f.touched = true
-	if err := f.write(b, f.end); err != nil {
+	if err := f.write(padded, f.end); err != nil {
 		return err
 	}
-	f.written = max(f.written, f.end+int64(len(b)))
+	f.written = max(f.written, f.end+int64(len(padded)))
 	f.end = end
 	return nil
 }
 
-// syncRecord is the second half of append. A failure of it is final.
+// syncRecord syncs the record of writeRecord, and writes its mark. A failure is final.
 func (f *file) syncRecord() error {
 	if err := f.sync(); err != nil {
 		return err
@@ -88,7 +88,8 @@ func (f *file) syncRecord() error {
 // mark writes a header without entries after the last record, to show that the record is durable (see doc.go).
 // It does not sync.
 func (f *file) mark() error {
-	if err := f.write(f.head.appendRecord(f.buffer[:0], f.end, nil), f.end); err != nil {
+	header := f.head.appendRecord(f.buffer[:0], f.end, nil)
+	if err := f.write(header, f.end); err != nil {
 		return f.giveUp(err) // the record is durable, but will not be acknowledged
 	}
 	return nil
@@ -102,22 +103,24 @@ func (f *file) reset(limit uint64) error {
 	return nil
 }
 
-// empty empties the journal. Everything in it must be durable elsewhere. limit is
-// the last entry that the store behind may hold from now on without the journal.
+// empty invalidates all records by writing a head of the next generation. Their entries must be durable in the store
+// behind. limit becomes the new head.limit.
 func (f *file) empty(limit uint64) error {
 	h := f.head
 	h.generation++
-	h.limit, h.written = limit, f.written
+	h.limit = limit
+	h.written = f.written
 	if err := f.writeHead(h); err != nil {
 		return err
 	}
-	f.end, f.touched = recordsFrom, false
+	f.end = recordsFrom
+	f.touched = false
 	return nil
 }
 
-// announce lets the store behind hold entries up to limit, without emptying the
+// raiseLimit lets the store behind hold entries up to limit, without emptying the
 // journal.
-func (f *file) announce(limit uint64) error {
+func (f *file) raiseLimit(limit uint64) error {
 	h := f.head
 	h.limit = max(h.limit, limit)
 	return f.writeHead(h)
@@ -134,8 +137,8 @@ func (f *file) writeHead(h head) error {
 	return nil
 }
 
-// write fails for good unless the disk is full: then nothing counts as written,
-// and the same place is written to the next time.
+// write writes b at an offset. A failure is final, unless the disk is full: then nothing counts as written, and
+// the caller may try the same offset again.
 func (f *file) write(b []byte, at int64) error {
 	if f.failed != nil {
 		return f.failed
@@ -169,14 +172,14 @@ func (f *file) sync() error {
 	return err
 }
 
-// Create makes an empty journal, in the place of one that may be there. An error
+// Create makes an empty journal at path, atomically replacing any that is there. An error
 // that wraps syscall.ENOSPC says that there is no space for it.
 func Create(path string, id ID) error { return create(path, id, fileSize) }
 
 // newHead returns the head of a new journal. It sets no limit, because the store behind may hold any entries
 // already.
 func newHead(id ID, size int64) head {
-	return head{id: id, size: size, limit: math.MaxUint64, written: recordsFrom}
+	return head{id: id, size: size, limit: noLimit, written: recordsFrom}
 }
 
 func create(path string, id ID, size int64) error {
@@ -198,7 +201,8 @@ func writeEmpty(path string, h head) error {
 	}
 	err = allocate(f, h.size)
 	if err == nil {
-		_, err = f.WriteAt(append(h.encode(), make([]byte, recordsFrom-headLength)...), 0)
+		paddedHead := append(h.encode(), make([]byte, recordsFrom-headLength)...)
+		_, err = f.WriteAt(paddedHead, 0)
 	}
 	if err == nil {
 		err = f.Sync()

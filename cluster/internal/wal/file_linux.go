@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// allocate makes f so long, with blocks of its own where the file system can.
+// allocate extends f to size bytes, and reserves the blocks if the file system supports that.
 func allocate(f *os.File, size int64) error {
 	for {
 		err := unix.Fallocate(int(f.Fd()), 0, 0, size)

@@ -54,8 +54,8 @@ func goOnFrom(t *testing.T, image []byte) {
 	if err != nil {
 		return
 	}
-	if payload(found) > int64(len(image)) || h.size != int64(len(image)) {
-		t.Fatalf("%d bytes of entries in %d", payload(found), len(image))
+	if payloadSize(found) > int64(len(image)) || h.size != int64(len(image)) {
+		t.Fatalf("%d bytes of entries in %d", payloadSize(found), len(image))
 	}
 	base := newMemory()
 	p := &platter{durable: slices.Clone(image), now: slices.Clone(image)}
@@ -116,7 +116,7 @@ func FuzzDamagedJournal(f *testing.F) {
 func FuzzEntries(f *testing.F) {
 	for _, e := range [][]*raft.Log{entries(1, 4, 1, 30), entries(math.MaxUint64-1, math.MaxUint64-1, 7, 0)} {
 		record := newHead(testID, testSize).appendRecord(nil, recordsFrom, e)
-		f.Add(record[recordHead:recordHead+payload(e)], e[0].Index, uint32(len(e)))
+		f.Add(record[recordHead:recordHead+payloadSize(e)], e[0].Index, uint32(len(e)))
 	}
 	f.Add([]byte{}, uint64(0), uint32(math.MaxUint32))
 	f.Add(bytes.Repeat([]byte{0xff}, 50), uint64(math.MaxUint64), uint32(2))

@@ -231,7 +231,7 @@ func (p *platter) Close() error { return nil }
 // quiet are settings under which nothing is carried unless the test says so.
 func (p *platter) quiet() settings {
 	return settings{
-		interval: time.Hour, gathered: 1 << 40,
+		interval: time.Hour, batchBytes: 1 << 40,
 		read: func(string) ([]byte, error) { return slices.Clone(p.now), nil },
 		open: func(string) (storage, error) { return p, nil },
 	}

@@ -41,7 +41,7 @@ func TestLogConforms(t *testing.T) {
 				case 1:
 					err = l.Close()
 				case 2, 3:
-					return ok(t, l, l.turn())
+					return ok(t, l, l.checkpoint())
 				case 4:
 					return ok(t, l, l.carry())
 				default:
@@ -127,7 +127,7 @@ func TestCarrier(t *testing.T) {
 				p, base := newPlatter(testSize), newMemory()
 				s := p.quiet()
 				if name == "much" {
-					s.gathered = 1000
+					s.batchBytes = 1000
 				} else {
 					s.interval = time.Millisecond
 				}
@@ -204,7 +204,7 @@ func TestStartWithoutRoom(t *testing.T) {
 		l := p.log(t, base)
 		want := stored(t, l, entries(1, 3, 1, 10))
 		if missing == 0 {
-			if err := l.turn(); err != nil {
+			if err := l.checkpoint(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -320,13 +320,13 @@ func TestFullDiskThenDelete(t *testing.T) {
 			l := p.log(t, base)
 			want := stored(t, l, entries(1, 10, 1, 10))
 			if emptied {
-				if err := l.turn(); err != nil {
+				if err := l.checkpoint(); err != nil {
 					t.Fatal(err)
 				}
 			}
 			// The record finds room, the zeros behind it do not.
 			l.file.written = l.file.end
-			size := sizeOf(payload(entries(11, 11, 1, 10)))
+			size := recordSize(payloadSize(entries(11, 11, 1, 10)))
 			p.write = func(b []byte) []byte { return b[:size] }
 			if err := l.StoreLogs(entries(11, 11, 1, 10)); !errors.Is(err, syscall.ENOSPC) {
 				t.Fatalf("error %v", err)
@@ -387,11 +387,11 @@ func TestFailedCarry(t *testing.T) {
 		t.Fatal(err)
 	}
 	base.step = func() error { return failure }
-	if err := l.turn(); !errors.Is(err, failure) {
+	if err := l.checkpoint(); !errors.Is(err, failure) {
 		t.Fatalf("error %v", err)
 	}
 	base.step = nil
-	for what, err := range map[string]error{"carry": l.turn(), "delete": l.DeleteRange(2, 3), "close": l.Close()} {
+	for what, err := range map[string]error{"carry": l.checkpoint(), "delete": l.DeleteRange(2, 3), "close": l.Close()} {
 		if !errors.Is(err, errBehind) {
 			t.Errorf("%s after the failure: error %v", what, err)
 		}
@@ -411,7 +411,7 @@ func TestConcurrentUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := defaults()
-	s.interval, s.gathered = time.Millisecond, 10<<10
+	s.interval, s.batchBytes = time.Millisecond, 10<<10
 	l, err := open(path, testID, base, unguarded, s)
 	if err != nil {
 		t.Fatal(err)

@@ -23,18 +23,19 @@ type Guard func(what string, write func() error) error
 
 // settings holds the values and functions that tests replace.
 type settings struct {
-	interval time.Duration // how long the mover waits before it carries pending entries
-	gathered int64         // pending bytes at which it stops waiting
-	read     func(path string) ([]byte, error)
-	open     func(path string) (storage, error)
+	interval   time.Duration // how long the mover waits before it carries pending entries
+	batchBytes int64         // pending bytes at which it stops waiting
+	read       func(path string) ([]byte, error)
+	open       func(path string) (storage, error)
 }
 
-// checkpointDelay is longer than the two seconds within which a leader follows each entry with one
-// that notes it as durable. In a quiet cluster both then share a checkpoint, which costs three fsyncs.
+// checkpointDelay is the default of settings.interval. Within two seconds of each entry, a leader appends a second
+// entry that notes the first as durable. The delay is longer than that, so that in a quiet cluster the two entries
+// share one checkpoint, which costs three fsyncs.
 const checkpointDelay = 3 * time.Second
 
 func defaults() settings {
-	return settings{interval: checkpointDelay, gathered: 1 << 20, read: read, open: openStorage}
+	return settings{interval: checkpointDelay, batchBytes: 1 << 20, read: read, open: openStorage}
 }
 
 func openStorage(path string) (storage, error) {
@@ -42,7 +43,7 @@ func openStorage(path string) (storage, error) {
 	return diskFile{f}, err
 }
 
-// Open carries to base what the journal at path holds, and starts a log of both.
+// Open returns a Log of the journal at path and the store base, after carrying the journal's entries to base.
 // guard runs the writes of the mover. An error with the code dfs.Corrupt means
 // that the journal is damaged, or not the one of this base: acknowledged entries
 // may be lost.
@@ -93,7 +94,7 @@ func open(path string, id ID, base raft.LogStore, guard Guard, s settings) (*Log
 	if h.id != id {
 		return nil, dfs.Errorf(dfs.Corrupt, "it belongs to another log")
 	}
-	missing, err := compare(base, h, entries)
+	missing, err := missingEntries(base, h, entries)
 	if err != nil {
 		return nil, err
 	}
@@ -114,23 +115,27 @@ func open(path string, id ID, base raft.LogStore, guard Guard, s settings) (*Log
 	return l, nil
 }
 
-// Empty tells whether a journal without damage holds no entries.
+// Empty tells whether the journal at path holds no entries. It returns an error for a damaged journal.
 func Empty(path string) (bool, error) {
 	image, err := read(path)
 	if err != nil {
 		return false, err
 	}
 	_, entries, err := scan(image)
-	return err == nil && len(entries) == 0, err
+	if err != nil {
+		return false, err
+	}
+	return len(entries) == 0, nil
 }
 
 // restore stores the missing entries in base, empties the journal, and returns the last index of the log.
 //
-// It raises the journal's limit first. The last record may have been read from the page cache and never reach
-// the disk, so after a power failure in here, base may hold more than the journal.
+// It raises the journal's limit first, because the last record may have been read from the page cache without being
+// durable. A power failure during restore could then leave base with more entries than the journal, which the next
+// Open would refuse.
 func restore(base raft.LogStore, f *file, missing []*raft.Log) (uint64, error) {
 	if n := len(missing); n > 0 {
-		if err := f.announce(missing[n-1].Index); err != nil {
+		if err := f.raiseLimit(missing[n-1].Index); err != nil {
 			return 0, err
 		}
 		if err := base.StoreLogs(missing); err != nil {
@@ -144,9 +149,9 @@ func restore(base raft.LogStore, f *file, missing []*raft.Log) (uint64, error) {
 	return last, f.empty(last)
 }
 
-// compare returns the entries that base lacks, after making sure that the two belong
-// together.
-func compare(base raft.LogStore, h head, entries []*raft.Log) ([]*raft.Log, error) {
+// missingEntries returns those of the journal's entries that base lacks. It returns dfs.Corrupt if base and the
+// journal do not fit together: base reaches too far, there is a gap between them, or a common entry differs.
+func missingEntries(base raft.LogStore, h head, entries []*raft.Log) ([]*raft.Log, error) {
 	last, err := base.LastIndex()
 	if err != nil {
 		return nil, err
@@ -177,14 +182,16 @@ func compare(base raft.LogStore, h head, entries []*raft.Log) ([]*raft.Log, erro
 // checkSame refuses an entry of the journal that base holds with other content, or has deleted.
 func checkSame(base raft.LogStore, e *raft.Log) error {
 	var held raft.Log
-	switch err := base.GetLog(e.Index, &held); {
+	err := base.GetLog(e.Index, &held)
+	switch {
 	case errors.Is(err, raft.ErrLogNotFound):
 		return dfs.Errorf(dfs.Corrupt, "the log behind it lacks entry %d", e.Index)
 	case err != nil:
 		return err
 	}
-	if held.Index != e.Index || held.Term != e.Term || held.Type != e.Type ||
-		!bytes.Equal(held.Data, e.Data) || !bytes.Equal(held.Extensions, e.Extensions) {
+	sameHeader := held.Index == e.Index && held.Term == e.Term && held.Type == e.Type
+	sameContent := bytes.Equal(held.Data, e.Data) && bytes.Equal(held.Extensions, e.Extensions)
+	if !sameHeader || !sameContent {
 		return dfs.Errorf(dfs.Corrupt, "the log behind it has another entry %d", e.Index)
 	}
 	return nil

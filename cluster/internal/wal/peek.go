@@ -20,5 +20,5 @@ func Peek(path string, id ID, base raft.LogStore) ([]*raft.Log, error) {
 	if h.id != id {
 		return nil, dfs.Errorf(dfs.Corrupt, "it belongs to another log")
 	}
-	return compare(base, h, entries)
+	return missingEntries(base, h, entries)
 }

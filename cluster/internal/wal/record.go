@@ -37,10 +37,13 @@ type ID [16]byte
 type head struct {
 	id         ID
 	generation uint64 // one more each time the journal is emptied: that invalidates all older records
-	size       int64
-	limit      uint64 // the store behind holds no entry beyond this one but those that went through the journal
+	size       int64  // of the file, in bytes
+	limit      uint64 // the last index that the store behind may hold without a record in the journal
 	written    int64  // see file.written
 }
+
+// noLimit is the head.limit that lets the store behind hold any entries.
+const noLimit = math.MaxUint64
 
 func (h head) encode() []byte {
 	b := make([]byte, 0, headLength)
@@ -91,15 +94,15 @@ type record struct {
 	count  uint32       // of entries; 0 for a mark
 }
 
-func (r record) end() int64 { return r.at + sizeOf(r.length) }
+func (r record) end() int64 { return r.at + recordSize(r.length) }
 
-// sizeOf returns the size of a record with length bytes of entries: the header, and length rounded up to recordAlign.
-func sizeOf(length int64) int64 {
+// recordSize returns the size of a record with length bytes of entries, including its header and its padding.
+func recordSize(length int64) int64 {
 	return recordHead + (length+recordAlign-1)/recordAlign*recordAlign
 }
 
-// payload returns how many bytes entries take in a record.
-func payload(entries []*raft.Log) int64 {
+// payloadSize returns how many bytes entries take in a record.
+func payloadSize(entries []*raft.Log) int64 {
 	var n int64
 	for _, e := range entries {
 		n += entryHead + int64(len(e.Data)) + int64(len(e.Extensions))
@@ -107,9 +110,9 @@ func payload(entries []*raft.Log) int64 {
 	return n
 }
 
-// appendRecord appends the record of entries, or a mark when there are none,
-// that is to lie at a place in the file.
-func (h head) appendRecord(b []byte, at int64, entries []*raft.Log) []byte {
+// appendRecord encodes entries as a record, or a mark if there are none, and appends it to b. offset is where the
+// record will lie in the file, which its checksum covers.
+func (h head) appendRecord(b []byte, offset int64, entries []*raft.Log) []byte {
 	start := len(b)
 	b = append(b, make([]byte, recordHead)...)
 	for _, e := range entries {
@@ -123,8 +126,8 @@ func (h head) appendRecord(b []byte, at int64, entries []*raft.Log) []byte {
 		binary.LittleEndian.PutUint64(header[16:], entries[0].Index)
 	}
 	binary.LittleEndian.PutUint32(header[24:], uint32(len(entries)))
-	binary.LittleEndian.PutUint32(header[4:], h.headerSum(at, header))
-	for len(b)%recordAlign != start%recordAlign {
+	binary.LittleEndian.PutUint32(header[4:], h.headerSum(offset, header))
+	for (len(b)-start)%recordAlign != 0 {
 		b = append(b, 0)
 	}
 	return b
@@ -140,19 +143,19 @@ func appendEntry(b []byte, e *raft.Log) []byte {
 	return append(b, e.Extensions...)
 }
 
-// headerSum covers where the record lies and in which generation, so that no
-// copy of a record and no older one is taken for one. Two generations that follow
-// each other never have the same sum, as they differ in less than 32 bits.
-func (h head) headerSum(at int64, header []byte) uint32 {
-	var place [32]byte
-	copy(place[:], h.id[:])
-	binary.LittleEndian.PutUint64(place[16:], h.generation)
-	binary.LittleEndian.PutUint64(place[24:], uint64(at))
-	return uint32(dfs.ChecksumOf(place[:]).Update(header[8:recordHead]))
+// headerSum returns the checksum of a record's header. It also covers the journal's ID and generation and the
+// record's offset, so that neither a copy of a record elsewhere nor a record of an older generation passes as valid.
+// Consecutive generations never give the same sum: a CRC-32 detects every change that spans at most 32 bits.
+func (h head) headerSum(offset int64, header []byte) uint32 {
+	var prefix [32]byte
+	copy(prefix[:], h.id[:])
+	binary.LittleEndian.PutUint64(prefix[16:], h.generation)
+	binary.LittleEndian.PutUint64(prefix[24:], uint64(offset))
+	return uint32(dfs.ChecksumOf(prefix[:]).Update(header[8:recordHead]))
 }
 
-// decodeHeader reads the header at a place of the file, if there is one. That the
-// record lies within the file is part of it.
+// decodeHeader decodes the record header at an offset of image, the bytes of the whole file. It returns false if
+// there is no valid header, or if the record would reach beyond the file.
 func (h head) decodeHeader(image []byte, at int64) (record, bool) {
 	if at+recordHead > int64(len(image)) {
 		return record{}, false
@@ -173,9 +176,11 @@ func (h head) decodeHeader(image []byte, at int64) (record, bool) {
 
 var errNoEntries = errors.New("not log entries")
 
-// decodeEntries returns the entries of a record. Their data lie in body.
+// decodeEntries decodes count entries, numbered from first, from the body of a record. Their data alias body.
 func decodeEntries(body []byte, first uint64, count uint32) ([]*raft.Log, error) {
-	if int64(count)*entryHead > int64(len(body)) || first > math.MaxUint64-uint64(count) {
+	tooShort := int64(len(body)) < int64(count)*entryHead
+	indexOverflows := first > math.MaxUint64-uint64(count)
+	if tooShort || indexOverflows {
 		return nil, errNoEntries
 	}
 	entries := make([]*raft.Log, 0, count)
@@ -184,9 +189,9 @@ func decodeEntries(body []byte, first uint64, count uint32) ([]*raft.Log, error)
 			return nil, errNoEntries
 		}
 		// The offsets in an entry: term 0, type 8, time 9, length of data 17, length of extensions 21.
-		data := uint64(binary.LittleEndian.Uint32(body[17:]))
-		extensions := uint64(binary.LittleEndian.Uint32(body[21:]))
-		if uint64(len(body)-entryHead) < data+extensions {
+		dataLen := uint64(binary.LittleEndian.Uint32(body[17:]))
+		extensionsLen := uint64(binary.LittleEndian.Uint32(body[21:]))
+		if uint64(len(body)-entryHead) < dataLen+extensionsLen {
 			return nil, errNoEntries
 		}
 		e := &raft.Log{
@@ -196,8 +201,8 @@ func decodeEntries(body []byte, first uint64, count uint32) ([]*raft.Log, error)
 			AppendedAt: fromUnixNano(int64(binary.LittleEndian.Uint64(body[9:]))),
 		}
 		body = body[entryHead:]
-		e.Data, body = body[:data:data], body[data:]
-		e.Extensions, body = body[:extensions:extensions], body[extensions:]
+		e.Data, body = body[:dataLen:dataLen], body[dataLen:]
+		e.Extensions, body = body[:extensionsLen:extensionsLen], body[extensionsLen:]
 		entries = append(entries, e)
 	}
 	if len(body) > 0 {

@@ -8,9 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// scan returns the entries of a journal, given all its bytes. What was perhaps
-// never acknowledged, at the end, is left out. Everything else that is not as it
-// was written is dfs.Corrupt.
+// scan returns the head and the entries of a journal, given all its bytes. A broken last record may never have been
+// acknowledged, and is left out. Any other damage is reported as dfs.Corrupt.
 func scan(image []byte) (head, []*raft.Log, error) {
 	h, err := decodeHead(image)
 	if err != nil {
@@ -22,7 +21,7 @@ func scan(image []byte) (head, []*raft.Log, error) {
 	var entries []*raft.Log
 	at := int64(recordsFrom)
 	for {
-		more, next, err := h.next(image, at)
+		more, next, err := h.readRecord(image, at)
 		if err != nil {
 			return head{}, nil, err
 		}
@@ -35,15 +34,16 @@ func scan(image []byte) (head, []*raft.Log, error) {
 		entries = append(entries, more...)
 		at = next
 	}
+	// A valid header beyond the point where reading stopped proves that a durable record lay there.
 	if later, ok := h.laterHeader(image, at); ok {
 		return head{}, nil, dfs.Errorf(dfs.Corrupt, "the record at byte %d is damaged, and was durable when the one at byte %d was written", at, later)
 	}
 	return h, entries, nil
 }
 
-// next returns the entries of the record at a place, and where the next one
-// begins; none when there is no whole record, or a mark.
-func (h head) next(image []byte, at int64) ([]*raft.Log, int64, error) {
+// readRecord returns the entries of the record at an offset, and the offset of the next record. It returns no
+// entries if it finds a mark, or no intact record.
+func (h head) readRecord(image []byte, at int64) ([]*raft.Log, int64, error) {
 	r, ok := h.decodeHeader(image, at)
 	if !ok || r.count == 0 {
 		return nil, at, nil
@@ -59,7 +59,7 @@ func (h head) next(image []byte, at int64) ([]*raft.Log, int64, error) {
 	return entries, r.end(), nil
 }
 
-// laterHeader looks for a record or a mark behind a place.
+// laterHeader returns the offset of the first valid header, of a record or a mark, after the offset at.
 func (h head) laterHeader(image []byte, at int64) (int64, bool) {
 	for at += recordAlign; at+recordHead <= int64(len(image)); at += recordAlign {
 		if binary.LittleEndian.Uint32(image[at:]) != recordMagic {
