@@ -9,21 +9,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Checksum tells apart two entries with the same index and term, which a rollback of most members can cause.
-// It is 0 if it is not known, as for the last entry of a snapshot.
+// Checksum returns a CRC that tells apart two entries with the same index and term, which a rollback of most members
+// can cause. 0 means that the checksum is not known, as for the last entry of a snapshot.
 func Checksum(e *raft.Log) uint32 {
 	switch {
 	case e.Type == raft.LogCommand:
 		return crc32.ChecksumIEEE(e.Data)
 	case !e.AppendedAt.IsZero():
-		// Each term begins with entries that have no data. The leader's time is replicated with them.
+		// The entries that begin a term have no data, so use the leader's timestamp, which is replicated with them.
 		return crc32.ChecksumIEEE(binary.BigEndian.AppendUint64(nil, uint64(e.AppendedAt.UnixNano())))
 	}
 	return 0
 }
 
 // SetPrevChecksum adds to a request the Checksum of its previous entry. Raft's message has no field for that,
-// so it takes the obsolete one for the leader's address, behind a zero byte, with which no address begins.
+// so the checksum goes into the obsolete field Leader. A leading zero byte tells it from an address.
 func SetPrevChecksum(q *raft.AppendEntriesRequest, checksum uint32) {
 	q.Leader = binary.BigEndian.AppendUint32([]byte{0}, checksum)
 }

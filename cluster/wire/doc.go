@@ -1,5 +1,5 @@
 // Package wire reads and writes the bytes on a Raft port, strictly and within
-// bounds. It has no connection and no clock, and decides about nobody.
+// bounds. It only encodes and decodes: package raftport owns the connections, and decides whom to admit.
 //
 //   - preamble.go: what the two sides say before any byte of raft's own protocol,
 //     and with which Status the dialler is welcomed or refused.

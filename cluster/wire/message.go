@@ -31,11 +31,11 @@ const (
 const (
 	MaxAppendEntries = 256 // that are sent in one message
 
-	// MaxSent is how many bytes of entries are sent in one message, one entry at
-	// least: then no message is longer than MaxMessage.
+	// MaxSent is how many bytes of entry data a sender puts into one message, though it always sends at least one
+	// entry. This keeps each message below MaxMessage, the receiver's limit.
 	MaxSent         = 4 << 20
 	MaxMessage      = 8 << 20  // bytes
-	maxSmallMessage = 64 << 10 // bytes, of all messages without entries
+	maxSmallMessage = 64 << 10 // bytes, of any message other than an AppendEntriesRequest
 
 	maxPeerAddress   = 512      // bytes
 	maxMembers       = 64       // of a configuration
@@ -44,10 +44,10 @@ const (
 	MaxTerm          = 1 << 60  // far from overflow
 	MaxIndex         = 1 << 60  // likewise
 	maxSnapshotSize  = 1 << 40  // bytes
-	maxErrorText     = 512      // bytes of a sentence in a response
+	maxErrorText     = 512      // bytes of the error text in a response
 	MaxResponse      = 64 << 10 // bytes that a peer may respond with
 	maxPeerHeader    = 255      // bytes of an ID
-	maxMoment        = 16       // bytes of a time
+	maxTimestamp     = 16       // bytes of a time
 )
 
 // Message is a decoded request of raft.
@@ -59,11 +59,11 @@ type Message struct {
 	Snapshot *raft.InstallSnapshotRequest // Command, if it is of this type; else nil
 }
 
-// ReadMessage reads what follows the byte that says which message it is. limit
-// bounds a message with entries, in bytes.
+// ReadMessage reads one request of raft. kind is its first byte, which the caller has read already. limit is the
+// largest size of an AppendEntriesRequest, in bytes. Malformed content is reported as a Fault.
 //
-// Fields that an earlier protocol of raft needs are passed over: that of the address
-// is in the header as well, and the peers are in the configuration.
+// It skips the fields that only older versions of raft's protocol need, since the header repeats the sender's
+// address, and the configuration repeats the peers.
 func ReadMessage(r *bufio.Reader, kind byte, limit int) (Message, error) {
 	m := Message{kind: kind}
 	u := &unpacker{r: r, left: maxSmallMessage}
@@ -127,7 +127,7 @@ func (u *unpacker) appendEntries() *raft.AppendEntriesRequest {
 		case "LeaderCommitIndex":
 			q.LeaderCommitIndex = u.uint()
 		case "Entries":
-			n := u.entries(MaxAppendEntries)
+			n := u.listHeader(MaxAppendEntries)
 			q.Entries = make([]*raft.Log, 0, n)
 			for range n {
 				q.Entries = append(q.Entries, u.entry())
@@ -158,7 +158,7 @@ func (u *unpacker) entry() *raft.Log {
 		case "Extensions":
 			e.Extensions = u.bytes(maxExtensions)
 		case "AppendedAt":
-			e.AppendedAt = u.moment()
+			e.AppendedAt = u.timestamp()
 		default:
 			return false
 		}
@@ -167,9 +167,9 @@ func (u *unpacker) entry() *raft.Log {
 	return e
 }
 
-// moment reads a time. It is for statistics only, so a form that is not known is
-// passed over.
-func (u *unpacker) moment() (at time.Time) {
+// timestamp reads a time.Time that is encoded as a short string. Raft does not depend on an entry's time, so a time
+// in another form is skipped, and yields the zero time.
+func (u *unpacker) timestamp() (at time.Time) {
 	if u.err != nil {
 		return at
 	}
@@ -178,11 +178,15 @@ func (u *unpacker) moment() (at time.Time) {
 		u.broken(err)
 		return at
 	}
-	if first[0] < 0xa0 || first[0] > 0xa0+maxMoment { // not a short string (0xa0 plus its length)
-		u.skip(0)
+	if first[0] < mpShortString || first[0] > mpShortString+maxTimestamp {
+		u.skip(0) // allows no list or map
 		return at
 	}
-	if b := u.bytes(maxMoment); u.err == nil && at.UnmarshalBinary(b) != nil {
+	b := u.bytes(maxTimestamp)
+	if u.err != nil {
+		return at
+	}
+	if err := at.UnmarshalBinary(b); err != nil {
 		return time.Time{}
 	}
 	return at
@@ -195,7 +199,7 @@ func (u *unpacker) vote() *raft.RequestVoteRequest {
 			q.LeadershipTransfer = u.bool()
 			return true
 		}
-		return u.candidacy(name, &q.RPCHeader, &q.Term, &q.LastLogIndex, &q.LastLogTerm)
+		return u.voteField(name, &q.RPCHeader, &q.Term, &q.LastLogIndex, &q.LastLogTerm)
 	})
 	return q
 }
@@ -203,14 +207,13 @@ func (u *unpacker) vote() *raft.RequestVoteRequest {
 func (u *unpacker) preVote() *raft.RequestPreVoteRequest {
 	q := new(raft.RequestPreVoteRequest)
 	u.fields(func(name []byte) bool {
-		return u.candidacy(name, &q.RPCHeader, &q.Term, &q.LastLogIndex, &q.LastLogTerm)
+		return u.voteField(name, &q.RPCHeader, &q.Term, &q.LastLogIndex, &q.LastLogTerm)
 	})
 	return q
 }
 
-// candidacy reads what a vote and a pre-vote say alike: the term, and where the log
-// of the candidate ends.
-func (u *unpacker) candidacy(name []byte, h *raft.RPCHeader, term, index, lastTerm *uint64) bool {
+// voteField reads a field that vote and pre-vote requests have in common, and returns false if name is no such field.
+func (u *unpacker) voteField(name []byte, h *raft.RPCHeader, term, index, lastTerm *uint64) bool {
 	switch string(name) {
 	case "Term":
 		*term = u.uint()
@@ -263,13 +266,12 @@ func (u *unpacker) installSnapshot() *raft.InstallSnapshotRequest {
 // process on bad input, it returns an error.
 func ParseConfiguration(b []byte) (raft.Configuration, error) {
 	var c raft.Configuration
-	rest := bytes.NewReader(b)
-	u := &unpacker{r: bufio.NewReaderSize(rest, 64), left: len(b)}
+	u := &unpacker{r: bufio.NewReaderSize(bytes.NewReader(b), 64), left: len(b)}
 	u.fields(func(name []byte) bool {
 		if string(name) != "Servers" {
 			return false
 		}
-		for range u.entries(maxMembers) {
+		for range u.listHeader(maxMembers) {
 			c.Servers = append(c.Servers, u.server())
 			if u.err != nil {
 				break
@@ -290,7 +292,7 @@ func (u *unpacker) server() (s raft.Server) {
 	u.fields(func(name []byte) bool {
 		switch string(name) {
 		case "Suffrage":
-			s.Suffrage = raft.ServerSuffrage(min(u.uint(), 0xff))
+			s.Suffrage = raft.ServerSuffrage(min(u.uint(), 0xff)) // too large a value must not wrap around
 		case "ID":
 			s.ID = raft.ServerID(u.bytes(maxPeerHeader))
 		case "Address":
@@ -305,48 +307,52 @@ func (u *unpacker) server() (s raft.Server) {
 
 // PackResponse appends a response to b, in MessagePack.
 func PackResponse(b []byte, response raft.RPCResponse) []byte {
-	sentence := ""
-	if response.Error != nil {
-		if sentence = response.Error.Error(); len(sentence) > maxErrorText {
-			sentence = sentence[:maxErrorText]
-		}
-		if sentence == "" {
-			sentence = "refused"
-		}
-	}
-	b = packText(b, sentence)
-	// begin starts a map (0x80) with the three fields of the header, and so many further fields to come.
-	begin := func(fields byte, h raft.RPCHeader) {
-		b = append(b, 0x80|fields+3)
+	b = packText(b, errorText(response.Error))
+	number := func(name string, v uint64) { b = packUint(packText(b, name), v) }
+	boolean := func(name string, v bool) { b = packBool(packText(b, name), v) }
+	// begin starts a map and writes the header's fields. The caller must write moreFields further fields.
+	begin := func(moreFields byte, h raft.RPCHeader) {
+		const headerFields = 3
+		b = append(b, (mpShortMap|moreFields)+headerFields)
 		b = packText(packText(b, "ID"), string(h.ID))
 		b = packText(packText(b, "Addr"), string(h.Addr))
-		b = packUint(packText(b, "ProtocolVersion"), uint64(h.ProtocolVersion))
+		number("ProtocolVersion", uint64(h.ProtocolVersion))
 	}
-	number := func(name string, v uint64) { b = packUint(packText(b, name), v) }
-	yes := func(name string, v bool) { b = packBool(packText(b, name), v) }
 	switch a := response.Response.(type) {
 	case *raft.AppendEntriesResponse:
 		begin(4, a.RPCHeader)
 		number("Term", a.Term)
 		number("LastLog", a.LastLog)
-		yes("Success", a.Success)
-		yes("NoRetryBackoff", a.NoRetryBackoff)
+		boolean("Success", a.Success)
+		boolean("NoRetryBackoff", a.NoRetryBackoff)
 	case *raft.RequestVoteResponse:
 		begin(2, a.RPCHeader)
 		number("Term", a.Term)
-		yes("Granted", a.Granted)
+		boolean("Granted", a.Granted)
 	case *raft.RequestPreVoteResponse:
 		begin(2, a.RPCHeader)
 		number("Term", a.Term)
-		yes("Granted", a.Granted)
+		boolean("Granted", a.Granted)
 	case *raft.InstallSnapshotResponse:
 		begin(2, a.RPCHeader)
 		number("Term", a.Term)
-		yes("Success", a.Success)
+		boolean("Success", a.Success)
 	case *raft.TimeoutNowResponse:
 		begin(0, a.RPCHeader)
 	default:
-		b = append(b, 0xc0) // MessagePack's nil: there is only the error text
+		b = append(b, mpNil) // there is only the error text
 	}
 	return b
+}
+
+// errorText returns the text that stands for err in a response. It is empty only for nil, since that means success.
+func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	text := err.Error()
+	if text == "" {
+		return "refused"
+	}
+	return text[:min(len(text), maxErrorText)]
 }

@@ -17,18 +17,18 @@ import (
 // Numbers are big-endian; a string is one length byte and its bytes. The body
 // from the dialler is a hello, the body of the response a welcome.
 //
-// Whoever reads a body ignores what follows the fields that it knows, so that
-// more can be said without another version.
+// A reader ignores any bytes after the fields that it knows, so that fields can be appended without a new version.
 const (
 	preambleMagic   = "DFSR"
 	preambleVersion = 2
 	frameHeader     = len(preambleMagic) + 1 + 2
-	maxFrameBody    = 4096 // bytes; the longest welcome fits
-	MaxInstance     = 64   // bytes
-	MaxVersion      = 64   // bytes
-	maxAddress      = 255  // bytes
-	maxReason       = 255  // bytes
-	maxReaches      = 48   // members in eligibility.Facts.Reaches
+	maxFrameBody    = 4096    // bytes; the longest welcome fits
+	MaxInstance     = 64      // bytes
+	MaxVersion      = 64      // bytes
+	maxAddress      = 255     // bytes
+	maxReason       = 255     // bytes
+	maxReaches      = 48      // members in eligibility.Facts.Reaches
+	maxFactSize     = 1 << 60 // bytes; larger sizes in eligibility.Facts are capped, so that sums cannot overflow
 )
 
 // Kind says what the dialler wants.
@@ -55,9 +55,11 @@ const (
 	StatusGeneration   Status = 7 // a restore or a recovery lies between the histories of the two
 	StatusLevel        Status = 8 // one of the two cannot read what the other writes
 	StatusStranger     Status = 9 // the dialler is no member of the group
+
+	lastStatus = StatusStranger
 )
 
-// Flags in a welcome.
+// Flags in the byte that follows AppliedIndex in a welcome. Unknown ones are refused.
 const (
 	flagHasState byte = 1 << iota
 	flagFull
@@ -72,7 +74,7 @@ const (
 	flagFacts        // Welcome.Info.Facts follow
 )
 
-// Code is what a rejection means to the dialler.
+// Code returns the error code with which the dialler reports a rejection.
 func (s Status) Code() dfs.Code {
 	switch s {
 	case StatusWrongCluster:
@@ -97,11 +99,11 @@ type Hello struct {
 	Term            uint64
 	LastIndex       uint64     // of its log
 	member.Standing            // which process it is, and what it can read
-	About           dfs.NodeID // asks the other side whether this node is a member; "" for no such request
+	About           dfs.NodeID // a node whose membership the other side is asked to confirm; "" for none
 	Address         string     // where the dialler can be dialled; "" when it does not say
 }
 
-// Welcome is the response.
+// Welcome is the response to a Hello.
 type Welcome struct {
 	Status Status
 	Reason string      // a sentence, when refused
@@ -129,13 +131,13 @@ func (h Hello) Marshal() []byte {
 	b = appendString(b, string(h.Expected))
 	b = binary.BigEndian.AppendUint64(b, h.Term)
 	b = binary.BigEndian.AppendUint64(b, h.LastIndex)
-	b = appendStanding(b, h.Standing, 0)
+	b = appendStanding(b, h.Standing, 0) // without the flags of a welcome
 	b = appendString(b, string(h.About))
 	b = appendString(b, h.Address[:min(len(h.Address), maxAddress)])
 	return Frame(b)
 }
 
-// ParseHello reads the body of a frame.
+// ParseHello decodes the body of a frame from a dialler.
 func ParseHello(body []byte) (Hello, error) {
 	d := decoder{rest: body}
 	h := Hello{Kind: Kind(d.byte()), PeersDigest: dfs.Checksum(d.uint32())}
@@ -167,30 +169,30 @@ func (w Welcome) Marshal() []byte {
 	b = binary.BigEndian.AppendUint64(b, w.Info.Term)
 	b = binary.BigEndian.AppendUint64(b, w.Info.LastIndex)
 	b = binary.BigEndian.AppendUint64(b, w.Info.AppliedIndex)
-	var flags byte
+	var stateFlags byte
 	if w.Info.HasState {
-		flags |= flagHasState
+		stateFlags |= flagHasState
 	}
 	if w.Info.Full {
-		flags |= flagFull
+		stateFlags |= flagFull
 	}
-	b = append(b, flags)
-	flags = 0
+	b = append(b, stateFlags)
+	var standingFlags byte
 	if w.Answers {
-		flags |= flagAnswers
+		standingFlags |= flagAnswers
 	}
 	if w.IsMember {
-		flags |= flagMember
+		standingFlags |= flagMember
 	}
 	if w.Info.Facts != nil {
-		flags |= flagFacts
+		standingFlags |= flagFacts
 	}
-	b = appendStanding(b, w.Info.Standing, flags)
+	b = appendStanding(b, w.Info.Standing, standingFlags)
 	b = appendFacts(b, w.Info.Facts)
 	return Frame(b)
 }
 
-// ParseWelcome reads the body of a frame.
+// ParseWelcome decodes the body of the frame that answers a dialler.
 func ParseWelcome(body []byte) (Welcome, error) {
 	d := decoder{rest: body}
 	w := Welcome{Status: Status(d.byte()), Reason: d.string(maxReason)}
@@ -201,14 +203,18 @@ func ParseWelcome(body []byte) (Welcome, error) {
 	w.Info.Term = d.uint64()
 	w.Info.LastIndex = d.uint64()
 	w.Info.AppliedIndex = d.uint64()
-	flags := d.byte()
-	w.Info.HasState, w.Info.Full = flags&flagHasState != 0, flags&flagFull != 0
-	if w.Status > StatusStranger || flags&^(flagHasState|flagFull) != 0 {
+	stateFlags := d.byte()
+	w.Info.HasState = stateFlags&flagHasState != 0
+	w.Info.Full = stateFlags&flagFull != 0
+	unknownFlags := stateFlags &^ (flagHasState | flagFull)
+	if w.Status > lastStatus || unknownFlags != 0 {
 		d.fail("unknown status")
 	}
-	w.Info.Standing, flags = d.standing()
-	w.Answers, w.IsMember = flags&flagAnswers != 0, flags&flagMember != 0
-	if flags&flagFacts != 0 {
+	var standingFlags byte
+	w.Info.Standing, standingFlags = d.standing()
+	w.Answers = standingFlags&flagAnswers != 0
+	w.IsMember = standingFlags&flagMember != 0
+	if standingFlags&flagFacts != 0 {
 		w.Info.Facts = d.facts()
 	}
 	return w, d.err
@@ -234,7 +240,7 @@ func (d *decoder) facts() *eligibility.Facts {
 	f.Applied = d.uint64()
 	f.Settled = d.uint64()
 	for _, size := range []*int64{&f.StateBytes, &f.StateLimit, &f.SnapshotBytes, &f.Free} {
-		*size = int64(min(d.uint64(), MaxIndex)) // so that sums cannot overflow
+		*size = int64(min(d.uint64(), maxFactSize))
 	}
 	for range min(d.byte(), maxReaches) {
 		f.Reaches = append(f.Reaches, string(d.nodeID()))
@@ -242,6 +248,7 @@ func (d *decoder) facts() *eligibility.Facts {
 	return f
 }
 
+// appendStanding appends s, and a final byte with the given flags and flagReady if s is ready.
 func appendStanding(b []byte, s member.Standing, flags byte) []byte {
 	for _, v := range []uint64{s.Incarnation.Count, s.Incarnation.Nonce, s.Generation, s.Levels.Min, s.Levels.Max, s.Level, s.LastTerm} {
 		b = binary.BigEndian.AppendUint64(b, v)
@@ -260,7 +267,8 @@ func (d *decoder) standing() (s member.Standing, flags byte) {
 	s.Version = d.string(MaxVersion)
 	flags = d.byte()
 	s.Ready = flags&flagReady != 0
-	if s.Incarnation.Nonce == 0 || s.Levels.Min == 0 || s.Levels.Max < s.Levels.Min {
+	validLevels := 0 < s.Levels.Min && s.Levels.Min <= s.Levels.Max
+	if s.Incarnation.Nonce == 0 || !validLevels {
 		d.fail("it does not say which process it is, or what it can read")
 	}
 	return s, flags
@@ -331,7 +339,7 @@ func (d *decoder) uint32() uint32 { return binary.BigEndian.Uint32(d.take(4)) }
 
 func (d *decoder) uint64() uint64 { return binary.BigEndian.Uint64(d.take(8)) }
 
-// string takes printable ASCII of at most limit bytes: it ends up in logs.
+// string reads a string of at most limit bytes. Only printable ASCII is allowed, because strings end up in logs.
 func (d *decoder) string(limit int) string {
 	n := int(d.byte())
 	if n > limit {
@@ -357,7 +365,7 @@ func (d *decoder) nodeID() dfs.NodeID {
 }
 
 func (d *decoder) optionalNodeID() dfs.NodeID {
-	if len(d.rest) > 0 && d.rest[0] == 0 {
+	if len(d.rest) > 0 && d.rest[0] == 0 { // the length byte of an empty string
 		d.take(1)
 		return ""
 	}

@@ -17,13 +17,28 @@ const (
 	unpackAtLeast = 4 << 10 // bytes that may be allocated before they have arrived
 )
 
-// In MessagePack, the first byte of a value gives its type. Where a range has several sizes, each is twice the last.
-//
-//	00-7f  that number         c0     nil                       cc-cf  unsigned, 1 to 8 bytes
-//	80-8f  short map           c2 c3  false, true               d0-d3  signed, 1 to 8 bytes
-//	90-9f  short list          c4-c6  binary, 1 to 4 of length  d4-d8  extension, 1 to 16 bytes
-//	a0-bf  short string        c7-c9  extension, likewise       d9-db  string, 1 to 4 of length
-//	e0-ff  negative number     ca cb  float, 4 and 8 bytes      dc dd  list; de df map
+// In MessagePack, the first byte of a value gives its type. The number in a name is the size in bits of the value
+// that follows or, for a type of variable length, of its length. Within a run such as mpUint8 to mpUint64 each code
+// doubles the size, so 1 << (first - mpUint8) is the size in bytes.
+const (
+	mpMaxSmallInt = 0x7f // up to here, the first byte is itself the number
+	mpShortMap    = 0x80 // plus the length, up to 0x0f
+	mpShortList   = 0x90 // plus the length, up to 0x0f
+	mpShortString = 0xa0 // plus the length, up to 0x1f
+	mpNil         = 0xc0
+	mpMinNegative = 0xe0 // from here, the first byte is itself a negative number
+
+	mpFalse, mpTrue                   = 0xc2, 0xc3
+	mpBinary8, mpBinary32             = 0xc4, 0xc6
+	mpExt8, mpExt32                   = 0xc7, 0xc9 // an extension: a length, a type byte, and the data
+	mpFloat32, mpFloat64              = 0xca, 0xcb
+	mpUint8, mpUint64                 = 0xcc, 0xcf
+	mpInt8, mpInt64                   = 0xd0, 0xd3
+	mpFixExt8, mpFixExt128            = 0xd4, 0xd8 // an extension of fixed size: a type byte, and the data
+	mpString8, mpString16, mpString32 = 0xd9, 0xda, 0xdb
+	mpList16, mpList32                = 0xdc, 0xdd
+	mpMap16, mpMap32                  = 0xde, 0xdf
+)
 
 // unpacker reads MessagePack, as raft's peers write it, from a connection. It
 // never takes more than left bytes, and allocates memory for the bytes that have arrived, not for
@@ -34,7 +49,7 @@ type unpacker struct {
 	err  error
 
 	name   [maxFieldName]byte // of the field that is being read
-	digits [8]byte            // of the number
+	digits [8]byte            // of the number that is being read
 }
 
 // Fault marks an error in the content of a message, as opposed to a failure of the connection.
@@ -52,8 +67,8 @@ func (u *unpacker) fail(why string) {
 	}
 }
 
-// take counts n bytes, and tells whether they may be read.
-func (u *unpacker) take(n int) bool {
+// reserve subtracts n bytes from u.left, and tells whether they may be read. It reads nothing itself.
+func (u *unpacker) reserve(n int) bool {
 	switch {
 	case u.err != nil:
 		return false
@@ -66,7 +81,7 @@ func (u *unpacker) take(n int) bool {
 }
 
 func (u *unpacker) byte() byte {
-	if !u.take(1) {
+	if !u.reserve(1) {
 		return 0
 	}
 	b, err := u.r.ReadByte()
@@ -86,7 +101,7 @@ func (u *unpacker) broken(err error) {
 
 // number reads a big-endian number of size bytes.
 func (u *unpacker) number(size int) uint64 {
-	if !u.take(size) {
+	if !u.reserve(size) {
 		return 0
 	}
 	clear(u.digits[:])
@@ -100,15 +115,16 @@ func (u *unpacker) number(size int) uint64 {
 // uint reads a number that is not negative.
 func (u *unpacker) uint() uint64 {
 	switch b := u.byte(); {
-	case b <= 0x7f:
+	case b <= mpMaxSmallInt:
 		return uint64(b)
-	case b == 0xc0: // nil
+	case b == mpNil:
 		return 0
-	case b >= 0xcc && b <= 0xcf: // unsigned
-		return u.number(1 << (b - 0xcc))
-	case b >= 0xd0 && b <= 0xd3: // signed: accepted if the sign bit is clear
-		size := 1 << (b - 0xd0)
-		if v := u.number(size); v>>(8*size-1) == 0 {
+	case b >= mpUint8 && b <= mpUint64:
+		return u.number(1 << (b - mpUint8))
+	case b >= mpInt8 && b <= mpInt64: // signed: accepted if the sign bit is clear
+		size := 1 << (b - mpInt8)
+		v := u.number(size)
+		if signBit := v >> (8*size - 1); signBit == 0 {
 			return v
 		}
 	}
@@ -118,56 +134,56 @@ func (u *unpacker) uint() uint64 {
 
 func (u *unpacker) bool() bool {
 	switch u.byte() {
-	case 0xc3:
+	case mpTrue:
 		return true
-	case 0xc0, 0xc2: // nil, false
+	case mpNil, mpFalse:
 	default:
 		u.fail("yes or no was expected")
 	}
 	return false
 }
 
-// length reads the length of a string, a list or a map, given its first byte. In the short form, first is fixed
-// plus the length in the bits of mask. sizes are the first bytes of the forms with a length of 1, 2 and 4 bytes;
-// 0 stands for a form that the type lacks. ok is false if first is of another type.
-func (u *unpacker) length(first, fixed byte, mask byte, sizes ...byte) (n uint64, ok bool) {
-	if first&^mask == fixed {
-		return uint64(first & mask), true
-	}
-	for i, b := range sizes {
-		if b != 0 && b == first {
-			return u.number(1 << i), true
-		}
-	}
-	return 0, false
-}
-
-// text reads the length of a string or of binary data. list and dict do the same for a list and a map.
-func (u *unpacker) text(first byte) (n uint64, ok bool) {
-	if n, ok = u.length(first, 0xa0, 0x1f, 0xd9, 0xda, 0xdb); ok {
-		return n, true
-	}
-	if first >= 0xc4 && first <= 0xc6 {
-		return u.number(1 << (first - 0xc4)), true
+// textLength returns the length of the string or binary data that begins with the byte first, reading more bytes
+// if needed. ok is false if first is of another type. listLength and mapLength do the same for a list and a map.
+func (u *unpacker) textLength(first byte) (n uint64, ok bool) {
+	switch {
+	case first&^0x1f == mpShortString:
+		return uint64(first & 0x1f), true
+	case first >= mpString8 && first <= mpString32:
+		return u.number(1 << (first - mpString8)), true
+	case first >= mpBinary8 && first <= mpBinary32:
+		return u.number(1 << (first - mpBinary8)), true
 	}
 	return 0, false
 }
 
-func (u *unpacker) list(first byte) (n uint64, ok bool) {
-	return u.length(first, 0x90, 0x0f, 0, 0xdc, 0xdd)
+func (u *unpacker) listLength(first byte) (n uint64, ok bool) {
+	switch {
+	case first&^0x0f == mpShortList:
+		return uint64(first & 0x0f), true
+	case first == mpList16, first == mpList32:
+		return u.number(2 << (first - mpList16)), true
+	}
+	return 0, false
 }
 
-func (u *unpacker) dict(first byte) (n uint64, ok bool) {
-	return u.length(first, 0x80, 0x0f, 0, 0xde, 0xdf)
+func (u *unpacker) mapLength(first byte) (n uint64, ok bool) {
+	switch {
+	case first&^0x0f == mpShortMap:
+		return uint64(first & 0x0f), true
+	case first == mpMap16, first == mpMap32:
+		return u.number(2 << (first - mpMap16)), true
+	}
+	return 0, false
 }
 
-// bytes reads a text of at most limit bytes.
+// bytes reads a string or binary data of at most limit bytes. MessagePack's nil yields nil.
 func (u *unpacker) bytes(limit int) []byte {
 	first := u.byte()
-	if u.err != nil || first == 0xc0 {
+	if u.err != nil || first == mpNil {
 		return nil
 	}
-	n, ok := u.text(first)
+	n, ok := u.textLength(first)
 	switch {
 	case u.err != nil:
 		return nil
@@ -177,13 +193,13 @@ func (u *unpacker) bytes(limit int) []byte {
 	case n > uint64(limit):
 		u.fail("a field is too long")
 		return nil
-	case !u.take(int(n)):
+	case !u.reserve(int(n)):
 		return nil
 	}
 	return u.fill(int(n))
 }
 
-// fill reads n bytes that take has counted. Its buffer doubles as they arrive, so a false length costs little memory.
+// fill reads n reserved bytes. Its buffer doubles as they arrive, so a false length costs little memory.
 func (u *unpacker) fill(n int) []byte {
 	b := make([]byte, min(n, max(unpackAtLeast, u.r.Buffered())))
 	for have := 0; ; {
@@ -191,7 +207,8 @@ func (u *unpacker) fill(n int) []byte {
 			u.broken(err)
 			return nil
 		}
-		if have = len(b); have == n {
+		have = len(b)
+		if have == n {
 			return b
 		}
 		more := make([]byte, min(n, 2*have))
@@ -200,13 +217,13 @@ func (u *unpacker) fill(n int) []byte {
 	}
 }
 
-// entries reads the header of a list of at most limit elements, and returns their number.
-func (u *unpacker) entries(limit int) int {
+// listHeader reads the header of a list of at most limit elements, and returns their number.
+func (u *unpacker) listHeader(limit int) int {
 	first := u.byte()
-	if u.err != nil || first == 0xc0 {
+	if u.err != nil || first == mpNil {
 		return 0
 	}
-	n, ok := u.list(first)
+	n, ok := u.listLength(first)
 	switch {
 	case u.err != nil:
 	case !ok:
@@ -219,11 +236,11 @@ func (u *unpacker) entries(limit int) int {
 	return 0
 }
 
-// fields reads a map. field is given the name of each value, and tells whether it
-// has read it; whatever it does not know is passed over.
-func (u *unpacker) fields(field func(name []byte) bool) {
+// fields reads a map, and calls readValue with the name of each field. readValue either reads the field's value and
+// returns true, or returns false to have the value skipped.
+func (u *unpacker) fields(readValue func(name []byte) bool) {
 	first := u.byte()
-	n, ok := u.dict(first)
+	n, ok := u.mapLength(first)
 	switch {
 	case u.err != nil:
 		return
@@ -239,7 +256,7 @@ func (u *unpacker) fields(field func(name []byte) bool) {
 		if u.err != nil {
 			return
 		}
-		if !field(name) {
+		if !readValue(name) {
 			u.skip(maxNesting)
 		}
 		if u.err != nil {
@@ -249,14 +266,14 @@ func (u *unpacker) fields(field func(name []byte) bool) {
 }
 
 func (u *unpacker) fieldName() []byte {
-	n, ok := u.text(u.byte())
+	n, ok := u.textLength(u.byte())
 	switch {
 	case u.err != nil:
 		return nil
 	case !ok || n > maxFieldName:
 		u.fail("a name was expected")
 		return nil
-	case !u.take(int(n)):
+	case !u.reserve(int(n)):
 		return nil
 	}
 	if _, err := io.ReadFull(u.r, u.name[:n]); err != nil {
@@ -272,13 +289,13 @@ func (u *unpacker) skip(depth int) {
 	if u.err != nil {
 		return
 	}
-	if n, ok := u.text(first); ok {
+	if n, ok := u.textLength(first); ok {
 		u.discard(n)
 		return
 	}
-	values, ok := u.list(first)
+	values, ok := u.listLength(first)
 	if !ok {
-		values, ok = u.dict(first)
+		values, ok = u.mapLength(first)
 		values *= 2 // a key and a value each; no overflow, as the length has at most 32 bits
 	}
 	if ok {
@@ -293,26 +310,29 @@ func (u *unpacker) skip(depth int) {
 	u.skipScalar(first)
 }
 
+// skipScalar passes over the rest of a value that is no string, binary data, list or map.
 func (u *unpacker) skipScalar(first byte) {
 	switch {
-	case first <= 0x7f, first >= 0xe0, first == 0xc0, first == 0xc2, first == 0xc3: // first is the whole value
-	case first >= 0xc7 && first <= 0xc9: // extension: its length, its type, its bytes
-		u.discard(u.number(1<<(first-0xc7)) + 1)
-	case first == 0xca, first == 0xcb:
-		u.discard(4 << (first - 0xca))
-	case first >= 0xcc && first <= 0xcf:
-		u.discard(1 << (first - 0xcc))
-	case first >= 0xd0 && first <= 0xd3:
-		u.discard(1 << (first - 0xd0))
-	case first >= 0xd4 && first <= 0xd8:
-		u.discard(1<<(first-0xd4) + 1)
+	case first <= mpMaxSmallInt, first >= mpMinNegative, first == mpNil, first == mpFalse, first == mpTrue:
+		// first is the whole value.
+	case first >= mpExt8 && first <= mpExt32:
+		length := u.number(1 << (first - mpExt8))
+		u.discard(length + 1) // with the type byte
+	case first == mpFloat32, first == mpFloat64:
+		u.discard(4 << (first - mpFloat32))
+	case first >= mpUint8 && first <= mpUint64:
+		u.discard(1 << (first - mpUint8))
+	case first >= mpInt8 && first <= mpInt64:
+		u.discard(1 << (first - mpInt8))
+	case first >= mpFixExt8 && first <= mpFixExt128:
+		u.discard(1<<(first-mpFixExt8) + 1) // with the type byte
 	default:
 		u.fail("a value of an unknown type")
 	}
 }
 
 func (u *unpacker) discard(n uint64) {
-	if n > math.MaxInt32 || !u.take(int(n)) {
+	if n > math.MaxInt32 || !u.reserve(int(n)) {
 		u.fail("a field is too long")
 		return
 	}
@@ -326,25 +346,25 @@ func (u *unpacker) discard(n uint64) {
 func packText(b []byte, s string) []byte {
 	switch n := len(s); {
 	case n <= 0x1f:
-		b = append(b, 0xa0|byte(n))
+		b = append(b, mpShortString|byte(n))
 	case n <= math.MaxUint16:
-		b = binary.BigEndian.AppendUint16(append(b, 0xda), uint16(n))
+		b = binary.BigEndian.AppendUint16(append(b, mpString16), uint16(n))
 	default:
-		b = binary.BigEndian.AppendUint32(append(b, 0xdb), uint32(n))
+		b = binary.BigEndian.AppendUint32(append(b, mpString32), uint32(n))
 	}
 	return append(b, s...)
 }
 
 func packUint(b []byte, v uint64) []byte {
-	if v <= 0x7f {
+	if v <= mpMaxSmallInt {
 		return append(b, byte(v))
 	}
-	return binary.BigEndian.AppendUint64(append(b, 0xcf), v)
+	return binary.BigEndian.AppendUint64(append(b, mpUint64), v)
 }
 
 func packBool(b []byte, v bool) []byte {
 	if v {
-		return append(b, 0xc3)
+		return append(b, mpTrue)
 	}
-	return append(b, 0xc2)
+	return append(b, mpFalse)
 }
