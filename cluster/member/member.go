@@ -44,15 +44,18 @@ type Incarnation struct {
 	Nonce uint64 // random; 0 only in a Known of a member whose process is not recorded yet
 }
 
-// ReplacedBy tells whether process i must be older than other, a process of the same meta-dir, or run on a copy
-// of that meta-dir. A start is counted before the process sends anything, so a true successor has a higher
-// count. It returns false if either count or nonce is unknown (0).
+// ReplacedBy tells whether process other has replaced process i, given that both have the same meta-dir ID. Each
+// start raises the count before the process sends anything. So i was started earlier if its count is lower, and runs
+// on a copy of the meta-dir if the counts are equal. ReplacedBy returns false if a count or a nonce is unknown (0).
 func (i Incarnation) ReplacedBy(other Incarnation) bool {
-	switch {
-	case i.Nonce == 0 || other.Nonce == 0 || i.Count == 0 || other.Count == 0 || i == other:
+	if !i.isKnown() || !other.isKnown() {
 		return false
 	}
-	return i.Count <= other.Count
+	return i != other && i.Count <= other.Count
+}
+
+func (i Incarnation) isKnown() bool {
+	return i.Count != 0 && i.Nonce != 0
 }
 
 // Known is what the replicated state says of a member.
@@ -65,7 +68,7 @@ type Known struct {
 	Removed     bool // it was removed from the group
 }
 
-// Levels is a range of levels, both ends included. A level says what may be
+// Levels is a range of feature levels, both ends included. A feature level says what may be
 // written to the log, to snapshots and to other nodes.
 type Levels struct {
 	Min, Max uint64
@@ -94,9 +97,11 @@ func Check(id dfs.NodeID, raftAddr string) error {
 	return err
 }
 
-// CheckConfiguration refuses a configuration that no leader makes.
+// CheckConfiguration refuses a configuration with an invalid or duplicate member, or without a voter.
 func CheckConfiguration(c raft.Configuration) error {
-	ids, addresses, voters := make(map[raft.ServerID]bool), make(map[raft.ServerAddress]bool), 0
+	ids := make(map[raft.ServerID]bool)
+	addresses := make(map[raft.ServerAddress]bool)
+	voters := 0
 	for _, s := range c.Servers {
 		if err := Check(dfs.NodeID(s.ID), string(s.Address)); err != nil {
 			return dfs.Errorf(dfs.Invalid, "a list of members with an invalid member: %w", err)
