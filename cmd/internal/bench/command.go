@@ -18,14 +18,14 @@ import (
 
 // benchFlags holds the flags of all subcommands of 'dfs bench'. Each defines only those that it uses.
 type benchFlags struct {
-	dir         string         // the parent of the working directory
-	size        arguments.Size // of each file
-	count       int64          // operations; 0: as many as fit into duration
-	concurrency int
-	duration    time.Duration // 0: until count is reached
-	warmUp      time.Duration
-	replication int
-	replicated  bool // --replication was given
+	dir              string         // the parent of the working directory
+	size             arguments.Size // of each file
+	count            int64          // operations; 0: as many as fit into duration
+	concurrency      int
+	duration         time.Duration // 0: until count is reached
+	warmUp           time.Duration
+	replication      int
+	replicationGiven bool // --replication was on the command line
 
 	operations   []string // this and the next two are for 'bench meta'
 	names        int64    // files to create for operations that need some
@@ -35,10 +35,10 @@ type benchFlags struct {
 	node              string // the DataNode that 'bench recover' kills
 }
 
-// subcommands makes the commands of one run.
+// subcommands builds the subcommands of 'dfs bench'.
 type subcommands struct{ *subcommand.Run }
 
-// Command returns dfs bench, with all that is below it.
+// Command returns 'dfs bench' with its subcommands.
 func Command(r *subcommand.Run) *cobra.Command {
 	v := &subcommands{r}
 	command := &cobra.Command{
@@ -53,29 +53,40 @@ a directory of its own, which is removed afterwards.`,
 	return command
 }
 
-// add adds the common flags with these defaults. A size of 0 leaves out --size and --replication.
-func (f *benchFlags) add(command *cobra.Command, size int64, count int64, concurrency int, duration time.Duration) {
-	f.size = arguments.Size(size)
+// flagDefaults are a subcommand's defaults for the common flags.
+type flagDefaults struct {
+	size        int64 // 0 leaves out --size and --replication
+	count       int64
+	concurrency int
+	duration    time.Duration
+}
+
+// addCommon adds the common flags to command.
+func (f *benchFlags) addCommon(command *cobra.Command, defaults flagDefaults) {
+	f.size = arguments.Size(defaults.size)
 	flags := command.Flags()
 	flags.StringVar(&f.dir, "dir", "/", "directory to work in")
-	if size > 0 {
+	if defaults.size > 0 {
 		flags.Var(&f.size, "size", "`size` of each file")
 		flags.IntVar(&f.replication, "replication", 0, "replicas of each chunk (default: the cluster's)")
 	}
-	flags.Int64Var(&f.count, "count", count, "operations to measure; 0 for as many as fit into --duration")
-	flags.IntVar(&f.concurrency, "concurrency", concurrency, "concurrent operations")
-	flags.DurationVar(&f.duration, "duration", duration, "how long to measure; 0 until --count is reached")
+	flags.Int64Var(&f.count, "count", defaults.count, "operations to measure; 0 for as many as fit into --duration")
+	flags.IntVar(&f.concurrency, "concurrency", defaults.concurrency, "concurrent operations")
+	flags.DurationVar(&f.duration, "duration", defaults.duration, "how long to measure; 0 until --count is reached")
 	flags.DurationVar(&f.warmUp, "warm-up", 0, "time to run before measuring")
 }
 
+// plan validates the common flags, and returns them as a Plan.
 func (f *benchFlags) plan() (Plan, error) {
+	negative := f.count < 0 || f.duration < 0 || f.warmUp < 0
+	endless := f.count == 0 && f.duration == 0
 	switch {
 	case f.concurrency < 1 || f.concurrency > 10_000:
 		return Plan{}, arguments.Errorf("--concurrency: choose 1 to 10000")
-	case f.count < 0 || f.duration < 0 || f.warmUp < 0 || f.count == 0 && f.duration == 0:
+	case negative || endless:
 		return Plan{}, arguments.Errorf("--count or --duration must be above 0, and neither can be negative")
 	}
-	if err := dfs.CheckReplication(f.replication); err != nil && f.replicated {
+	if err := dfs.CheckReplication(f.replication); err != nil && f.replicationGiven {
 		return Plan{}, arguments.Errorf("--replication: %s", err)
 	}
 	return Plan{Concurrency: f.concurrency, Count: f.count, Duration: f.duration, WarmUp: f.warmUp}, nil
@@ -91,25 +102,26 @@ type measurement struct {
 	results []Result // so far, for print
 }
 
-// run measures one kind of work, and what it cost the servers.
+// run measures one kind of work, and what it cost the servers. It also adds the result to m.results.
 func (m *measurement) run(ctx context.Context, name string, plan Plan, work Work) Result {
-	names, data := Servers(ctx, m.c)
+	nameNodesBefore, dataNodesBefore := Servers(ctx, m.c)
 	result := Run(ctx, name, plan, work)
-	namesAfter, dataAfter := Servers(ctx, m.c)
-	result.NameNodes, result.DataNodes = namesAfter.Since(names), dataAfter.Since(data)
+	nameNodes, dataNodes := Servers(ctx, m.c)
+	result.NameNodes = nameNodes.Since(nameNodesBefore)
+	result.DataNodes = dataNodes.Since(dataNodesBefore)
 	m.results = append(m.results, result)
 	return result
 }
 
-// put stores files as the flags say.
+// put returns the Work that uploads files of the size and the replication in the flags.
 func (m *measurement) put() Work {
-	if !m.flags.replicated {
+	if !m.flags.replicationGiven {
 		return m.field.Put(int64(m.flags.size), nil)
 	}
 	return m.field.Put(int64(m.flags.size), &m.flags.replication)
 }
 
-// measure returns the RunE of a benchmark. That creates a working directory (a Field), calls steps to measure in
+// measure returns the RunE of a benchmark, which creates a working directory (a Field), calls steps to measure in
 // it, prints the results, and removes the directory.
 func (v *subcommands) measure(flags *benchFlags, steps func(context.Context, *measurement) error) func(*cobra.Command, []string) error {
 	run := v.With(func(ctx context.Context, c *client.Client, _ []string) (err error) {
@@ -126,8 +138,9 @@ func (v *subcommands) measure(flags *benchFlags, steps func(context.Context, *me
 			return err
 		}
 		defer func() {
-			if removing := field.Remove(context.WithoutCancel(ctx)); err == nil {
-				err = removing
+			removeErr := field.Remove(context.WithoutCancel(ctx))
+			if err == nil {
+				err = removeErr
 			}
 		}()
 		m := &measurement{Run: v.Run, c: c, field: field, plan: plan, flags: flags}
@@ -137,7 +150,7 @@ func (v *subcommands) measure(flags *benchFlags, steps func(context.Context, *me
 		return m.print()
 	})
 	return func(command *cobra.Command, args []string) error {
-		flags.replicated = command.Flags().Changed("replication")
+		flags.replicationGiven = command.Flags().Changed("replication")
 		return run(command, args)
 	}
 }
@@ -155,7 +168,7 @@ func (v *subcommands) benchPut() *cobra.Command {
 			return nil
 		}),
 	}
-	flags.add(command, 1<<30, 1, 1, 0)
+	flags.addCommon(command, flagDefaults{size: 1 << 30, count: 1, concurrency: 1})
 	return command
 }
 
@@ -170,15 +183,16 @@ func (v *subcommands) benchGet() *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: v.measure(&flags, func(ctx context.Context, m *measurement) error {
 			put := m.put()
-			stored := int64(m.plan.Concurrency)
-			if err := prepared(Run(ctx, "prepare", Plan{Concurrency: 1, Count: stored}, put)); err != nil {
+			files := int64(m.plan.Concurrency)
+			uploads := Run(ctx, "prepare", Plan{Concurrency: 1, Count: files}, put)
+			if err := preparationError(uploads); err != nil {
 				return err
 			}
-			m.run(ctx, "get", m.plan, m.field.Get(stored))
+			m.run(ctx, "get", m.plan, m.field.Get(files))
 			return nil
 		}),
 	}
-	flags.add(command, 1<<30, 1, 1, 0)
+	flags.addCommon(command, flagDefaults{size: 1 << 30, count: 1, concurrency: 1})
 	return command
 }
 
@@ -192,15 +206,15 @@ func (v *subcommands) benchSmall() *cobra.Command {
 		RunE: v.measure(&flags, func(ctx context.Context, m *measurement) error {
 			put := m.put()
 			stored := m.run(ctx, "put small", m.plan, put)
-			if stored.Operations == 0 {
-				return prepared(stored)
+			if stored.Operations == 0 { // there is nothing to download
+				return preparationError(stored)
 			}
 			// Read the first stored.Operations files. They exist, from the warm-up or the run, unless an upload failed.
 			m.run(ctx, "get small", m.plan, m.field.Get(stored.Operations))
 			return nil
 		}),
 	}
-	flags.add(command, 4<<10, 0, 16, 10*time.Second)
+	flags.addCommon(command, flagDefaults{size: 4 << 10, concurrency: 16, duration: 10 * time.Second})
 	return command
 }
 
@@ -219,14 +233,14 @@ delete. An operation that needs files and is not preceded by create makes --name
 			return m.meta(ctx)
 		}),
 	}
-	flags.add(command, 0, 0, 128, 5*time.Second)
+	flags.addCommon(command, flagDefaults{concurrency: 128, duration: 5 * time.Second})
 	command.Flags().StringSliceVar(&flags.operations, "operations", MetaKinds(), "operations to measure, one after the other")
 	command.Flags().Int64Var(&flags.names, "names", 2000, "files to create for operations that need some")
 	command.Flags().Int64Var(&flags.perDirectory, "per-directory", DefaultPerDirectory, "names in each directory")
 	return command
 }
 
-// meta measures each of --operations in turn. It first creates files for one that needs some, if none are left.
+// meta measures each of --operations in turn. If an operation needs files and none are left, it first creates some.
 func (m *measurement) meta(ctx context.Context) error {
 	if m.flags.names < 1 || m.flags.perDirectory < 1 {
 		return arguments.Errorf("--names and --per-directory must be above 0")
@@ -239,15 +253,17 @@ func (m *measurement) meta(ctx context.Context) error {
 		if err != nil {
 			return arguments.Errorf("--operations: %s", err)
 		}
-		if kind != "mkdir" && kind != "create" && made == 0 {
+		needsFiles := kind != "mkdir" && kind != "create"
+		if needsFiles && made == 0 {
 			if made, err = m.makeNames(ctx); err != nil {
 				return err
 			}
+			// The Work above has only validated kind. Make it again, now that the number of files is known.
 			if work, err = m.field.Meta(kind, made); err != nil {
 				return err
 			}
 		}
-		if kind == "rename" || kind == "delete" { // each name only once
+		if kind == "rename" || kind == "delete" { // these can use each file only once
 			plan.WarmUp = 0
 			if plan.Count == 0 || plan.Count > made {
 				plan.Count = made
@@ -265,25 +281,27 @@ func (m *measurement) meta(ctx context.Context) error {
 	return nil
 }
 
-// makeNames makes files for the operations that need some.
+// makeNames creates --names empty files for the operations that need some, and returns how many it has created.
 func (m *measurement) makeNames(ctx context.Context) (int64, error) {
-	const atLeast = 32 // concurrent creates; they are not measured, so they may go faster than the plan
+	const minConcurrency = 32 // these creates are not measured, so they may go faster than the plan
 	work, err := m.field.Meta("create", 0)
 	if err != nil {
 		return 0, err
 	}
-	result := Run(ctx, "prepare", Plan{Concurrency: max(m.plan.Concurrency, atLeast), Count: m.flags.names}, work)
-	return result.Operations, prepared(result)
+	plan := Plan{Concurrency: max(m.plan.Concurrency, minConcurrency), Count: m.flags.names}
+	result := Run(ctx, "prepare", plan, work)
+	return result.Operations, preparationError(result)
 }
 
-// prepared returns an error if any operation failed in r, the run that prepares a measurement.
-func prepared(r Result) error {
+// preparationError returns an error if any operation failed in r, the run that prepares a measurement.
+func preparationError(r Result) error {
 	if r.Errors == 0 {
 		return nil
 	}
 	return dfs.Errorf(dfs.Unavailable, "%d of %d operations failed before anything could be measured; the first: %s", r.Errors, r.Errors+r.Operations, r.FirstError)
 }
 
+// print writes the results as JSON or as a table. After a table, it returns an error if any operation has failed.
 func (m *measurement) print() error {
 	if m.JSON {
 		return m.PrintJSON(m.results)
@@ -292,14 +310,15 @@ func (m *measurement) print() error {
 	t.Row("WHAT", "AT ONCE", "OPS", "ERRORS", "OPS/S", "BYTES/S", "P50", "P99", "MAX", "CPU CLIENT", "NAMENODES", "DATANODES")
 	for _, r := range m.results {
 		t.Row(r.Name, r.Concurrency, r.Operations, r.Errors, fmt.Sprintf("%.1f", r.PerSecond), health.Size(int64(r.BytesPerSec)),
-			shortTime(r.P50), shortTime(r.P99), shortTime(r.Max), cpu(r.Client), cpu(r.NameNodes), cpu(r.DataNodes))
+			shortTime(r.P50), shortTime(r.P99), shortTime(r.Max),
+			formatUsage(r.Client), formatUsage(r.NameNodes), formatUsage(r.DataNodes))
 	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
 	var failures []string
 	for _, r := range m.results {
-		if r.How != "" && len(r.Samples) > 0 {
+		if r.How != "" && len(r.Samples) > 0 { // the outages of 'bench failover'
 			fmt.Fprintf(m.Stdout, "%s: %d times (%s), longest time without an acknowledgement %s\n", r.Name, r.Operations, r.How, shortTime(r.Max))
 		}
 		if r.Repair != nil {
@@ -327,6 +346,7 @@ func shortTime(seconds float64) string {
 	return d.Round(time.Microsecond).String()
 }
 
-func cpu(u Usage) string {
+// formatUsage formats the CPU time and the resident memory of u.
+func formatUsage(u Usage) string {
 	return fmt.Sprintf("%.1fs %s", u.CPUSeconds, health.Size(u.Resident))
 }

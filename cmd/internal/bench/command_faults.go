@@ -53,12 +53,12 @@ says so.`,
 				return err
 			}
 			plan := FailoverPlan{Count: int(flags.count), Duration: flags.duration, WarmUp: flags.warmUp, Concurrency: flags.concurrency}
-			return m.faulted(ctx, func() ([]Result, error) {
+			return m.runWithFaults(ctx, func() ([]Result, error) {
 				return Failover(ctx, m.c, plan, v.faults(&flags), write, read)
 			})
 		}),
 	}
-	flags.add(command, 0, 10, 1, 0) // no --size yet; count 10, concurrency 1, no duration
+	flags.addCommon(command, flagDefaults{count: 10, concurrency: 1})
 	command.Flags().Lookup("count").Usage = "how often to lose the leader; 0 for as often as fits into --duration"
 	command.Flags().Lookup("concurrency").Usage = "writers, and as many readers, each with one operation in flight"
 	command.Flags().Var(&flags.size, "size", "`size` of the files to write; 0 makes directories, which needs no DataNode")
@@ -71,8 +71,11 @@ says so.`,
 func (m *measurement) failoverLoad() (write, read Work, err error) {
 	if m.flags.size > 0 {
 		write = m.field.Put(int64(m.flags.size), nil)
-	} else if write, err = m.field.Meta("mkdir", 0); err != nil {
-		return nil, nil, err
+	} else {
+		write, err = m.field.Meta("mkdir", 0)
+		if err != nil {
+			return nil, nil, err
+		}
 	}
 	read = func(ctx context.Context, _ int64) (int64, error) {
 		_, err := m.c.Stat(ctx, m.field.Root())
@@ -102,8 +105,8 @@ than replicas are wanted.`,
 			if flags.count == 0 || flags.size == 0 {
 				return arguments.Errorf("--count and --size must say how many files to store, and how large; both must be above 0")
 			}
-			plan := RecoverPlan{Files: flags.count, Size: int64(flags.size), Node: string(flags.node), Concurrency: flags.concurrency}
-			return m.faulted(ctx, func() ([]Result, error) {
+			plan := RecoverPlan{Files: flags.count, Size: int64(flags.size), Node: flags.node, Concurrency: flags.concurrency}
+			return m.runWithFaults(ctx, func() ([]Result, error) {
 				return Recover(ctx, m.c, m.field, plan, v.faults(&flags))
 			})
 		}),
@@ -126,17 +129,18 @@ func (f *benchFlags) addFaults(command *cobra.Command) {
 	flags.StringVar(&f.start, "start", "", "`command` that starts {id} again")
 }
 
-// faulted runs a measurement that kills and restarts daemons, and adds the servers' CPU and memory to its
-// results.
-func (m *measurement) faulted(ctx context.Context, measure func() ([]Result, error)) error {
-	names, data := Servers(ctx, m.c)
+// runWithFaults runs a measurement that kills and restarts daemons, adds the servers' CPU and memory to its
+// results, and adds those to m.results.
+func (m *measurement) runWithFaults(ctx context.Context, measure func() ([]Result, error)) error {
+	nameNodesBefore, dataNodesBefore := Servers(ctx, m.c)
 	results, err := measure()
 	if err != nil {
 		return err
 	}
-	namesAfter, dataAfter := Servers(ctx, m.c)
+	nameNodes, dataNodes := Servers(ctx, m.c)
 	for i := range results {
-		results[i].NameNodes, results[i].DataNodes = namesAfter.Since(names), dataAfter.Since(data)
+		results[i].NameNodes = nameNodes.Since(nameNodesBefore)
+		results[i].DataNodes = dataNodes.Since(dataNodesBefore)
 	}
 	m.results = append(m.results, results...)
 	return nil
@@ -152,14 +156,16 @@ func (v *subcommands) shell(command string) func(context.Context, string) error 
 		return nil
 	}
 	return func(ctx context.Context, id string) error {
-		if _, err := dfs.ParseNodeID(string(id)); err != nil { // it came from another machine, and goes to a shell
+		// Validate the ID, because it came from another machine and is pasted into a shell command.
+		if _, err := dfs.ParseNodeID(id); err != nil {
 			return err
 		}
 		ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 		defer cancel()
-		line := strings.ReplaceAll(command, idMark, string(id))
+		line := strings.ReplaceAll(command, idMark, id)
 		run := exec.CommandContext(ctx, "sh", "-c", line)
-		run.Stdout, run.Stderr, run.WaitDelay = v.Stderr, v.Stderr, outputTimeout
+		run.Stdout, run.Stderr = v.Stderr, v.Stderr // stdout is for the results
+		run.WaitDelay = outputTimeout
 		if err := run.Run(); err != nil {
 			return dfs.Errorf(dfs.Internal, "the command %q failed: %w", line, err)
 		}

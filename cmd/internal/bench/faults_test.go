@@ -20,12 +20,12 @@ import (
 func TestOutage(t *testing.T) {
 	began := time.Now()
 	at := func(ms int) time.Time { return began.Add(time.Duration(ms) * time.Millisecond) }
-	p := &pulse{latest: began, over: make(chan struct{})}
+	p := &pulse{lastSuccess: began, over: make(chan struct{})}
 	p.record(at(0), at(5000), 1, nil) // before anybody watches
-	p.watch()
+	p.beforeFault()
 	p.record(at(5000), at(5010), 1, nil)
 	p.record(at(5010), at(5500), 0, errors.New("no")) // no acknowledgement
-	p.since = at(5600)                                // happened
+	p.faultAt = at(5600)                              // afterFault
 	p.record(at(5500), at(5700), 1, nil)              // on its way before: may have been before the fault
 	select {
 	case <-p.over:
@@ -40,7 +40,7 @@ func TestOutage(t *testing.T) {
 	if result.Operations != 4 || result.Errors != 1 || result.FirstError != "no" || result.Bytes != 4 || result.PerSecond != 2 {
 		t.Errorf("%+v", result)
 	}
-	p.watch()
+	p.beforeFault()
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := p.outage(ended); !errors.Is(err, context.Canceled) {
@@ -49,18 +49,18 @@ func TestOutage(t *testing.T) {
 }
 
 func TestOutages(t *testing.T) {
-	if empty := outages("x", nil, 1); empty.Operations != 0 || empty.Max != 0 {
+	if empty := outageResult("x", nil, 1); empty.Operations != 0 || empty.Max != 0 {
 		t.Errorf("%+v", empty)
 	}
 	var silences []time.Duration
 	for i := range 200 {
 		silences = append(silences, time.Duration(200-i)*time.Second)
 	}
-	r := outages("x", silences, 100)
+	r := outageResult("x", silences, 100)
 	if r.Operations != 200 || r.P50 != 100 || r.P99 != 198 || r.Max != 200 || r.PerSecond != 2 || r.Samples[0] != 200 {
 		t.Errorf("%+v", r)
 	}
-	if r := outages("x", silences[:1], 100); r.P50 != 200 || r.P99 != 200 || r.Max != 200 {
+	if r := outageResult("x", silences[:1], 100); r.P50 != 200 || r.P99 != 200 || r.Max != 200 {
 		t.Errorf("of one: %+v", r)
 	}
 }
@@ -74,8 +74,8 @@ func TestPulseGoesOnAfterErrors(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			return 1, nil
 		})
-		p.watch()
-		p.happened()
+		p.beforeFault()
+		p.afterFault()
 		if _, err := p.outage(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -106,7 +106,7 @@ func TestChoose(t *testing.T) {
 		{append(four[:4:4], node("dn5", admin.StateDown, 9)), "dn5", "", dfs.NotFound},
 		{append(four[:4:4], node("dn5", admin.StateDown, 9)), "", "dn2", ""},
 	} {
-		got, err := choose(test.nodes, string(test.id))
+		got, err := chooseVictim(test.nodes, string(test.id))
 		if dfs.CodeOf(err) != test.code || err == nil && got.ID != test.want {
 			t.Errorf("%q of %v: %s, %v", test.id, test.nodes, got.ID, err)
 		}

@@ -43,10 +43,11 @@ func (h *histogram) quantile(q float64) time.Duration {
 	if h.total == 0 {
 		return 0
 	}
-	rank := int64(math.Ceil(q * float64(h.total)))
+	rank := max(int64(math.Ceil(q*float64(h.total))), 1)
 	seen := int64(0)
-	for i, count := range h.counts {
-		if seen += count; seen >= max(rank, 1) && i < buckets-1 {
+	for i, count := range h.counts[:buckets-1] { // the last bucket has no upper bound but h.max
+		seen += count
+		if seen >= rank {
 			bound := time.Duration(math.Pow(growth, float64(i+1)) * float64(time.Microsecond))
 			return min(bound, h.max)
 		}

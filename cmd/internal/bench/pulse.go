@@ -8,24 +8,26 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// afterError is how long a pulse waits after an error, so that one that comes
-// at once is not repeated as fast as the processor can.
-const afterError = 10 * time.Millisecond
+// errorBackoff is the least pause after an error, so that an operation that fails at once does not spin.
+const errorBackoff = 10 * time.Millisecond
+
+// noInterval makes a pulse repeat its operation as fast as it can.
+const noInterval = 0
 
 // pulse is a background load: it repeats an operation during a fault, and measures for how long none succeeded.
-// Each worker has one operation in flight. To measure one fault, call watch, cause the fault, call happened, and
-// then call outage.
+// Each worker has one operation in flight. To measure one fault, call beforeFault, cause the fault, call afterFault,
+// and then call outage.
 type pulse struct {
 	work  Work
-	every time.Duration // the interval between one worker's operations; 0: as fast as it can
+	every time.Duration // the interval between one worker's operations, or noInterval
 
-	mu      sync.Mutex
-	tally   tally         // latencies, errors and bytes of all operations
-	latest  time.Time     // of the last success
-	longest time.Duration // gap between two successes, since watch
-	since   time.Time     // set by happened: a success begun after it ends the outage; zero outside an outage
-	over    chan struct{} // closed when the outage ends
-	next    int64         // the number of the next operation
+	mu          sync.Mutex
+	tally       tally         // latencies, errors and bytes of all operations
+	lastSuccess time.Time     // when the last successful operation ended
+	longestGap  time.Duration // between two successes, since beforeFault
+	faultAt     time.Time     // set by afterFault, and zero again once the outage has ended
+	over        chan struct{} // closed when the outage ends
+	next        int64         // the number of the next operation
 
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -36,7 +38,7 @@ type pulse struct {
 func startPulse(ctx context.Context, concurrency int, every time.Duration, work Work) *pulse {
 	ctx, cancel := context.WithCancel(ctx)
 	now := time.Now()
-	p := &pulse{work: work, every: every, cancel: cancel, latest: now, began: now, over: make(chan struct{})}
+	p := &pulse{work: work, every: every, cancel: cancel, lastSuccess: now, began: now, over: make(chan struct{})}
 	for range concurrency {
 		p.wg.Go(func() { p.run(ctx) })
 	}
@@ -64,7 +66,7 @@ func (p *pulse) run(ctx context.Context) {
 		p.record(began, time.Now(), bytes, err)
 		wait := p.every - time.Since(began)
 		if err != nil {
-			wait = max(wait, afterError)
+			wait = max(wait, errorBackoff)
 		}
 		if wait > 0 && dfs.Sleep(ctx, wait) != nil {
 			return
@@ -72,6 +74,7 @@ func (p *pulse) run(ctx context.Context) {
 	}
 }
 
+// record counts an operation. The first success that began after the fault ends the outage.
 func (p *pulse) record(began, ended time.Time, bytes int64, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,32 +82,32 @@ func (p *pulse) record(began, ended time.Time, bytes int64, err error) {
 	if err != nil {
 		return
 	}
-	p.longest = max(p.longest, ended.Sub(p.latest))
-	p.latest = ended
-	if !p.since.IsZero() && began.After(p.since) {
-		p.since = time.Time{}
+	p.longestGap = max(p.longestGap, ended.Sub(p.lastSuccess))
+	p.lastSuccess = ended
+	if !p.faultAt.IsZero() && began.After(p.faultAt) {
+		p.faultAt = time.Time{}
 		close(p.over)
 	}
 }
 
-// watch forgets how long earlier outages were.
-func (p *pulse) watch() {
+// beforeFault starts the measurement of a new outage.
+func (p *pulse) beforeFault() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.longest = 0
+	p.longestGap = 0
 	p.over = make(chan struct{})
-	p.since = time.Time{}
+	p.faultAt = time.Time{}
 }
 
-// happened says that the fault is complete: the outage is over when something
-// that begins from now on is acknowledged.
-func (p *pulse) happened() {
+// afterFault records that the fault has been caused. The outage ends when an operation that begins after this call
+// succeeds.
+func (p *pulse) afterFault() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.since = time.Now()
+	p.faultAt = time.Now()
 }
 
-// outage waits until the outage is over, and returns the longest time since watch without a success. The time
+// outage waits until the outage is over, and returns the longest time since beforeFault without a success. The time
 // that it took to cause the fault counts only as far as no operation succeeded in it.
 func (p *pulse) outage(ctx context.Context) (time.Duration, error) {
 	p.mu.Lock()
@@ -117,5 +120,5 @@ func (p *pulse) outage(ctx context.Context) (time.Duration, error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.longest, nil
+	return p.longestGap, nil
 }

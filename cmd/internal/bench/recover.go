@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	loadEvery = 50 * time.Millisecond // one write and one read this often, during a repair
-	loadSize  = 4 << 10               // bytes written at a time
-	loadPiece = 64 << 10              // bytes read at a time
+	loadWorkers = 1                     // writers, and as many readers
+	loadEvery   = 50 * time.Millisecond // one write and one read this often, during a repair
+	loadSize    = 4 << 10               // bytes written at a time
+	loadPiece   = 64 << 10              // bytes read at a time
 )
 
 // Repair is how the replicas of a lost DataNode came back. Times are in seconds.
@@ -42,10 +43,11 @@ type RecoverPlan struct {
 // on. The results are the repair, and that load.
 func Recover(ctx context.Context, c *client.Client, field *Field, plan RecoverPlan, faults Faults) ([]Result, error) {
 	nodes, err := admin.New(c).Nodes(ctx)
-	if err == nil {
-		_, err = choose(nodes, plan.Node) // refuses before anything is stored
-	}
 	if err != nil {
+		return nil, err
+	}
+	// Fail before anything is stored if no DataNode can be killed. The real choice follows, by the new chunk counts.
+	if _, err := chooseVictim(nodes, plan.Node); err != nil {
 		return nil, err
 	}
 	stored := Run(ctx, "prepare", Plan{Concurrency: plan.Concurrency, Count: plan.Files}, field.Put(plan.Size, nil))
@@ -55,20 +57,21 @@ func Recover(ctx context.Context, c *client.Client, field *Field, plan RecoverPl
 	if nodes, err = healthyCluster(ctx, c); err != nil {
 		return nil, err
 	}
-	victim, err := choose(nodes, plan.Node)
+	victim, err := chooseVictim(nodes, plan.Node)
 	if err != nil {
 		return nil, err
 	}
 	repair := Repair{Node: victim.ID}
-	if err := repair.weigh(ctx, c, field, plan.Files); err != nil {
+	if err := repair.countChunks(ctx, c, field, plan.Files); err != nil {
 		return nil, err
 	}
-	small := field.Part("load")
+	loadDir := field.Part("load")
 	before := ownUsage()
-	writes := startPulse(ctx, 1, loadEvery, small.Put(loadSize, nil))
-	reads := startPulse(ctx, 1, loadEvery, field.GetRange(plan.Files, plan.Size, loadPiece))
-	err = repair.lose(ctx, c, faults)
-	load := []Result{writes.stop("load: write", 1), reads.stop("load: read", 1)}
+	writes := startPulse(ctx, loadWorkers, loadEvery, loadDir.Put(loadSize, nil))
+	reads := startPulse(ctx, loadWorkers, loadEvery, field.GetRange(plan.Files, plan.Size, loadPiece))
+	err = repair.killAndMeasure(ctx, c, faults)
+	writeLoad := writes.stop("load: write", loadWorkers)
+	readLoad := reads.stop("load: read", loadWorkers)
 	if err != nil {
 		return nil, err
 	}
@@ -78,12 +81,12 @@ func Recover(ctx context.Context, c *client.Client, field *Field, plan RecoverPl
 		P50: repair.Total, P99: repair.Total, Max: repair.Total,
 		Client: ownUsage().Since(before), How: "DataNode killed", Repair: &repair,
 	}
-	return []Result{result, load[0], load[1]}, nil
+	return []Result{result, writeLoad, readLoad}, nil
 }
 
-// choose returns the DataNode to lose, provided that the others can hold all
-// replicas without it.
-func choose(nodes []admin.Node, id string) (admin.Node, error) {
+// chooseVictim returns the DataNode to kill: the one called id or, if id is empty, the one with the most chunks.
+// It returns an error if the other DataNodes are too few to hold all replicas.
+func chooseVictim(nodes []admin.Node, id string) (admin.Node, error) {
 	var chosen admin.Node
 	up := 0
 	for _, n := range nodes {
@@ -91,8 +94,11 @@ func choose(nodes []admin.Node, id string) (admin.Node, error) {
 			continue
 		}
 		up++
-		// Take the named node; without a name, the one with the most chunks.
-		if id == n.ID || id == "" && (chosen.ID == "" || n.Chunks > chosen.Chunks) {
+		fullestSoFar := chosen.ID == "" || n.Chunks > chosen.Chunks
+		switch {
+		case id == n.ID:
+			chosen = n
+		case id == "" && fullestSoFar:
 			chosen = n
 		}
 	}
@@ -105,9 +111,9 @@ func choose(nodes []admin.Node, id string) (admin.Node, error) {
 	return chosen, nil
 }
 
-// weigh counts the chunks and bytes of the stored files that are on the DataNode. The DataNode's own count is
-// higher: it includes chunks of deleted files, which are not copied.
-func (r *Repair) weigh(ctx context.Context, c *client.Client, field *Field, files int64) error {
+// countChunks records in r how many chunks and bytes of the stored files are on the DataNode. The DataNode's own
+// count is higher: it includes chunks of deleted files, which are not copied.
+func (r *Repair) countChunks(ctx context.Context, c *client.Client, field *Field, files int64) error {
 	for i := range files {
 		file, err := c.Layout(ctx, field.path("files", i))
 		if err != nil {
@@ -123,52 +129,61 @@ func (r *Repair) weigh(ctx context.Context, c *client.Client, field *Field, file
 	return nil
 }
 
-// lose kills the DataNode and waits until every file is healthy without it. If faults.Start is set, it then
-// restarts the DataNode, even if the measurement has failed.
-func (r *Repair) lose(ctx context.Context, c *client.Client, faults Faults) error {
-	killing := time.Now()
+// killAndMeasure kills the DataNode, waits until every file is healthy without it, and records the times in r.
+// If faults.Start is set, it then restarts the DataNode, even if the measurement has failed.
+func (r *Repair) killAndMeasure(ctx context.Context, c *client.Client, faults Faults) error {
+	killedAt := time.Now()
 	if err := faults.Kill(ctx, r.Node); err != nil {
 		return err
 	}
-	err := r.wait(ctx, c, killing)
+	err := r.awaitRepair(ctx, c, killedAt)
 	if err == nil && faults.Wipe != nil {
 		err = faults.Wipe(ctx, r.Node)
 	}
 	if faults.Start == nil {
 		return err
 	}
-	starting := time.Now()
-	if err := errors.Join(err, faults.Start(context.WithoutCancel(ctx), r.Node)); err != nil {
+	startedAt := time.Now()
+	startErr := faults.Start(context.WithoutCancel(ctx), r.Node)
+	if err := errors.Join(err, startErr); err != nil {
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, recovery)
+	limited, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
 	if faults.Wipe != nil {
-		if err := letIn(limited, admin.New(c), r.Node); err != nil {
+		if err := allowNewKey(limited, admin.New(c), r.Node); err != nil {
 			return err
 		}
 	}
 	err = waitState(limited, c, r.Node, admin.StateUp)
-	r.Returning = time.Since(starting).Seconds()
+	r.Returning = time.Since(startedAt).Seconds()
 	return err
 }
 
-// letIn admits a wiped DataNode, which has a new key, to a secured cluster. It retries while that is ErrNotFound.
-func letIn(ctx context.Context, operator *admin.Client, id string) error {
-	if who, err := operator.Whoami(ctx, admin.Current); err != nil || dfs.Mode(who.Mode) != dfs.ModeSecured {
+// allowNewKey admits a wiped DataNode, which has a new key, to a secured cluster. Other clusters need no admission.
+func allowNewKey(ctx context.Context, operator *admin.Client, id string) error {
+	who, err := operator.Whoami(ctx, admin.Current)
+	if err != nil {
 		return err
 	}
+	if dfs.Mode(who.Mode) != dfs.ModeSecured {
+		return nil
+	}
 	for {
-		_, err := operator.AllowNode(ctx, id, "")
-		if !errors.Is(err, client.ErrNotFound) || dfs.Sleep(ctx, poll) != nil {
+		_, err := operator.AllowNode(ctx, id, "") // whichever key it presents
+		if !errors.Is(err, client.ErrNotFound) {
+			return err
+		}
+		// The DataNode has not presented its new key yet.
+		if dfs.Sleep(ctx, pollInterval) != nil {
 			return err
 		}
 	}
 }
 
-// wait waits until the killed DataNode is declared down and all files are healthy, and records the times in r.
-func (r *Repair) wait(ctx context.Context, c *client.Client, killed time.Time) error {
-	ctx, cancel := context.WithTimeout(ctx, recovery)
+// awaitRepair waits until the killed DataNode is declared down and all files are healthy, and records the times in r.
+func (r *Repair) awaitRepair(ctx context.Context, c *client.Client, killed time.Time) error {
+	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
 	if err := waitState(ctx, c, r.Node, admin.StateDown); err != nil {
 		return err
@@ -184,9 +199,9 @@ func (r *Repair) wait(ctx context.Context, c *client.Client, killed time.Time) e
 	return nil
 }
 
-// healthyCluster waits until all is well and reported, and returns the DataNodes.
+// healthyCluster waits until all files are healthy, and returns the DataNodes with up-to-date chunk counts.
 func healthyCluster(ctx context.Context, c *client.Client) ([]admin.Node, error) {
-	ctx, cancel := context.WithTimeout(ctx, recovery)
+	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
 	if err := waitHealthy(ctx, c); err != nil {
 		return nil, err
@@ -196,23 +211,27 @@ func healthyCluster(ctx context.Context, c *client.Client) ([]admin.Node, error)
 	first := make(map[string]time.Time) // each node's last heartbeat when it was first seen
 	for {
 		nodes, err := admin.New(c).Nodes(ctx)
-		current := err == nil // all nodes that are up have sent a heartbeat since
+		allReported := true
 		for _, n := range nodes {
-			seen, known := first[n.ID]
+			firstHeartbeat, known := first[n.ID]
 			if !known {
 				first[n.ID] = n.LastHeartbeat
 			}
-			current = current && (n.State != admin.StateUp || known && !n.LastHeartbeat.Equal(seen))
+			reported := known && !n.LastHeartbeat.Equal(firstHeartbeat)
+			if n.State == admin.StateUp && !reported {
+				allReported = false
+			}
 		}
-		if current {
+		if err == nil && allReported {
 			return nodes, nil
 		}
-		if waiting := dfs.Sleep(ctx, poll); waiting != nil {
-			return nil, dfs.Errorf(dfs.Unavailable, "not all DataNodes that are up send heartbeats: %w", waiting)
+		if ctxErr := dfs.Sleep(ctx, pollInterval); ctxErr != nil {
+			return nil, dfs.Errorf(dfs.Unavailable, "not all DataNodes that are up send heartbeats: %w", ctxErr)
 		}
 	}
 }
 
+// waitState polls until the DataNode id is in state. A failed request is tried again.
 func waitState(ctx context.Context, c *client.Client, id string, state string) error {
 	for {
 		nodes, err := admin.New(c).Nodes(ctx)
@@ -221,8 +240,8 @@ func waitState(ctx context.Context, c *client.Client, id string, state string) e
 				return nil
 			}
 		}
-		if waiting := dfs.Sleep(ctx, poll); waiting != nil {
-			return dfs.Errorf(dfs.Unavailable, "%s is not %s: %w", id, state, waiting)
+		if ctxErr := dfs.Sleep(ctx, pollInterval); ctxErr != nil {
+			return dfs.Errorf(dfs.Unavailable, "%s is not %s: %w", id, state, ctxErr)
 		}
 	}
 }
@@ -236,8 +255,9 @@ func waitHealthy(ctx context.Context, c *client.Client) error {
 		if err == nil && report.Healthy {
 			return nil
 		}
-		if waiting := dfs.Sleep(ctx, max(poll, 10*time.Since(requestedAt))); waiting != nil {
-			return dfs.Errorf(dfs.Unavailable, "the files are not healthy, %d chunks lack replicas and %d have none; see 'dfs fsck': %w", report.UnderReplicated, report.Missing, waiting)
+		pause := max(pollInterval, 10*time.Since(requestedAt))
+		if ctxErr := dfs.Sleep(ctx, pause); ctxErr != nil {
+			return dfs.Errorf(dfs.Unavailable, "the files are not healthy, %d chunks lack replicas and %d have none; see 'dfs fsck': %w", report.UnderReplicated, report.Missing, ctxErr)
 		}
 	}
 }

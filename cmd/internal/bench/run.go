@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Work is one operation: the i-th, from 0, over all workers. It returns how many
-// bytes of files it has moved.
+// Work performs one operation, and returns how many bytes of file content it has moved. i numbers the operations of
+// all workers, from 0.
 type Work func(ctx context.Context, i int64) (bytes int64, err error)
 
 // Plan says how often an operation is repeated, and by how many at once.
@@ -57,13 +57,16 @@ type tally struct {
 	bytes      int64
 }
 
-// Run repeats work as planned. What fails is counted and does not end it; only
-// the end of ctx does.
+// noLimit as the limit of repeat lets the workers go on until their context ends.
+const noLimit = 0
+
+// Run repeats work as planned, or until ctx ends, and returns the measurements. A failed operation is counted, and
+// does not end the run.
 func Run(ctx context.Context, name string, plan Plan, work Work) Result {
-	var next atomic.Int64 // numbers the operations, on from the warm-up
+	var next atomic.Int64 // numbers the operations of the warm-up and the measurement in one sequence
 	if plan.WarmUp > 0 {
 		warm, cancel := context.WithTimeout(ctx, plan.WarmUp)
-		repeat(warm, plan.Concurrency, 0, &next, work)
+		repeat(warm, plan.Concurrency, noLimit, &next, work)
 		cancel()
 	}
 	measured := ctx
@@ -72,11 +75,12 @@ func Run(ctx context.Context, name string, plan Plan, work Work) Result {
 		measured, cancel = context.WithTimeout(ctx, plan.Duration)
 		defer cancel()
 	}
-	limit := int64(0) // the first operation not to begin; 0 for no limit
+	limit := int64(noLimit)
 	if plan.Count > 0 {
 		limit = next.Load() + plan.Count
 	}
-	before, began := ownUsage(), time.Now()
+	before := ownUsage()
+	began := time.Now()
 	sum := repeat(measured, plan.Concurrency, limit, &next, work)
 	seconds := time.Since(began).Seconds()
 	after := ownUsage()
@@ -98,8 +102,8 @@ func (t *tally) result(name string, concurrency int, seconds float64) Result {
 	return result
 }
 
-// repeat lets workers work until ctx ends or limit operations, if not 0, have
-// been begun. An operation that is under way then is finished and counts.
+// repeat runs concurrency workers that take operation numbers from next, until ctx ends or next reaches limit
+// (unless that is 0). An operation that is under way at that point is finished and counted.
 func repeat(ctx context.Context, concurrency int, limit int64, next *atomic.Int64, work Work) *tally {
 	tallies := make([]tally, concurrency)
 	var wg sync.WaitGroup
@@ -110,7 +114,7 @@ func repeat(ctx context.Context, concurrency int, limit int64, next *atomic.Int6
 				if limit > 0 && i >= limit {
 					return
 				}
-				tallies[w].one(context.WithoutCancel(ctx), i, work)
+				tallies[w].runOne(context.WithoutCancel(ctx), i, work)
 			}
 		})
 	}
@@ -122,8 +126,8 @@ func repeat(ctx context.Context, concurrency int, limit int64, next *atomic.Int6
 	return sum
 }
 
-// one runs operation i, and counts it.
-func (t *tally) one(ctx context.Context, i int64, work Work) {
+// runOne runs operation i, and counts it.
+func (t *tally) runOne(ctx context.Context, i int64, work Work) {
 	began := time.Now()
 	bytes, err := work(ctx, i)
 	t.add(time.Since(began), bytes, err)

@@ -42,7 +42,7 @@ func residentNow() int64 {
 // Daemons is what each daemon has used since it was started, by base URL.
 type Daemons map[string]Usage
 
-// Servers asks all daemons of a cluster. One that does not answer is left out.
+// Servers returns the usage of all daemons of a cluster, from their metrics. A daemon that does not answer is left out.
 func Servers(ctx context.Context, c *client.Client) (nameNodes, dataNodes Daemons) {
 	nameNodes, dataNodes = make(Daemons), make(Daemons)
 	operator := admin.New(c)
@@ -64,13 +64,16 @@ func Servers(ctx context.Context, c *client.Client) (nameNodes, dataNodes Daemon
 // ask adds the usage of the daemon at url to d, if its metrics can be read.
 func (d Daemons) ask(ctx context.Context, operator *admin.Client, url string) {
 	metrics, err := operator.Metrics(ctx, url)
-	if usage := usageOf(metrics); err == nil && usage != (Usage{}) {
+	if err != nil {
+		return
+	}
+	if usage := usageOf(metrics); usage != (Usage{}) {
 		d[url] = usage
 	}
 }
 
-// Since sums up what was used from before to now, and the memory of now. A
-// daemon that was started anew in between has forgotten what it used before.
+// Since returns the CPU time that all daemons have used since the earlier sample before, and their present memory.
+// For a daemon that has restarted in between, the CPU time up to the restart is missing.
 func (d Daemons) Since(before Daemons) (sum Usage) {
 	for url, now := range d {
 		used := now.Since(before[url])
@@ -80,7 +83,7 @@ func (d Daemons) Since(before Daemons) (sum Usage) {
 	return sum
 }
 
-// Since returns what was used from before to now, and the memory of now.
+// Since returns u, with its CPU time reduced to what was used since the earlier sample before.
 func (u Usage) Since(before Usage) Usage {
 	if u.CPUSeconds >= before.CPUSeconds { // otherwise it has restarted, and counts from 0
 		u.CPUSeconds -= before.CPUSeconds

@@ -21,7 +21,7 @@ type Field struct {
 	c            *client.Client
 	root         string
 	data         []byte // random, for files to be cut from
-	nameSet      int    // numbers the current set of names; rename and delete use a set up (see Renew)
+	nameSet      int    // numbers the set of file names that Meta works on; see Renew
 	perDirectory int64
 }
 
@@ -77,7 +77,7 @@ func (c *cycle) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Put stores files of size bytes. A nil replication means the cluster's default.
+// Put returns a Work that uploads files of size bytes. A nil replication means the cluster's default.
 func (f *Field) Put(size int64, replication *int) Work {
 	return func(ctx context.Context, i int64) (int64, error) {
 		_, err := f.c.Upload(ctx, f.path("files", i), f.content(i, size), client.UploadOptions{Size: size, Replication: replication})
@@ -85,7 +85,7 @@ func (f *Field) Put(size int64, replication *int) Work {
 	}
 }
 
-// Get reads files, of which Put has stored count, and throws the bytes away.
+// Get returns a Work that downloads, in turn, the first count files that Put has stored, and discards their bytes.
 func (f *Field) Get(count int64) Work {
 	return func(ctx context.Context, i int64) (int64, error) {
 		file, err := f.c.Download(ctx, f.path("files", i%count), io.Discard, client.DownloadOptions{})
@@ -93,11 +93,12 @@ func (f *Field) Get(count int64) Work {
 	}
 }
 
-// GetRange reads up to length bytes of files, of which Put has stored count,
-// from places all over them.
+// GetRange is like Get, but reads only up to length bytes, at scattered offsets. size is the size of the files.
 func (f *Field) GetRange(count, size, length int64) Work {
 	return func(ctx context.Context, i int64) (int64, error) {
-		at := int64(uint64(i*7919*4096) % uint64(max(size-length, 0)+1)) // a prime number of pages further each time
+		const stride = 7919 * 4096 // a prime number of pages
+		lastOffset := max(size-length, 0)
+		at := int64(uint64(i*stride) % uint64(lastOffset+1))
 		return f.c.ReadRange(ctx, f.path("files", i%count), io.Discard, at, length)
 	}
 }
@@ -105,25 +106,26 @@ func (f *Field) GetRange(count, size, length int64) Work {
 // MetaKinds are the operations on the namespace that Meta knows.
 func MetaKinds() []string { return []string{"mkdir", "create", "stat", "list", "rename", "delete"} }
 
-// Renew lets create begin with new names: rename and delete have used up the
-// old ones.
+// Renew switches Meta to a new set of file names. Call it after rename or delete, which use up the present set.
 func (f *Field) Renew() { f.nameSet++ }
 
-// Meta is an operation on the namespace: mkdir makes directories, create empty
-// files; stat, list, rename and delete work on files that create has made,
-// rename and delete on each only once. Made is how many there are.
+// Meta returns a Work for one of MetaKinds. mkdir makes directories, and create makes empty files. stat, list,
+// rename and delete work on those files, rename and delete on each only once. made is the number of files that
+// create has made; mkdir and create ignore it.
 func (f *Field) Meta(kind string, made int64) (Work, error) {
 	if !slices.Contains(MetaKinds(), kind) {
 		return nil, dfs.Errorf(dfs.Invalid, "there is no operation %.40q: choose among %v", kind, MetaKinds())
 	}
 	return func(ctx context.Context, i int64) (int64, error) {
 		names := fmt.Sprintf("names%d", f.nameSet)
-		name := f.path(names, i%max(made, 1))
+		var name string
 		switch kind {
 		case "mkdir":
 			name = f.path("directories", i)
 		case "create":
 			name = f.path(names, i)
+		default: // one of the files that create has made
+			name = f.path(names, i%max(made, 1))
 		}
 		return 0, f.meta(ctx, kind, name)
 	}, nil
