@@ -15,7 +15,7 @@ import (
 // coverageDir is set by scripts/coverage.sh when it links, since tests clear the environment.
 var coverageDir string
 
-// Variables are initialized before the runtime looks for the directory.
+// GOCOVERDIR is set in a variable's initializer, because that runs before the coverage runtime reads it.
 var _ = os.Setenv("GOCOVERDIR", coverageDir)
 
 func main() {
@@ -23,7 +23,8 @@ func main() {
 	os.Exit(cli.Execute(cli.Main))
 }
 
-// keepSaving is needed because the runtime saves its counters only at an exit, and tests kill most of their processes.
+// keepSaving saves the coverage counters every second. The runtime saves them only at an exit, and tests kill most of
+// their processes.
 func keepSaving() {
 	time.Sleep(time.Second)
 	dir, err := os.MkdirTemp(coverageDir, "running")
