@@ -1,7 +1,6 @@
 package subcommand
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,14 +43,16 @@ func (r *Run) With(f func(ctx context.Context, c *client.Client, args []string) 
 			ctx, trace = client.WithTrace(ctx)
 			r.printError("trace ID " + trace)
 		}
-		if err = f(ctx, c, args); err == nil || errors.Is(err, ErrReported) {
+		err = f(ctx, c, args)
+		if err == nil || errors.Is(err, ErrReported) {
 			r.remember(ctx, c) // caches the addresses of the NameNodes for later runs
 		}
 		return err
 	}
 }
 
-// Client makes the client of this run. Change may adapt its configuration.
+// Client makes a client from the global flags, the environment and the saved logins. The functions in change may
+// adjust its configuration. The caller must close the client.
 func (r *Run) Client(change ...func(*client.Config)) (*client.Client, error) {
 	if r.Timeout <= 0 {
 		return nil, arguments.Errorf("--timeout must be above zero, like 60s")
@@ -62,7 +63,7 @@ func (r *Run) Client(change ...func(*client.Config)) (*client.Client, error) {
 	}
 	config.Timeout, config.Notice = r.Timeout, r.Notice
 	if slices.Equal(config.NameNodes, arguments.SplitList(arguments.DefaultNameNodes)) {
-		r.namesNoCluster.Store(true)
+		r.usesDefaultNameNodes.Store(true)
 		config.NoNameNodeAdvice = loginAdvice
 	}
 	config.StallTimeout, err = stallTimeout()
@@ -82,7 +83,7 @@ func (r *Run) Client(change ...func(*client.Config)) (*client.Client, error) {
 	return c, nil
 }
 
-// stallTimeout returns the one in the environment, or 0 for the client's default.
+// stallTimeout returns the value of stallTimeoutVariable, or 0, which selects the client's default, if it is not set.
 func stallTimeout() (time.Duration, error) {
 	text, set := arguments.LookupEnv(stallTimeoutVariable)
 	if !set {
@@ -95,7 +96,7 @@ func stallTimeout() (time.Duration, error) {
 	return timeout, nil
 }
 
-// nameNodesFrom is where the addresses of the NameNodes were given.
+// nameNodesFrom names the variable or the flag that gave the addresses of the NameNodes, for an error message.
 func (r *Run) nameNodesFrom() string {
 	if _, there := os.LookupEnv(arguments.NameNodesVariable); there && !r.namesGiven() {
 		return "$" + arguments.NameNodesVariable
@@ -106,39 +107,51 @@ func (r *Run) nameNodesFrom() string {
 // destination chooses the NameNodes and the credential. The order of precedence is: flags, environment variables,
 // a saved login, and last UsualSecretFile.
 func (r *Run) destination() (config client.Config, err error) {
-	file, err := ReadLogins()
+	logins, err := ReadLogins()
 	if err != nil {
 		return config, err
 	}
 	nameNodes := arguments.SplitList(r.NameNodes)
-	_, inEnvironment := os.LookupEnv(arguments.NameNodesVariable)
-	login := file.At(nameNodes) // a saved login for these addresses, if any
-	// --cluster, or the last login if no address is given.
-	if r.Cluster != "" || file.Current != "" && !inEnvironment && !r.namesGiven() {
-		if login, err = file.Find(cmp.Or(r.Cluster, file.Current)); err != nil {
+	login := logins.At(nameNodes) // a saved login for these addresses, if any
+	if name := r.loginName(logins); name != "" {
+		if login, err = logins.Find(name); err != nil {
 			return config, err
 		}
 		if !r.namesGiven() {
 			nameNodes = login.NameNodes
 		}
 	}
-	proof, source, isFile, err := r.credential(login) // proof is the text of the credential
+	credentialText, source, isFile, err := r.credential(login)
 	if err != nil {
 		return config, err
 	}
-	tlsIdentity, err := credential.ParseTLSIdentity(proof)
+	tlsIdentity, err := credential.ParseTLSIdentity(credentialText)
 	if err != nil {
 		return config, fmt.Errorf("%s cannot be used: %w", source, err)
 	}
-	config = client.Config{NameNodes: nameNodes, Credential: proof, Network: r.Network}
+	config = client.Config{NameNodes: nameNodes, Credential: credentialText, Network: r.Network}
 	r.recall(&config, tlsIdentity) // adds the NameNodes that earlier runs have cached
+	// A long-running client looks for a newer key in the place that its first key came from.
 	if isFile {
-		config.SecretFile, err = filepath.Abs(source) // a mount leaves its working directory
+		config.SecretFile, err = filepath.Abs(source) // absolute, because a mount changes its working directory
 		config.LatestLogin = loginInFile(config.SecretFile)
-	} else if proof == login.Key {
-		config.LatestLogin = savedLogin(file, login)
+	} else if credentialText == login.Key {
+		config.LatestLogin = savedLogin(logins, login)
 	}
 	return config, err
+}
+
+// loginName returns the name of the saved login to use: the value of --cluster, or else the current login if the
+// user has given no addresses. It returns "" if no login is selected by name.
+func (r *Run) loginName(logins Logins) string {
+	if r.Cluster != "" {
+		return r.Cluster
+	}
+	_, inEnvironment := os.LookupEnv(arguments.NameNodesVariable)
+	if logins.Current == "" || inEnvironment || r.namesGiven() {
+		return ""
+	}
+	return logins.Current
 }
 
 // loginInFile returns a client.Config.LatestLogin that reads the key from a file again.
@@ -163,14 +176,14 @@ func savedLogin(file Logins, login Login) func() string {
 	return nil
 }
 
-// Fingerprint returns the fingerprint of the CA that the credential of this run trusts, or else the saved login.
-// It returns "" if there is none.
+// Fingerprint returns the fingerprint of the CA that the credential of this run trusts, or "" if it trusts none.
+// If neither flags nor the environment give a credential, the key of login is used.
 func (r *Run) Fingerprint(login Login) (dfs.Fingerprint, error) {
-	proof, source, _, err := r.credential(login)
+	credentialText, source, _, err := r.credential(login)
 	if err != nil {
 		return "", arguments.Errorf("%s", err)
 	}
-	tlsIdentity, err := credential.ParseTLSIdentity(proof)
+	tlsIdentity, err := credential.ParseTLSIdentity(credentialText)
 	if err != nil {
 		return "", arguments.Errorf("%s cannot be used: %s", source, err)
 	}
@@ -180,11 +193,13 @@ func (r *Run) Fingerprint(login Login) (dfs.Fingerprint, error) {
 	return tlsIdentity.Believed[0], nil
 }
 
-// credential returns the text of the credential, "" for none, and where it comes from. The first source that is
-// set wins. An empty one is an error, because falling back to the next source could use the operator's secret.
+// credential returns the text of the credential, or "" for none. source describes its origin for messages; with
+// isFile, source is the name of the file. The first source that is set wins. An empty source is an error, because
+// falling back to the next one could use the operator's secret.
 func (r *Run) credential(login Login) (text, source string, isFile bool, err error) {
 	variable, value := firstSet(keyVariable, KeyFileVariable, arguments.SecretFileVariable)
-	switch inEnvironment := r.Cluster == "" && variable != ""; {
+	inEnvironment := variable != "" && r.Cluster == "" // --cluster overrides the variables
+	switch {
 	case r.SecretFile != "":
 		source = r.SecretFile
 	case inEnvironment && credential.Clean(value) == "":
@@ -204,13 +219,14 @@ func (r *Run) credential(login Login) (text, source string, isFile bool, err err
 		}
 		source = UsualSecretFile
 	}
-	if text, err = credential.ReadPrivate(source); err == nil && credential.Clean(text) == "" {
+	text, err = credential.ReadPrivate(source)
+	if err == nil && credential.Clean(text) == "" {
 		err = dfs.Errorf(dfs.Invalid, "%s is empty; it should contain a key or a secret", source)
 	}
 	return text, source, true, err
 }
 
-// firstSet returns the first of these variables that is set, "" for none.
+// firstSet returns the name and value of the first of these environment variables that is set, or "" for none.
 func firstSet(names ...string) (name, value string) {
 	for _, name := range names {
 		if value, set := arguments.LookupEnv(name); set {

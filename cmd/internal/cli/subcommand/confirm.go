@@ -44,7 +44,8 @@ func (r *Run) Confirm(ctx context.Context, sentences []string, question string) 
 	fmt.Fprintf(r.Stderr, "%s [y/N] ", display.Sentence(question))
 	responses := make(chan string, 1)
 	go func() { // ends with the process, if nobody types
-		line, _ := bufio.NewReader(io.LimitReader(r.Stdin, maxAnswer)).ReadString('\n') // a failure leaves no yes
+		input := bufio.NewReader(io.LimitReader(r.Stdin, maxAnswer))
+		line, _ := input.ReadString('\n') // after an error, what was read so far is the answer
 		responses <- strings.ToLower(strings.TrimSpace(line))
 	}()
 	select {

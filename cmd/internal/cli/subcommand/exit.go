@@ -21,7 +21,7 @@ const (
 // ErrReported fails a run whose errors have been printed already.
 var ErrReported = errors.New("some of it failed")
 
-// errMisused is ErrReported where one of the errors was the caller's mistake.
+// errMisused is like ErrReported, but one of the printed errors was a usage error, so the exit code is exitUsage.
 var errMisused = errors.New("some of it makes no sense")
 
 // NoResponse marks an error as meaning that no NameNode responded, which has an exit code of its own.
@@ -47,7 +47,8 @@ type ChildExit int
 
 func (e ChildExit) Error() string { return fmt.Sprintf("the command exited with code %d", int(e)) }
 
-// ExitCode prints the error, if any, as the one line that a run ends with.
+// ExitCode returns the exit code for a run that ended with err. It also prints err on one line, unless err is a
+// ChildExit or has been printed already.
 func (r *Run) ExitCode(err error) int {
 	var usage *arguments.Error
 	var child ChildExit
@@ -74,9 +75,10 @@ func (r *Run) ExitCode(err error) int {
 	return exitFailed
 }
 
-// Each runs f for every argument, reports what fails, and goes on.
+// Each calls f for every argument. It prints each failure and goes on, and then returns an error that ExitCode does
+// not print again. With a single argument it just returns the error of f.
 func Each[T any](ctx context.Context, r *Run, args []T, f func(T) error) error {
-	if len(args) == 1 { // ExitCode prints its error
+	if len(args) == 1 {
 		return f(args[0])
 	}
 	failed, misused := false, false
@@ -84,16 +86,20 @@ func Each[T any](ctx context.Context, r *Run, args []T, f func(T) error) error {
 		if ctx.Err() != nil {
 			return dfs.Errorf(dfs.Unavailable, "interrupted before %v", arg)
 		}
-		if err := f(arg); err != nil {
-			if printed, ok := r.Stdout.(*output); ok && printed.err != nil {
-				return err // nothing more can be printed
-			}
-			if !errors.Is(err, ErrReported) && !errors.Is(err, errMisused) {
-				r.Complain(err)
-			}
-			var usage *arguments.Error
-			misused = misused || errors.As(err, &usage)
-			failed = true
+		err := f(arg)
+		if err == nil {
+			continue
+		}
+		if stdout, ok := r.Stdout.(*output); ok && stdout.err != nil {
+			return err // standard output is broken, so further results would be lost
+		}
+		alreadyPrinted := errors.Is(err, ErrReported) || errors.Is(err, errMisused)
+		if !alreadyPrinted {
+			r.Complain(err)
+		}
+		failed = true
+		if _, isUsageError := errors.AsType[*arguments.Error](err); isUsageError {
+			misused = true
 		}
 	}
 	switch {

@@ -26,11 +26,11 @@ const (
 	overridable = "overridable" // of a flag; see Overridable
 )
 
-// Overridable lets a flag be repeated like a global one.
+// Overridable allows a flag to be given more than once, like a global flag. The last value is used.
 func Overridable(flag *pflag.Flag) { flag.Annotations = map[string][]string{overridable: {"true"}} }
 
-// OwnChecks marks commands that validate their own arguments and flags, because some may be empty
-// or repeated. For all other commands, Run.Execute refuses both.
+// OwnChecks marks commands, with their subcommands, as validating their own input, and returns them. For all other
+// commands, Run.Execute refuses empty arguments, empty flags and repeated flags.
 func OwnChecks(commands ...*cobra.Command) []*cobra.Command {
 	for _, command := range commands {
 		if command.Annotations == nil {
@@ -56,11 +56,14 @@ func (r *Run) checkArguments(command *cobra.Command, args []string) (err error) 
 	command.Flags().Visit(func(flag *pflag.Flag) {
 		global := command.Root().PersistentFlags().Lookup(flag.Name) == flag
 		text, isText := flag.Value.(*arguments.Text)
-		switch repeated := isText && text.Repeated(); {
+		repeated := isText && text.Repeated()
+		mayRepeat := !strict || global || flag.Annotations[overridable] != nil
+		needsValue := strict || global
+		switch {
 		case err != nil: // only the first error is kept
-		case (strict || global) && isEmpty(flag.Value):
+		case needsValue && isEmpty(flag.Value):
 			err = arguments.Empty("--" + flag.Name)
-		case repeated && strict && !global && flag.Annotations[overridable] == nil:
+		case repeated && !mayRepeat:
 			err = arguments.Errorf("--%s is given twice with different values: give it once", flag.Name)
 		case repeated:
 			r.Notice(fmt.Sprintf("--%s is given more than once; only the last value is used", flag.Name))
@@ -69,6 +72,7 @@ func (r *Run) checkArguments(command *cobra.Command, args []string) (err error) 
 	return err
 }
 
+// isEmpty tells whether a flag's value is a blank string, an empty list, or a list with an empty element.
 func isEmpty(value pflag.Value) bool {
 	if list, ok := value.(pflag.SliceValue); ok {
 		return len(list.GetSlice()) == 0 || slices.Contains(list.GetSlice(), "")
@@ -84,13 +88,14 @@ func refuseUnknown(root *cobra.Command) (rejection func() error) {
 	var err error
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(command *cobra.Command, args []string) {
+		// Arguments that are left over behind a parent are an error, except in "dfs --help ls".
 		if rest := command.Flags().Args(); command.HasSubCommands() && len(rest) > 0 {
-			meant, _, _ := command.Find(rest)                         // as in "dfs --help ls"
-			if meant == command || !command.Flags().Changed("help") { // no such subcommand, or no --help was given
+			child, _, _ := command.Find(rest) // returns command itself if rest names no subcommand
+			if child == command || !command.Flags().Changed("help") {
 				err = unknownSubcommand(command, rest)
 				return
 			}
-			command = meant
+			command = child
 		}
 		help(command, args)
 	})

@@ -20,7 +20,7 @@ const (
 	SeparateDaemons = "Separate daemons"
 )
 
-// unlistedUnder is the annotation that holds such a title.
+// unlistedUnder is the annotation of an Unlisted command. Its value is one of the titles above.
 const unlistedUnder = "unlisted-under"
 
 // AddGroup adds commands that the help lists under a title, below the groups so far.
@@ -49,22 +49,23 @@ func AddUnlisted(parent *cobra.Command, title string, commands ...*cobra.Command
 	}
 }
 
-// SetHelp gives a program its command help, and makes every help leave out what is Unlisted.
+// SetHelp adds the subcommand 'help' to a program. It also makes every help text omit the Unlisted commands, except
+// with 'help --all'.
 func SetHelp(root *cobra.Command) {
 	var all bool // the flag of 'help --all'
-	plain := withPlainSwitches(root.HelpFunc())
+	printHelp := withPlainSwitches(root.HelpFunc())
 	root.SetHelpFunc(func(command *cobra.Command, args []string) {
 		if all {
 			groupUnlisted(command)
-			plain(command, args)
+			printHelp(command, args)
 			printUnlistedBelow(command)
 			return
 		}
 		unlisted := unlistedOf(command)
 		for _, sub := range unlisted {
-			sub.Hidden = true // only now that help is being printed
+			sub.Hidden = true // not earlier, or it would lose its manual page and its completion
 		}
-		plain(command, args)
+		printHelp(command, args)
 		if len(unlisted) > 0 {
 			path := strings.TrimPrefix(command.CommandPath(), root.Name())
 			command.Printf("Use \"%s help --all%s\" to list all commands, also those for separate daemons.\n", root.Name(), path)
@@ -75,7 +76,7 @@ func SetHelp(root *cobra.Command) {
 		Short: "Help about any command",
 		RunE: func(_ *cobra.Command, args []string) error {
 			command, rest, err := root.Find(args)
-			if err != nil || command == nil || len(rest) > 0 { // cobra's own would report success
+			if err != nil || command == nil || len(rest) > 0 { // cobra's built-in help would exit with 0 here
 				return arguments.Errorf("there is no help for %q; `%s help --all` lists the commands", strings.Join(args, " "), root.Name())
 			}
 			command.InitDefaultHelpFlag()
@@ -86,8 +87,8 @@ func SetHelp(root *cobra.Command) {
 	root.SetHelpCommand(help)
 }
 
-// withPlainSwitches keeps pflag from printing [=true|false] behind every boolean flag, which buries the flags' names.
-// It hides the method IsBoolFlag, by which pflag decides that.
+// withPlainSwitches wraps a help function so that pflag does not print [=true|false] behind every boolean flag.
+// pflag prints that for values with the method IsBoolFlag, so each value is put in a struct that lacks the method.
 func withPlainSwitches(help func(*cobra.Command, []string)) func(*cobra.Command, []string) {
 	hide := func(flag *pflag.Flag) {
 		if flag.Value.Type() == "bool" {
@@ -104,13 +105,15 @@ func withPlainSwitches(help func(*cobra.Command, []string)) func(*cobra.Command,
 // exampleCommand matches the program dfs in an example, and the word behind it.
 var exampleCommand = regexp.MustCompile(`[\s(]dfs [a-z-]+`)
 
-// RenameExamples puts the name of a program in the place of dfs in all its examples. An example
+// RenameExamples replaces "dfs" with the name of the program root in the examples of all its commands. An example
 // of a command that the program lacks, such as a daemon, still names dfs.
 func RenameExamples(root *cobra.Command) {
 	rename := func(match string) string {
 		before, word, _ := strings.Cut(match, "dfs ")
-		isOurs := slices.ContainsFunc(root.Commands(), func(c *cobra.Command) bool { return c.Name() == word || c.HasAlias(word) })
-		if isOurs || word == "help" || strings.HasPrefix(word, "--") {
+		matches := func(c *cobra.Command) bool { return c.Name() == word || c.HasAlias(word) }
+		isSubcommand := word == "help" || slices.ContainsFunc(root.Commands(), matches)
+		isFlag := strings.HasPrefix(word, "--")
+		if isSubcommand || isFlag {
 			return before + root.Name() + " " + word
 		}
 		return match
@@ -140,7 +143,7 @@ func groupUnlisted(parent *cobra.Command) {
 	}
 }
 
-// printUnlistedBelow lists what the help of each subcommand leaves out.
+// printUnlistedBelow prints, for each subcommand of command, the Unlisted commands that it has in turn.
 func printUnlistedBelow(command *cobra.Command) {
 	for _, parent := range command.Commands() {
 		unlisted := unlistedOf(parent)

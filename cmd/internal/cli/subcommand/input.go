@@ -13,7 +13,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
-// ReadInput returns the bytes of a local file, or for "-" of standard input, if they are at most limit.
+// ReadInput returns the content of a local file, or of standard input if name is "-". It fails if there are more
+// than limit bytes, or when ctx ends.
 func (r *Run) ReadInput(ctx context.Context, name string, limit int) ([]byte, error) {
 	type result struct {
 		data []byte
@@ -49,7 +50,7 @@ func (r *Run) ReadInput(ctx context.Context, name string, limit int) ([]byte, er
 	}
 }
 
-// ReadDecoded is ReadInput with textfile.Decode. It reads twice the limit, which UTF-16 takes.
+// ReadDecoded is ReadInput followed by textfile.Decode. It accepts twice limit bytes, since the file may be UTF-16.
 func (r *Run) ReadDecoded(ctx context.Context, name string, limit int) (string, error) {
 	content, err := r.ReadInput(ctx, name, 2*limit)
 	if err != nil {
@@ -76,12 +77,13 @@ func (r *Run) ReadJSON(ctx context.Context, name string, limit int) (string, err
 	return strings.TrimSpace(text), nil
 }
 
+// readUntrimmed is ReadDecoded, but rejects a text that is empty or only white space.
 func (r *Run) readUntrimmed(ctx context.Context, name string, limit int) (string, error) {
 	text, err := r.ReadDecoded(ctx, name, limit)
-	if strings.TrimSpace(text) != "" || err != nil {
-		return text, err
+	if err == nil && strings.TrimSpace(text) == "" {
+		return "", arguments.Errorf("%s is empty", inputName(name))
 	}
-	return "", arguments.Errorf("%s is empty", inputName(name))
+	return text, err
 }
 
 func inputName(name string) string {

@@ -42,7 +42,7 @@ func LoginsPath() string {
 // ReadLogins reads config.yaml. A file that is missing or that the user cannot see counts as empty. Errors:
 // dfs.Invalid, also when other users may read the file.
 func ReadLogins() (file Logins, err error) {
-	if _, missing := os.Stat(LoginsPath()); missing == nil {
+	if _, statErr := os.Stat(LoginsPath()); statErr == nil {
 		text, err := credential.ReadPrivateText(LoginsPath())
 		if err != nil {
 			return file, err
@@ -60,7 +60,7 @@ func ReadLogins() (file Logins, err error) {
 	return file, nil
 }
 
-// Find returns the cluster of a name. Errors: dfs.NotFound.
+// Find returns the login that is saved under name. Errors: dfs.NotFound.
 func (f Logins) Find(name string) (Login, error) {
 	cluster, ok := f.Clusters[name]
 	if !ok {
@@ -80,7 +80,8 @@ func LatestLogin(name string) func() string {
 // At returns a login that has one of these NameNodes, preferring the current one. It returns the zero Login if
 // there is none.
 func (f Logins) At(nameNodes []string) Login {
-	for _, name := range append([]string{f.Current}, slices.Sorted(maps.Keys(f.Clusters))...) {
+	sortedNames := slices.Sorted(maps.Keys(f.Clusters))
+	for _, name := range append([]string{f.Current}, sortedNames...) {
 		for _, text := range nameNodes {
 			if url, err := dfs.ParseBaseURL(text); err == nil && slices.Contains(f.Clusters[name].NameNodes, url) {
 				return f.Clusters[name]

@@ -11,13 +11,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Say prints a sentence on one line.
+// Say prints a formatted message on one line of standard output, with control characters escaped.
 func (r *Run) Say(format string, args ...any) error {
 	_, err := fmt.Fprintln(r.Stdout, display.Sentence(fmt.Sprintf(format, args...)))
 	return err
 }
 
-// PrintJSON prints an object, as the servers would.
+// PrintJSON prints v as indented JSON.
 func (r *Run) PrintJSON(v any) error {
 	text, err := display.JSON(v, "")
 	if err != nil {
@@ -27,7 +27,7 @@ func (r *Run) PrintJSON(v any) error {
 	return err
 }
 
-// PrintLine prints an object on one line, for what comes as a stream.
+// PrintLine prints v as JSON on a single line, for commands that print a stream of objects.
 func (r *Run) PrintLine(v any) error {
 	text, err := display.JSONLine(v)
 	if err != nil {
@@ -37,7 +37,7 @@ func (r *Run) PrintLine(v any) error {
 	return err
 }
 
-// Show prints one line of a stream: the object with --json, else the text.
+// Show prints one line of results: v as JSON with --json, and otherwise the formatted text, which it does not escape.
 func (r *Run) Show(v any, format string, args ...any) error {
 	if r.JSON {
 		return r.PrintLine(v)
@@ -46,7 +46,7 @@ func (r *Run) Show(v any, format string, args ...any) error {
 	return err
 }
 
-// PrintLines prints sentences under a table.
+// PrintLines prints lines of plain text on standard output, with control characters escaped.
 func (r *Run) PrintLines(lines []string) error {
 	for _, line := range lines {
 		if _, err := fmt.Fprintln(r.Stdout, display.Line(line)); err != nil {
@@ -63,14 +63,20 @@ func (r *Run) Notice(message string) {
 	}
 }
 
-// Complain prints one error on one line.
+// Complain prints an error on one line of standard error, even with --quiet. --verbose adds the error's code.
 func (r *Run) Complain(err error) {
 	code := ""
-	// --verbose adds the code, unless the error has none.
-	if _, coded := errors.AsType[*dfs.Error](err); r.Verbose && (coded || dfs.CodeOf(err) != dfs.Internal) {
+	if r.Verbose && hasCode(err) {
 		code = fmt.Sprintf(" (%s)", display.Line(string(dfs.CodeOf(err))))
 	}
-	r.printError(plainTime(display.Sentence(err.Error())) + r.adviceOn(err) + code)
+	message := plainTime(display.Sentence(err.Error()))
+	r.printError(message + r.adviceOn(err) + code)
+}
+
+// hasCode tells whether err has a code of its own. dfs.CodeOf returns dfs.Internal for an error that has none.
+func hasCode(err error) bool {
+	_, isDFSError := errors.AsType[*dfs.Error](err)
+	return isDFSError || dfs.CodeOf(err) != dfs.Internal
 }
 
 // loginAdvice is for a user who has named no cluster, and finds no NameNode at the default addresses.
@@ -78,7 +84,7 @@ const loginAdvice = "if the cluster is elsewhere, run 'dfs login https://HOST:80
 
 // adviceOn returns what the command line adds to the message of an error, or "".
 func (r *Run) adviceOn(err error) string {
-	if dfs.ReasonOf(err) == dfs.NoNameNode && r.namesNoCluster.Load() {
+	if dfs.ReasonOf(err) == dfs.NoNameNode && r.usesDefaultNameNodes.Load() {
 		return "; " + loginAdvice
 	}
 	return ""
@@ -97,30 +103,31 @@ func (r *Run) printError(line string) {
 
 // Buffered returns a Run for work that runs concurrently with other work. Its output is held until Flush.
 func (r *Run) Buffered() *Buffered {
-	b := &Buffered{to: r}
+	b := &Buffered{parent: r}
 	b.Run = &Run{
-		Name: r.Name, Stdin: r.Stdin, Stdout: &b.out, Stderr: &b.errors, Network: r.Network, NameNodes: r.NameNodes, Cluster: r.Cluster,
+		Name: r.Name, Stdin: r.Stdin, Stdout: &b.stdout, Stderr: &b.stderr,
+		Network: r.Network, NameNodes: r.NameNodes, Cluster: r.Cluster,
 		JSON: r.JSON, Quiet: r.Quiet, Verbose: r.Verbose, Timeout: r.Timeout, Glob: r.Glob, NoGlob: r.NoGlob,
 	}
 	return b
 }
 
-// Buffered is a Run that prints into memory, and makes no client.
+// Buffered is a Run that prints into memory. It is only for printing, and must not be used to make a client.
 type Buffered struct {
 	*Run
-	to          *Run
-	out, errors bytes.Buffer
+	parent         *Run // receives the output in Flush
+	stdout, stderr bytes.Buffer
 }
 
 // Empty tells whether there is nothing to flush.
-func (b *Buffered) Empty() bool { return b.out.Len()+b.errors.Len() == 0 }
+func (b *Buffered) Empty() bool { return b.stdout.Len()+b.stderr.Len() == 0 }
 
-// Flush prints what has waited.
+// Flush writes the buffered output to the streams of the Run that b was made from.
 func (b *Buffered) Flush() error {
-	b.to.printing.Lock()
-	defer b.to.printing.Unlock()
-	_, _ = b.errors.WriteTo(b.to.Stderr) // there is nowhere to tell of a failure
-	_, err := b.out.WriteTo(b.to.Stdout)
+	b.parent.printing.Lock()
+	defer b.parent.printing.Unlock()
+	_, _ = b.stderr.WriteTo(b.parent.Stderr) // there is nowhere to tell of a failure
+	_, err := b.stdout.WriteTo(b.parent.Stdout)
 	return err
 }
 

@@ -52,9 +52,9 @@ func TestAdviceGoesByTheReason(t *testing.T) {
 	nobody := dfs.Because(dfs.NoNameNode, dfs.Errorf(dfs.Unavailable, "x"))
 	quota := dfs.QuotaExcess{Dir: "/a b", Unit: "files", Limit: 3, Needed: 4}
 	for _, c := range []struct {
-		namesNoCluster bool
-		err            error
-		want           string
+		usesDefaultNameNodes bool
+		err                  error
+		want                 string
 	}{
 		{true, nobody, "x; " + loginAdvice},
 		{true, fmt.Errorf("/a: %w", nobody), "/a: x; " + loginAdvice},
@@ -65,7 +65,7 @@ func TestAdviceGoesByTheReason(t *testing.T) {
 	} {
 		var printed strings.Builder
 		r := Run{Name: "dfs", Stderr: &printed}
-		r.namesNoCluster.Store(c.namesNoCluster)
+		r.usesDefaultNameNodes.Store(c.usesDefaultNameNodes)
 		r.Complain(c.err)
 		if got := printed.String(); got != "dfs: "+c.want+"\n" {
 			t.Errorf("got %q, want %q", got, c.want)

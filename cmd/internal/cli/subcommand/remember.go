@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	rememberFor     = time.Minute // before a complete list of members is asked for again
-	rememberTimeout = time.Second
-	usualMembers    = 3 // a cluster with fewer is about to grow
+	rememberFor     = time.Minute // how long a cached list of NameNodes is used without a refresh
+	rememberTimeout = time.Second // limit for the request that refreshes the list
+	usualMembers    = 3           // a shorter list is always refreshed, because its cluster is about to grow
 )
 
 // recall gives the client more NameNodes to try: those that earlier runs have cached, and those that a server on
@@ -27,7 +27,8 @@ func (r *Run) recall(config *client.Config, tlsIdentity *credential.TLSIdentity)
 		return
 	}
 	r.membersFile = members.CacheFile(tlsIdentity.Believed[0], config.NameNodes)
-	seen := slices.Concat(members.Read(arguments.EnvOr(arguments.MembersFileVariable, "")), members.Read(r.membersFile))
+	localServersFile := arguments.EnvOr(arguments.MembersFileVariable, "")
+	seen := slices.Concat(members.Read(localServersFile), members.Read(r.membersFile))
 	config.Remembered = func() []string { return seen }
 }
 
@@ -36,7 +37,9 @@ func (r *Run) remember(ctx context.Context, c *client.Client) {
 	if r.membersFile == "" {
 		return
 	}
-	if info, err := os.Stat(r.membersFile); err == nil && time.Since(info.ModTime()).Abs() < rememberFor && len(members.Read(r.membersFile)) >= usualMembers {
+	info, err := os.Stat(r.membersFile)
+	isRecent := err == nil && time.Since(info.ModTime()).Abs() < rememberFor
+	if isRecent && len(members.Read(r.membersFile)) >= usualMembers {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, rememberTimeout)

@@ -13,28 +13,33 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// This file has what lets a command that sets something up, or takes it away, be repeated.
+// This file helps to make commands idempotent: it has the flags --if-not-exists and --if-exists, and the JSON field
+// "changed", by which a script learns whether a command had any effect.
 
-// IfNotExists adds that flag to a command that creates something.
+// IfNotExists adds --if-not-exists to a command that creates something. thing names that in the help.
 func IfNotExists(command *cobra.Command, thing string) *bool {
 	return command.Flags().Bool("if-not-exists", false, "succeed if "+thing+" exists already, unless it differs from what is asked for")
 }
 
-// IfExists adds that flag to a command that removes something.
+// IfExists adds --if-exists to a command that removes something. thing names that in the help.
 func IfExists(command *cobra.Command, thing string) *bool {
 	return command.Flags().Bool("if-exists", false, "succeed if "+thing+" does not exist")
 }
 
-// Removed turns the error of a removal into its result. With ifExists, nothing to remove is a success.
+// Removed takes the error of a removal, and tells whether something was removed. With ifExists, it drops a
+// dfs.NotFound error.
 func Removed(err error, ifExists bool) (changed bool, _ error) {
 	if ifExists && dfs.CodeOf(err) == dfs.NotFound {
 		return false, nil
 	}
-	return err == nil, err
+	if err != nil {
+		return false, err
+	}
+	return true, nil
 }
 
-// RemovedAt is Removed for what lies at a path. What a key may not see is called missing too, so
-// nothing to remove is a success only if the key may write there.
+// RemovedAt is Removed for something at a path. The cluster also answers dfs.NotFound for a path that the key may
+// not see. So before RemovedAt drops that error, it checks that the key may write to the path.
 func RemovedAt(ctx context.Context, c *client.Client, path string, err error, ifExists bool) (changed bool, _ error) {
 	changed, err = Removed(err, ifExists)
 	if changed || err != nil {
@@ -43,19 +48,22 @@ func RemovedAt(ctx context.Context, c *client.Client, path string, err error, if
 	return false, c.Preflight(ctx).Edit(path)
 }
 
-// Changes runs change, and tells whether the result of state differs afterwards. A state that
-// cannot be read, such as that of a missing file, counts as changed. Only --json reports the
-// answer, so without that flag the state is not read.
-func (r *Run) Changes(state func() (any, error), change func() error) (changed bool, _ error) {
+// Changes calls apply, and tells whether that had an effect, by comparing the results of readState before and after.
+// A state that cannot be read, such as that of a missing file, counts as changed. Only --json prints the answer, so
+// without that flag the state is not read, and changed is true.
+func (r *Run) Changes(readState func() (any, error), apply func() error) (changed bool, _ error) {
 	if !r.JSON {
-		return true, change()
+		return true, apply()
 	}
-	before, unknownBefore := state()
-	if err := change(); err != nil || unknownBefore != nil {
+	before, beforeErr := readState()
+	if err := apply(); err != nil {
 		return true, err
 	}
-	after, unknownAfter := state()
-	return unknownAfter != nil || !reflect.DeepEqual(before, after), nil
+	if beforeErr != nil {
+		return true, nil
+	}
+	after, afterErr := readState()
+	return afterErr != nil || !reflect.DeepEqual(before, after), nil
 }
 
 // WithChanged returns a value whose JSON is that of an object, with the field "changed" added.
@@ -71,12 +79,12 @@ func (w withChanged) MarshalJSON() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	open, isObject := bytes.CutSuffix(bytes.TrimSpace(text), []byte("}"))
+	unclosed, isObject := bytes.CutSuffix(bytes.TrimSpace(text), []byte("}"))
 	if !isObject {
 		return nil, fmt.Errorf("%T is not a JSON object", w.object)
 	}
-	if len(open) > len("{") {
-		open = append(open, ',')
+	if len(unclosed) > len("{") { // the object has fields
+		unclosed = append(unclosed, ',')
 	}
-	return fmt.Appendf(open, `"changed":%t}`, w.changed), nil
+	return fmt.Appendf(unclosed, `"changed":%t}`, w.changed), nil
 }

@@ -39,7 +39,7 @@ type Run struct {
 	membersFile string      // in which the members of the cluster are remembered; "" for none
 	printing    sync.Mutex  // held while a line goes to stderr: other goroutines print notices
 
-	namesNoCluster atomic.Bool // a client was made for the default addresses
+	usesDefaultNameNodes atomic.Bool // a client was made for the default addresses; see loginAdvice
 }
 
 // AddFlags gives the root of all subcommands the global flags, which fill r.
@@ -66,17 +66,18 @@ func (r *Run) Execute(ctx context.Context, root *cobra.Command, args []string) i
 		started = true
 		return r.checkArguments(command, args)
 	}
-	unknown := refuseUnknown(root)
+	unknownSubcommandErr := refuseUnknown(root)
 	AdaptFlags(root)
 	root.SetArgs(args)
 	root.SetIn(r.Stdin)
 	root.SetOut(r.Stdout)
 	root.SetErr(r.Stderr)
 	command, err := root.ExecuteContextC(ctx)
-	if unknown() != nil {
-		err, started = unknown(), false
+	if rejection := unknownSubcommandErr(); rejection != nil {
+		err = rejection
+		started = false
 	}
-	if err != nil && !started {
+	if err != nil && !started { // the command line is wrong: make it a usage error that points to the help
 		mistake := arguments.PlainError(err)
 		if !strings.HasSuffix(mistake, "?") { // as after "did you mean ...?"
 			mistake += ";"
@@ -86,7 +87,7 @@ func (r *Run) Execute(ctx context.Context, root *cobra.Command, args []string) i
 	return r.ExitCode(printed.result(err))
 }
 
-// Family makes a command that only has others below it.
+// Family makes a command that only groups subcommands, like 'dfs bucket'. Run by itself, it prints its help.
 func Family(name, short string, commands ...*cobra.Command) *cobra.Command {
 	command := &cobra.Command{
 		Use: name, Short: short, Args: unknownSubcommand,

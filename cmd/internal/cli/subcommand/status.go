@@ -20,84 +20,97 @@ const (
 	// StatusTimeout is how long a status command waits for a leader, or for any NameNode to respond. It is longer
 	// than an election, but short enough to report an outage promptly.
 	StatusTimeout = 4 * time.Second
-	lookInterval  = 500 * time.Millisecond // between two polls
+	pollInterval  = 500 * time.Millisecond
 )
 
-// Unannounced is an option of Run.With that turns off the client's notices, such as that it will retry until
-// --timeout. That notice would mislead: a status command gives up sooner, and a change of access waits for the
-// daemons.
+// Unannounced is an option of Run.With that turns off the client's notices, such as the one that it will retry until
+// --timeout. It is for commands that do not keep to that time: a status command gives up sooner, and a command that
+// changes access rights goes on to wait for the daemons.
 func Unannounced(config *client.Config) { config.Notice = nil }
 
-// AskStatus calls get for a response from the leader, or with stale from any NameNode. If there is no leader for
-// StatusTimeout, it falls back to any NameNode, prints a notice, and sets old.
-func AskStatus[T any](ctx context.Context, r *Run, c *admin.Client, stale bool, get func(context.Context, admin.Freshness) (T, error)) (response T, old bool, err error) {
+// AskStatus calls get for a response from the leader, or, if stale is set, from any NameNode. If the leader is wanted
+// but there is none for StatusTimeout, it asks any NameNode instead, prints a notice, and reports fellBack.
+func AskStatus[T any](ctx context.Context, r *Run, c *admin.Client, stale bool, get func(context.Context, admin.Freshness) (T, error)) (response T, fellBack bool, err error) {
+	var leaderErr error
 	if !stale {
-		watch := watchGroup(ctx, c, true)
-		response, err = get(watch.ctx, admin.Current)
+		watch := watchGroup(ctx, c, needLeader)
+		response, leaderErr = get(watch.ctx, admin.Current)
 		watch.stop()
-		if err == nil || !dfs.Unanswered(err) {
-			return response, false, err
+		if leaderErr == nil || !dfs.Unanswered(leaderErr) {
+			return response, false, leaderErr
 		}
 		if !watch.responded { // no NameNode is there, so a stale response cannot be had either
-			return response, false, NoResponse(err)
+			return response, false, NoResponse(leaderErr)
 		}
 	}
-	watch := watchGroup(ctx, c, false)
+	watch := watchGroup(ctx, c, needAnyNameNode)
 	defer watch.stop()
-	response, failure := get(watch.ctx, admin.Stale)
+	response, err = get(watch.ctx, admin.Stale)
 	switch {
-	case failure != nil && dfs.Unanswered(failure):
-		return response, false, NoResponse(failure)
-	case failure == nil && !stale:
-		r.Notice(fmt.Sprintf("there is no leader, so this comes from a follower and may be stale: %s", dfs.MessageOf(err)))
+	case err != nil && dfs.Unanswered(err):
+		return response, false, NoResponse(err)
+	case err == nil && !stale:
+		r.Notice(fmt.Sprintf("there is no leader, so this comes from a follower and may be stale: %s", dfs.MessageOf(leaderErr)))
 		return response, true, nil
 	}
-	return response, false, failure
+	return response, false, err
 }
 
 // WhileLed calls get, and cancels its context when there has been no leader for StatusTimeout.
 func WhileLed[T any](ctx context.Context, c *admin.Client, get func(context.Context) (T, error)) (T, error) {
-	watch := watchGroup(ctx, c, true)
+	watch := watchGroup(ctx, c, needLeader)
 	defer watch.stop()
 	return get(watch.ctx)
 }
 
 // groupWatch polls the Raft group during a request, to cancel the request when no NameNode can serve it.
 type groupWatch struct {
-	ctx       context.Context // ends when there is nobody to wait for
+	ctx       context.Context // for the request
 	cancel    context.CancelCauseFunc
-	ended     chan struct{}
-	responded bool // a NameNode responded to the last poll; read it only after stop
+	ended     chan struct{} // closed when the polling has ended
+	responded bool          // a NameNode responded to the last poll; read it only after stop
 }
 
-// watchGroup polls until stop is called. It cancels the watch's context when no NameNode has responded for
-// StatusTimeout or, if leader is set, when there has been no leader for that long.
-func watchGroup(ctx context.Context, c *admin.Client, leader bool) *groupWatch {
+// requirement says which NameNode can serve a request.
+type requirement int
+
+const (
+	needAnyNameNode requirement = iota
+	needLeader
+)
+
+// watchGroup polls until stop is called. It cancels the watch's context when no NameNode that can serve the request
+// has been seen for StatusTimeout.
+func watchGroup(ctx context.Context, c *admin.Client, need requirement) *groupWatch {
 	w := &groupWatch{ended: make(chan struct{}), responded: true}
 	w.ctx, w.cancel = context.WithCancelCause(ctx)
 	go func() {
 		defer close(w.ended)
 		defer func() { w.cancel(w.cause()) }()
-		for last := time.Now(); time.Since(last) < StatusTimeout; {
+		lastSeen := time.Now()
+		for time.Since(lastSeen) < StatusTimeout {
 			select {
 			case <-w.ctx.Done():
 				return
-			case <-time.After(lookInterval):
+			case <-time.After(pollInterval):
 			}
 			group, _, err := c.Members(w.ctx)
 			if w.ctx.Err() != nil {
 				return
 			}
 			w.responded = err == nil
-			if w.responded && (group.Leads() || !leader) {
-				last = time.Now()
+			if !w.responded {
+				continue
+			}
+			if group.Leads() || need == needAnyNameNode {
+				lastSeen = time.Now()
 			}
 		}
 	}()
 	return w
 }
 
-// cause is why there is nobody to wait for.
+// cause returns the error with which the watch cancels the request.
 func (w *groupWatch) cause() error {
 	if w.responded {
 		return dfs.Errorf(dfs.Unavailable, "there is no leader")
@@ -115,11 +128,14 @@ func (w *groupWatch) stop() {
 func SettledStatus(ctx context.Context, c *admin.Client) (health.Status, error) {
 	for begun := time.Now(); ; {
 		status, err := c.Status(ctx)
-		// Counted, or a failure that waiting does not help.
-		if err == nil && status.Chunks.Surveyed || err != nil && !dfs.Unanswered(err) {
+		if err == nil && status.Chunks.Surveyed {
+			return status, nil
+		}
+		if err != nil && !dfs.Unanswered(err) { // waiting would not help
 			return status, err
 		}
-		if time.Since(begun) > StatusTimeout || dfs.Sleep(ctx, lookInterval) != nil {
+		timedOut := time.Since(begun) > StatusTimeout
+		if timedOut || dfs.Sleep(ctx, pollInterval) != nil {
 			if err != nil {
 				return status, NoResponse(err)
 			}
@@ -128,10 +144,11 @@ func SettledStatus(ctx context.Context, c *admin.Client) (health.Status, error) 
 	}
 }
 
-// AdminNote returns a line to print under advice that names commands for administrators, or none
-// when the caller may run them, or the cluster does not say.
+// AdminNote returns a line to print under advice, if the advice names commands for administrators and the caller's
+// key lacks the admin grant. It returns nil otherwise, and also if the grants cannot be read.
 func AdminNote(ctx context.Context, c *admin.Client, advice []string) []string {
-	if !slices.ContainsFunc(advice, regexp.MustCompile(`dfs (admin|fsck|namenode|du|trash)\b`).MatchString) {
+	adminCommand := regexp.MustCompile(`dfs (admin|fsck|namenode|du|trash)\b`)
+	if !slices.ContainsFunc(advice, adminCommand.MatchString) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, StatusTimeout)

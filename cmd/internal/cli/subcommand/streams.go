@@ -23,8 +23,11 @@ func StandardInput(f *os.File) io.Reader {
 		return closedInput{}
 	}
 	flags, err := unix.FcntlInt(f.Fd(), unix.F_GETFL, 0)
-	// The null device, open for reading and writing.
-	if err != nil || info.Mode == null.Mode && info.Rdev == null.Rdev && flags&unix.O_ACCMODE == unix.O_RDWR {
+	if err != nil {
+		return closedInput{}
+	}
+	isNullDevice := info.Mode == null.Mode && info.Rdev == null.Rdev
+	if isNullDevice && flags&unix.O_ACCMODE == unix.O_RDWR {
 		return closedInput{}
 	}
 	return f
@@ -37,8 +40,8 @@ func (closedInput) Read([]byte) (int, error) {
 	return 0, dfs.Errorf(dfs.Invalid, "standard input is closed; to store an empty file, name %s", os.DevNull)
 }
 
-// output is the standard output of a run. It keeps the first failure, so that a run
-// whose output is lost fails, whoever has printed.
+// output wraps the standard output of a run. It records the first failed write, so that the run fails even if the
+// code that printed has ignored the error.
 type output struct {
 	w   io.Writer
 	err error
@@ -56,8 +59,8 @@ func (o *output) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// result returns the error that a run ends with. That is the error of the output, if there was one and the run has
-// no error of its own left to print; otherwise it is err.
+// result returns the error that a run ends with, given err, the error of its subcommand. The error of a failed write
+// replaces err if err leaves nothing to print, being nil or printed already.
 func (o *output) result(err error) error {
 	if o.err != nil && (err == nil || errors.Is(err, ErrReported)) {
 		return o.err
@@ -65,8 +68,8 @@ func (o *output) result(err error) error {
 	return err
 }
 
-// CloseOutput closes the standard output at the end of the process: some file
-// systems say only then that the disk is full.
+// CloseOutput closes f, the standard output, and returns the exit code of the process. If code is 0 but closing
+// fails, it prints the error and returns 1: some file systems report a full disk only on close.
 func CloseOutput(f *os.File, stderr io.Writer, code int) int {
 	if err := f.Close(); err != nil && code == exitDone {
 		fmt.Fprintf(stderr, "%s: %s\n", filepath.Base(os.Args[0]), outputError(err))
