@@ -20,7 +20,7 @@ func JSON(v any, prefix string) ([]byte, error) {
 	return dfs.PrintableJSON(text.Bytes()), nil
 }
 
-// JSONLine is JSON on one line, for what comes as a stream.
+// JSONLine encodes a value as a single line of JSON, with its newline, for a stream of objects.
 func JSONLine(v any) ([]byte, error) {
 	text, err := json.Marshal(v)
 	if err != nil {

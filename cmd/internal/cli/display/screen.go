@@ -15,7 +15,7 @@ import (
 const (
 	barWidth     = 20 // characters of a DataNode's usage bar
 	sparkWidth   = 36 // samples in a sparkline of traffic: six minutes
-	recentEvents = 8  // that 'dfs top' shows
+	recentEvents = 8  // how many events 'dfs top' shows
 )
 
 // Screen builds the text of 'dfs status' and 'dfs top'. It escapes what is not printable, since the status comes
@@ -49,8 +49,8 @@ func (s *Screen) table(rows [][]string) {
 	}
 }
 
-// word is a state as people read it.
-func word(state health.State) string {
+// stateLabel returns a state in capitals and with spaces, like "AT RISK".
+func stateLabel(state health.State) string {
 	return strings.ToUpper(strings.ReplaceAll(dfs.Printable(string(state)), "_", " "))
 }
 
@@ -67,34 +67,41 @@ func (s *Screen) paint(state health.State, text string) string {
 func (s *Screen) Status(status *health.Status) {
 	s.headline(status)
 	findings := status.MainFindings()
-	// The problems come first. From the first finding that leaves the cluster healthy on, they are only notices.
-	notices := slices.IndexFunc(findings, func(f health.Finding) bool { return f.State == health.Healthy })
-	if notices < 0 {
-		notices = len(findings)
+	// The findings are ordered: first the problems, then the notices, which leave the cluster healthy.
+	firstNotice := slices.IndexFunc(findings, func(f health.Finding) bool { return f.State == health.Healthy })
+	if firstNotice < 0 {
+		firstNotice = len(findings)
 	}
-	s.findings(findings[:notices], true)
+	problems, notices := findings[:firstNotice], findings[firstNotice:]
+	s.findings(problems, skipFirstReason)
 	s.summary(status)
-	if notices < len(findings) {
+	if len(notices) > 0 {
 		s.line("")
 		s.line("Notices:")
-		s.findings(findings[notices:], false)
+		s.findings(notices, allReasons)
 	}
 }
 
 func (s *Screen) headline(status *health.Status) {
-	s.text.WriteString(s.paint(status.State, word(status.State)))
-	if status.Open { // it needs no credentials
+	s.text.WriteString(s.paint(status.State, stateLabel(status.State)))
+	if status.Open { // the cluster needs no credentials, which is shown in red
 		s.text.WriteString(", " + s.paint(health.AtRisk, "OPEN"))
 	}
 	s.line(": %s", status.Reason)
 }
 
-// findings writes each finding with its advice. headed means that the headline has given the reason of the first
-// finding already. The findings about the roles of one server share their advice, which is written once.
-func (s *Screen) findings(findings []health.Finding, headed bool) {
+// Values of the parameter skipFirst of Screen.findings.
+const (
+	skipFirstReason = true // the headline has given it already
+	allReasons      = false
+)
+
+// findings writes the reason and the advice of each finding. Advice that several findings share, like those about
+// the roles of one server, is written once.
+func (s *Screen) findings(findings []health.Finding, skipFirst bool) {
 	written := make(map[string]bool)
 	for i, f := range findings {
-		if i > 0 || !headed {
+		if i > 0 || !skipFirst {
 			s.line("- %s", f.Reason)
 		}
 		for _, advice := range f.Advice {
@@ -106,8 +113,10 @@ func (s *Screen) findings(findings []health.Finding, headed bool) {
 	}
 }
 
+// summary writes the table of the cluster's main figures.
 func (s *Screen) summary(status *health.Status) {
-	if status.Leader == "" && status.ClusterID == "" && len(status.DataNodes) == 0 {
+	knowsOnlyNameNodes := status.Leader == "" && status.ClusterID == "" && len(status.DataNodes) == 0
+	if knowsOnlyNameNodes {
 		s.table([][]string{{"NameNodes", nameNodes(status)}})
 		s.line("%s knows nothing of files and DataNodes until there is a leader.", status.AnsweredBy)
 		return
@@ -125,11 +134,8 @@ func (s *Screen) summary(status *health.Status) {
 	for _, rack := range status.Racks {
 		rows = append(rows, []string{"Rack", fmt.Sprintf("%s: %s", cmp.Or(rack.Name, "(none)"), rack.Loss)})
 	}
-	// A margin is how many more servers, or disks, the least protected chunk can lose.
-	if status.Margin != nil && status.DiskMargin != nil && *status.Margin >= 0 {
-		rows = append(rows, []string{"Coded", fmt.Sprintf("%s; the lowest margin of all chunks, coded or not, is %d in servers and %d in disks", health.Size(status.Totals.Coded), *status.Margin, *status.DiskMargin)})
-	} else if status.Margin != nil && status.Totals.Coded > 0 {
-		rows = append(rows, []string{"Coded", fmt.Sprintf("%s; the lowest margin of all chunks, coded or not, is %d", health.Size(status.Totals.Coded), *status.Margin)})
+	if text := codedAndMargin(status); text != "" {
+		rows = append(rows, []string{"Coded", text})
 	}
 	if lacksMarginInRebuild(status) {
 		rows = append(rows, []string{"Disks", "with one parity shard, a rebuild has no margin; use RAID or ZFS on each server"})
@@ -153,6 +159,22 @@ func (s *Screen) summary(status *health.Status) {
 	if status.Leader == "" {
 		s.line("These figures come from %s and may be stale.", status.AnsweredBy)
 	}
+}
+
+// codedAndMargin describes how much data is erasure-coded, and the margin: how many more servers, or disks, the least
+// protected chunk can lose. It returns "" if there is nothing to show.
+func codedAndMargin(status *health.Status) string {
+	coded := health.Size(status.Totals.Coded)
+	switch {
+	case status.Margin == nil: // the leader has not checked a chunk yet
+		return ""
+	case status.DiskMargin != nil && *status.Margin >= 0: // a server may hold two shards, and all chunks are readable
+		return fmt.Sprintf("%s; the lowest margin of all chunks, coded or not, is %d in servers and %d in disks",
+			coded, *status.Margin, *status.DiskMargin)
+	case status.Totals.Coded > 0:
+		return fmt.Sprintf("%s; the lowest margin of all chunks, coded or not, is %d", coded, *status.Margin)
+	}
+	return ""
 }
 
 func nameNodes(status *health.Status) string {
@@ -185,11 +207,11 @@ func dataNodes(status *health.Status) string {
 	return text
 }
 
-// Capacity says how much fits, and for how long.
+// Capacity describes the free and the used space of a cluster, and when it will be full, if there is an estimate.
 func Capacity(c *health.Capacity, now time.Time) string {
 	text := fmt.Sprintf("%s; %s of %s raw are used", c.Room(), health.Size(c.RawUsed), health.Size(c.Raw))
 	if c.Fullness != health.Roomy { // nearly full, or full
-		text = word(health.State(c.Fullness)) + ": " + text
+		text = stateLabel(health.State(c.Fullness)) + ": " + text
 	}
 	if !c.FullAt.IsZero() {
 		text += fmt.Sprintf("; at %s a day it is full in %s", health.Size(c.RawPerDay), health.Span(c.FullAt.Sub(now).Seconds()))
@@ -223,14 +245,16 @@ func incompleteBackups(status *health.Status) string {
 	return fmt.Sprintf("; those from %s ago or earlier are incomplete, and may not restore files that have changed since", age(status.BackupLoss.Until, status.Time))
 }
 
-// lacksMarginInRebuild tells whether files are under a code with one parity shard: it is the default redundancy,
-// or a healthy cluster with coded data can lose only one more. During a rebuild, such files survive no further loss.
+// lacksMarginInRebuild tells whether the cluster uses an erasure code with a single parity shard. While a lost shard
+// is being rebuilt, files with such a code survive no further loss.
 func lacksMarginInRebuild(status *health.Status) bool {
-	if strings.HasSuffix(status.Capacity.Redundancy, "+1") {
+	if strings.HasSuffix(status.Capacity.Redundancy, "+1") { // the default redundancy is such a code, like 2+1
 		return true
 	}
+	// Otherwise infer it from the margin: there is coded data, and a healthy cluster survives only one loss.
 	margin := cmp.Or(status.DiskMargin, status.Margin)
-	return status.State == health.Healthy && status.Totals.Coded > 0 && margin != nil && *margin == 1
+	survivesOneLoss := margin != nil && *margin == 1
+	return status.State == health.Healthy && status.Totals.Coded > 0 && survivesOneLoss
 }
 
 func age(t, now time.Time) string { return health.Span(max(0, now.Sub(t).Seconds())) }
@@ -250,7 +274,7 @@ func queue(q health.Queue) string {
 func (s *Screen) Top(status *health.Status, history *health.History) {
 	s.headline(status)
 	s.summary(status)
-	s.traffic(history.Traffic[max(0, len(history.Traffic)-sparkWidth):])
+	s.traffic(lastN(history.Traffic, sparkWidth))
 	rows := [][]string{{"NAMENODE", "ROLE", "TERM", "APPLIED", "LAG", "VERSION", "DISK FREE"}}
 	for _, n := range status.NameNodes {
 		switch {
@@ -269,7 +293,7 @@ func (s *Screen) Top(status *health.Status, history *health.History) {
 		if n == nil {
 			continue
 		}
-		state := strings.TrimSuffix(n.State+","+n.Reason, ",")
+		state := strings.TrimSuffix(n.State+","+n.Reason, ",") // no comma without a reason
 		if status.Leader == "" {
 			state = "unknown"
 		}
@@ -280,10 +304,12 @@ func (s *Screen) Top(status *health.Status, history *health.History) {
 	}
 	s.table(rows)
 	s.line("")
-	for _, e := range slices.Backward(history.Events[max(0, len(history.Events)-recentEvents):]) {
+	for _, e := range slices.Backward(lastN(history.Events, recentEvents)) {
 		s.line("%s  %s", e.Time.Local().Format(time.DateTime), e.Message)
 	}
 }
+
+func lastN[T any](items []T, n int) []T { return items[max(0, len(items)-n):] }
 
 // scrubbed says how much of a DataNode's chunks the scrub has verified; at most 99 % until it is done.
 func scrubbed(n *health.DataNode) string {
@@ -305,6 +331,7 @@ func bar(used, free int64) string {
 	return "[" + strings.Repeat("#", filled) + strings.Repeat(".", barWidth-filled) + "]"
 }
 
+// traffic writes a row for each measure of the traffic, with a sparkline and the latest value.
 func (s *Screen) traffic(samples []health.Traffic) {
 	if len(samples) == 0 {
 		return
@@ -325,9 +352,10 @@ func (s *Screen) traffic(samples []health.Traffic) {
 	})
 }
 
-// spark draws values from 0 to the highest of them.
+// spark draws a sparkline with one character for each value, on a scale from 0 to the highest value.
 func spark(values []float64) string {
-	steps, highest := []rune("▁▂▃▄▅▆▇█"), slices.Max(values)
+	steps := []rune("▁▂▃▄▅▆▇█")
+	highest := slices.Max(values)
 	line := make([]rune, len(values))
 	for i, v := range values {
 		line[i] = steps[0]
@@ -349,7 +377,8 @@ func Frame(text string, rows int) string {
 	return "\x1b[H" + strings.Join(lines, "\x1b[K\n") + "\x1b[K\x1b[J"
 }
 
-// What begins and ends the showing of frames: the alternate screen, without cursor and wrapping.
+// EnterFullScreen switches a terminal to its alternate screen, hides the cursor and turns off line wrapping, as
+// Frame needs it. LeaveFullScreen undoes that.
 const (
 	EnterFullScreen = "\x1b[?1049h\x1b[?25l\x1b[?7l"
 	LeaveFullScreen = "\x1b[?7h\x1b[?25h\x1b[?1049l"

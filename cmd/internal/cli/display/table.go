@@ -22,7 +22,8 @@ func NewTable(w io.Writer) *Table {
 func (t *Table) Row(cells ...any) {
 	texts := make([]string, len(cells))
 	for i, cell := range cells {
-		if texts[i] = Line(fmt.Sprint(cell)); texts[i] == "" {
+		texts[i] = Line(fmt.Sprint(cell))
+		if texts[i] == "" {
 			texts[i] = "-"
 		}
 	}

@@ -13,12 +13,12 @@ import (
 // names, which may come from other machines.
 func Line(text string) string { return dfs.Printable(text) }
 
-// Sentence is Line for several errors, one on each line.
+// Sentence is Line for a text that may have several lines, like that of errors.Join. It joins the lines with "; ".
 func Sentence(text string) string {
 	return Line(strings.ReplaceAll(strings.TrimSpace(text), "\n", "; "))
 }
 
-// Quoted puts a name in quotes when it has something that must not reach a terminal.
+// Quoted returns a name unchanged if it is safe to print, and otherwise escaped and in double quotes.
 func Quoted(name string) string {
 	if Line(name) == name {
 		return name
@@ -26,7 +26,7 @@ func Quoted(name string) string {
 	return `"` + Line(strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(name)) + `"`
 }
 
-// Time writes a time in the local zone, and nothing for none.
+// Time formats a time in the local zone. It returns "" for the zero time.
 func Time(t time.Time) string {
 	if t.IsZero() {
 		return ""
