@@ -25,7 +25,7 @@ import (
 // maxFile bounds a JSON file, which may be indented.
 const maxFile = 1 << 20
 
-// run is a run of one of the subcommands.
+// run is the state of one run of a 'dfs bucket' subcommand.
 type run struct {
 	*subcommand.Run
 	root     string            // the directory of the buckets
@@ -37,8 +37,8 @@ func Command(parent *subcommand.Run) *cobra.Command {
 	r := &run{Run: parent}
 	command := subcommand.Family("bucket", "Create S3 buckets, and set their versioning, lifecycle, policy and CORS",
 		r.ls(), r.create(), r.rm(), r.show(), r.versioning(), r.lifecycle(), r.policy(), r.cors(), r.presign())
-	for _, subcommand := range command.Commands() {
-		subcommand.Flags().StringVar(&r.root, "buckets", "", "`DIRECTORY` of the buckets (default: the cluster's s3-root)")
+	for _, child := range command.Commands() {
+		child.Flags().StringVar(&r.root, "buckets", "", "`DIRECTORY` of the buckets (default: the cluster's s3-root)")
 	}
 	return command
 }
@@ -63,8 +63,8 @@ func (r *run) readFile(ctx context.Context, name string) (string, error) {
 	return withoutChanged(text)
 }
 
-// withoutChanged removes the field that --json adds to a document after a change, so that --file
-// takes what any of these commands prints. Any other text stays as it is.
+// withoutChanged removes the field "changed" from a JSON object. --json adds that field to its output after a change,
+// and --file must accept such output. Any other text stays as it is.
 func withoutChanged(text string) (string, error) {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal([]byte(text), &fields) != nil || fields["changed"] == nil { // no object, or nothing to remove
@@ -75,7 +75,8 @@ func withoutChanged(text string) (string, error) {
 	return strings.TrimSpace(string(document)), err
 }
 
-// split reads NAME/KEY, also as s3://NAME/KEY or as a path in the directory of the buckets.
+// split returns the bucket name and the object key in an argument of the form NAME/KEY, s3://NAME/KEY or
+// ROOT/NAME/KEY. The key may be empty.
 func (r *run) split(arg string) (name, key string) {
 	rest, isURL := strings.CutPrefix(arg, "s3://")
 	if !isURL {
@@ -85,7 +86,8 @@ func (r *run) split(arg string) (name, key string) {
 	return name, key
 }
 
-// nameOf refuses a key after the name: a setting that was meant for a prefix must not reach the whole bucket.
+// nameOf returns the bucket name in an argument. It refuses an object key after the name, so that a setting that was
+// meant for a prefix is not applied to the whole bucket.
 func (r *run) nameOf(arg string) (string, error) {
 	name, key := r.split(arg)
 	if key != "" {
@@ -115,7 +117,7 @@ func (r *run) find(ctx context.Context, c *client.Client, arg string) (client.En
 	return bucket, err
 }
 
-// onBucket runs a subcommand whose first argument is a bucket that exists.
+// onBucket returns the RunE of a subcommand whose first argument is an existing bucket. f gets the other arguments.
 func (r *run) onBucket(f func(ctx context.Context, c *client.Client, bucket client.Entry, rest []string) error) func(*cobra.Command, []string) error {
 	return r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		bucket, err := r.find(ctx, c, args[0])
@@ -126,8 +128,8 @@ func (r *run) onBucket(f func(ctx context.Context, c *client.Client, bucket clie
 	})
 }
 
-// named is what create and rm print with --json.
-type named struct {
+// bucketResult is what create and rm print with --json.
+type bucketResult struct {
 	Name string `json:"name"`
 	Path string `json:"path"`
 }
@@ -150,26 +152,27 @@ func (r *run) create() *cobra.Command {
 		}
 		dir := path.Join(r.root, name)
 		report := func(changed bool) error {
-			var result any = named{name, dir}
-			if *ifNotExists { // scripts compare the whole object that is printed without the flag
+			var result any = bucketResult{name, dir}
+			if *ifNotExists { // without the flag there is no "changed", because scripts compare the whole object
 				result = subcommand.WithChanged(result, changed)
 			}
 			return r.Show(result, "created the bucket %s", name)
 		}
+		wantVersioning := *versioning || *lock // object lock needs versioning
 		err = s3bucket.Create(ctx, c, r.root, name)
 		if *ifNotExists && errors.Is(err, client.ErrExists) {
-			if err := r.checkExisting(ctx, c, name, command.Flags().Changed, *versioning || *lock, *lock); err != nil {
+			if err := r.checkExisting(ctx, c, name, command.Flags().Changed, wantVersioning, *lock); err != nil {
 				return err
 			}
 			return report(false)
 		}
-		if errors.Is(err, client.ErrNotFound) { // how a path looks to a key that may not see it
+		if errors.Is(err, client.ErrNotFound) { // the cluster reports a path that the key may not see as missing
 			return dfs.Errorf(dfs.Forbidden, "you may not create the bucket %s; that needs the grant write:%s", name, dir)
 		}
 		if err != nil {
 			return err
 		}
-		if *versioning || *lock {
+		if wantVersioning {
 			if err := c.Bucket(dir).SetVersioning(ctx, true); err != nil {
 				return dfs.Errorf(dfs.CodeOf(err), "the bucket %s is created, but without versioning: %w", name, err)
 			}
@@ -184,9 +187,10 @@ func (r *run) create() *cobra.Command {
 	return command
 }
 
-// checkExisting is for create --if-not-exists. It returns an error if the existing bucket differs from the flags
-// that are given. A flag that is left out demands nothing, but --versioning=false demands that it is not enabled.
-func (r *run) checkExisting(ctx context.Context, c *client.Client, name string, given func(flag string) bool, versioning, lock bool) error {
+// checkExisting returns an error if an existing bucket differs from what the flags of 'create --if-not-exists' ask
+// for. A flag that is left out accepts either state, while an explicit --versioning=false or --object-lock=false
+// requires the feature to be off. given tells whether a flag is on the command line.
+func (r *run) checkExisting(ctx context.Context, c *client.Client, name string, given func(flag string) bool, wantVersioning, wantLock bool) error {
 	bucket, err := r.find(ctx, c, name)
 	if err != nil {
 		return err
@@ -196,14 +200,16 @@ func (r *run) checkExisting(ctx context.Context, c *client.Client, name string, 
 		return err
 	}
 	versioned := config.Versioning == client.VersioningEnabled
+	wantNoLock := given("object-lock") && !wantLock
+	wantNoVersioning := given("versioning") && !wantVersioning
 	switch {
-	case lock && !config.ObjectLock:
+	case wantLock && !config.ObjectLock:
 		return dfs.Errorf(dfs.Exists, "the bucket %s exists, but without object lock", name)
-	case given("object-lock") && !lock && config.ObjectLock:
+	case wantNoLock && config.ObjectLock:
 		return dfs.Errorf(dfs.Exists, "the bucket %s exists, but with object lock", name)
-	case versioning && !versioned:
+	case wantVersioning && !versioned:
 		return dfs.Errorf(dfs.Exists, "the bucket %s exists, but its versioning is %s; 'dfs bucket versioning %[1]s enable' changes that", name, versioningOf(config))
-	case given("versioning") && !versioning && versioned:
+	case wantNoVersioning && versioned:
 		return dfs.Errorf(dfs.Exists, "the bucket %s exists, but its versioning is enabled", name)
 	}
 	return nil
@@ -229,18 +235,20 @@ A bucket that has objects or versions is refused.`,
 // remove removes one empty bucket. With ifExists, a missing one is reported as unchanged.
 func (r *run) remove(ctx context.Context, c *client.Client, arg string, ifExists bool) error {
 	name, _ := r.split(arg)
+	dir := path.Join(r.root, name)
 	report := func(changed bool) error {
-		return r.Show(subcommand.WithChanged(named{name, path.Join(r.root, name)}, changed), "removed the bucket %s", name)
+		return r.Show(subcommand.WithChanged(bucketResult{name, dir}, changed), "removed the bucket %s", name)
 	}
-	bucket, err := r.find(ctx, c, arg)
-	found, err := subcommand.RemovedAt(ctx, c, path.Join(r.root, name), err, ifExists)
+	bucket, findErr := r.find(ctx, c, arg)
+	// Nothing is removed yet: RemovedAt only decides whether --if-exists excuses a missing bucket.
+	found, err := subcommand.RemovedAt(ctx, c, dir, findErr, ifExists)
 	if err != nil {
 		return err
 	}
 	if !found {
 		return report(false)
 	}
-	grants, err := s3bucket.Grants(ctx, c, bucket.Path) // of keys on this bucket, for the notice below
+	grants, err := s3bucket.Grants(ctx, c, bucket.Path) // by access key; they outlast the bucket, see the notice below
 	if err != nil {
 		return err
 	}
@@ -272,7 +280,8 @@ version and a delete adds a marker. Suspending keeps the versions that exist.
 			if len(rest) > 0 {
 				word := strings.ToLower(rest[0])
 				enable := word == "enable" || word == "enabled"
-				if !enable && word != "suspend" && word != "suspended" {
+				suspend := word == "suspend" || word == "suspended"
+				if !enable && !suspend {
 					return arguments.Errorf("write enable or suspend after the name of the bucket, not %.40q", rest[0])
 				}
 				var err error

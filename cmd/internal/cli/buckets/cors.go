@@ -19,9 +19,10 @@ import (
 
 // corsFlags are those of 'dfs bucket cors'.
 type corsFlags struct {
-	allow, remove, file string // two origins, and a file name; "" if not given
-	readOnly, clear     bool
-	ifExists            *bool // --remove of an unknown origin is no error
+	allow, remove   string // an origin each; "" if not given
+	file            string
+	readOnly, clear bool
+	ifExists        *bool // --remove of an unknown origin is no error
 }
 
 func (r *run) cors() *cobra.Command {
@@ -47,7 +48,7 @@ all rules. It takes the JSON of 'aws s3api put-bucket-cors', which --json prints
 	command.Flags().BoolVar(&f.clear, "clear", false, "remove all rules")
 	f.ifExists = subcommand.IfExists(command, "the origin of --remove")
 	command.RunE = r.onBucket(func(ctx context.Context, c *client.Client, bucket client.Entry, _ []string) error {
-		changes := count(f.allow != "", f.remove != "", f.file != "", f.clear)
+		changes := countTrue(f.allow != "", f.remove != "", f.file != "", f.clear)
 		switch {
 		case changes > 1:
 			return arguments.Errorf("give only one of --allow, --remove, --file and --clear")
@@ -76,13 +77,13 @@ all rules. It takes the JSON of 'aws s3api put-bucket-cors', which --json prints
 	return command
 }
 
-// changeCORS returns what the flags make of the rules.
+// changeCORS returns the rules with the change that the flags ask for. It does not store them.
 func (r *run) changeCORS(ctx context.Context, rules []s3meta.CORSRule, f corsFlags) ([]s3meta.CORSRule, error) {
 	switch {
 	case f.clear:
 		return nil, nil
 	case f.remove != "":
-		known := slices.ContainsFunc(rules, func(rule s3meta.CORSRule) bool { return slices.Contains(rule.Origins, f.remove) })
+		known := firstRuleWith(rules, f.remove) >= 0
 		if !known && !*f.ifExists {
 			return nil, dfs.Errorf(dfs.NotFound, "no rule has the origin %.80q; without flags, this command lists them", f.remove)
 		}
@@ -96,9 +97,8 @@ func (r *run) changeCORS(ctx context.Context, rules []s3meta.CORSRule, f corsFla
 			methods = []string{"GET", "HEAD"}
 		}
 		wanted := s3doc.AllowOrigins([]string{f.allow}, methods)
-		first := slices.IndexFunc(rules, func(rule s3meta.CORSRule) bool { return slices.Contains(rule.Origins, f.allow) })
-		if first >= 0 && s3meta.EncodeCORS(rules[first:first+1]) == s3meta.EncodeCORS([]s3meta.CORSRule{wanted}) {
-			return rules, nil // a repetition does not reorder the rules
+		if i := firstRuleWith(rules, f.allow); i >= 0 && sameCORSRule(rules[i], wanted) {
+			return rules, nil // the rule exists; removing and appending it would reorder the rules
 		}
 		rules = append(withoutOrigin(rules, f.allow), wanted)
 		return rules, s3doc.CheckCORS(rules)
@@ -112,6 +112,15 @@ func (r *run) changeCORS(ctx context.Context, rules []s3meta.CORSRule, f corsFla
 		return nil, dfs.Errorf(dfs.Invalid, "the rules cannot be used, and nothing is changed: %w", err)
 	}
 	return rules, nil
+}
+
+// firstRuleWith returns the index of the first rule that lists origin, or -1.
+func firstRuleWith(rules []s3meta.CORSRule, origin string) int {
+	return slices.IndexFunc(rules, func(rule s3meta.CORSRule) bool { return slices.Contains(rule.Origins, origin) })
+}
+
+func sameCORSRule(a, b s3meta.CORSRule) bool {
+	return s3meta.EncodeCORS([]s3meta.CORSRule{a}) == s3meta.EncodeCORS([]s3meta.CORSRule{b})
 }
 
 // withoutOrigin removes an origin from all rules, and drops the rules that are left without any origin.

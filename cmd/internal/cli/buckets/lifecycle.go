@@ -31,13 +31,16 @@ type ruleChange func([]dfs.LifecycleRule) ([]dfs.LifecycleRule, error)
 type lifecycleFlags struct {
 	set *pflag.FlagSet // tells which flags were given
 
-	expire, noncurrent, uploads time.Duration // --expire, --expire-noncurrent, --abort-uploads
-	keep                        uint16        // --keep-noncurrent
-	prefix, id                  string        // select the rule that those actions change
+	// The actions of a rule.
+	expire, expireNoncurrent, abortUploads time.Duration
+	keepNoncurrent                         uint16
 
-	file, remove string // a file name, and the ID of a rule
-	clear        bool
-	ifExists     *bool
+	prefix, id string // select the rule that gets those actions
+
+	file     string
+	remove   string // the ID of a rule
+	clear    bool
+	ifExists *bool
 }
 
 func (r *run) lifecycle() *cobra.Command {
@@ -59,9 +62,9 @@ which --json prints.`,
 	}
 	f := &lifecycleFlags{set: command.Flags()}
 	f.set.DurationVar(&f.expire, "expire", 0, "expire objects at this `AGE`, in whole days, like 30d")
-	f.set.DurationVar(&f.noncurrent, "expire-noncurrent", 0, "delete a version this `TIME` after it was replaced")
-	f.set.Uint16Var(&f.keep, "keep-noncurrent", 0, "keep the newest `N` noncurrent versions of each object, and delete the others")
-	f.set.DurationVar(&f.uploads, "abort-uploads", 0, "abort unfinished multipart uploads at this `AGE`")
+	f.set.DurationVar(&f.expireNoncurrent, "expire-noncurrent", 0, "delete a version this `TIME` after it was replaced")
+	f.set.Uint16Var(&f.keepNoncurrent, "keep-noncurrent", 0, "keep the newest `N` noncurrent versions of each object, and delete the others")
+	f.set.DurationVar(&f.abortUploads, "abort-uploads", 0, "abort unfinished multipart uploads at this `AGE`")
 	f.set.StringVar(&f.prefix, "prefix", "", "the rule is for the keys that begin with `PREFIX` (default: all)")
 	f.set.StringVar(&f.id, "id", "", "`ID` of the rule to add or change (default: that of the rule for the prefix)")
 	f.set.StringVar(&f.file, "file", "", "replace all rules by those in `FILE`; - for standard input")
@@ -82,7 +85,8 @@ which --json prints.`,
 			return err
 		}
 		if r.JSON {
-			return r.PrintJSON(subcommand.WithChanged(s3doc.FormatLifecycleJSON(rules), !slices.Equal(rules, before)))
+			changed := !slices.Equal(rules, before)
+			return r.PrintJSON(subcommand.WithChanged(s3doc.FormatLifecycleJSON(rules), changed))
 		}
 		return r.printRules(bucket.Name, rules)
 	})
@@ -92,22 +96,28 @@ which --json prints.`,
 // changeOfRules validates the flags, and returns the change that they ask for; nil if they ask for none.
 func (r *run) changeOfRules(ctx context.Context, f *lifecycleFlags) (ruleChange, error) {
 	hasAction := slices.ContainsFunc([]string{"expire", "expire-noncurrent", "keep-noncurrent", "abort-uploads"}, f.set.Changed)
+	selectsRule := f.prefix != "" || f.id != ""
 	switch {
-	case count(hasAction, f.file != "", f.remove != "", f.clear) > 1:
+	case countTrue(hasAction, f.file != "", f.remove != "", f.clear) > 1:
 		return nil, arguments.Errorf("give only one of --file, --remove, --clear and the actions of a rule")
-	case !hasAction && (f.prefix != "" || f.id != ""):
+	case selectsRule && !hasAction:
 		return nil, arguments.Errorf("--prefix and --id need an action, like --expire 30d")
 	case hasAction:
-		r.doubtPrefix(f.prefix)
+		r.warnOfOddPrefix(f.prefix)
 		return f.setRule, nil
 	case f.remove != "":
 		return f.removeRule, nil
 	case f.clear:
 		return func([]dfs.LifecycleRule) ([]dfs.LifecycleRule, error) { return nil, nil }, nil
-	case f.file == "": // no flag at all; --file goes on below
-		return nil, nil
+	case f.file != "":
+		return r.replaceRules(ctx, f.file)
 	}
-	text, err := r.readFile(ctx, f.file)
+	return nil, nil
+}
+
+// replaceRules returns the change that replaces all rules by those in a file.
+func (r *run) replaceRules(ctx context.Context, file string) (ruleChange, error) {
+	text, err := r.readFile(ctx, file)
 	if err != nil {
 		return nil, err
 	}
@@ -118,8 +128,7 @@ func (r *run) changeOfRules(ctx context.Context, f *lifecycleFlags) (ruleChange,
 	return func([]dfs.LifecycleRule) ([]dfs.LifecycleRule, error) { return rules, nil }, nil
 }
 
-// count returns how many of the conditions are true.
-func count(conditions ...bool) (n int) {
+func countTrue(conditions ...bool) (n int) {
 	for _, holds := range conditions {
 		if holds {
 			n++
@@ -128,23 +137,24 @@ func count(conditions ...bool) (n int) {
 	return n
 }
 
-// doubtPrefix warns of a prefix that is valid but probably a mistake, like "/logs" or "logs/*".
-func (r *run) doubtPrefix(prefix string) {
+// warnOfOddPrefix warns of a prefix that is valid but probably a mistake, like "/logs" or "logs/*".
+func (r *run) warnOfOddPrefix(prefix string) {
 	if strings.HasPrefix(prefix, "/") || strings.HasPrefix(prefix, "s3://") || strings.Contains(prefix, "*") {
 		r.Notice(fmt.Sprintf("the prefix %q is taken literally; for the keys below logs, write logs/", prefix))
 	}
 }
 
-// setRule changes the rule that the flags mean, or adds it. A second rule for the same keys would
-// leave the shorter time in force.
+// setRule gives the actions in the flags to the rule that the flags select, and adds that rule if it is missing. It
+// does not always add a rule, because of two rules for the same keys the one with the shorter time would win.
 func (f *lifecycleFlags) setRule(rules []dfs.LifecycleRule) ([]dfs.LifecycleRule, error) {
-	i := slices.IndexFunc(rules, f.means)
+	i := slices.IndexFunc(rules, f.selects)
 	if i < 0 {
 		id := cmp.Or(f.id, f.prefix, "all")
 		if slices.ContainsFunc(rules, func(rule dfs.LifecycleRule) bool { return rule.ID == id }) {
 			return nil, dfs.Errorf(dfs.Exists, "the rule %q is for other objects, or disabled; name the new one with --id", id)
 		}
-		i, rules = len(rules), append(rules, dfs.LifecycleRule{ID: id})
+		i = len(rules)
+		rules = append(rules, dfs.LifecycleRule{ID: id})
 	}
 	rule := &rules[i]
 	if f.prefix != "" {
@@ -154,25 +164,29 @@ func (f *lifecycleFlags) setRule(rules []dfs.LifecycleRule) ([]dfs.LifecycleRule
 		rule.Date = 0 // an age replaces a date of expiry
 	}
 	if f.set.Changed("keep-noncurrent") {
-		rule.NewerNoncurrentVersions = f.keep
+		rule.NewerNoncurrentVersions = f.keepNoncurrent
 	}
-	err := cmp.Or(f.setDays("expire", f.expire, &rule.Days), f.setDays("expire-noncurrent", f.noncurrent, &rule.NoncurrentDays), f.setDays("abort-uploads", f.uploads, &rule.UploadDays))
+	err := cmp.Or(
+		f.setDays("expire", f.expire, &rule.Days),
+		f.setDays("expire-noncurrent", f.expireNoncurrent, &rule.NoncurrentDays),
+		f.setDays("abort-uploads", f.abortUploads, &rule.UploadDays))
 	if err != nil {
 		return nil, err
 	}
 	return rules, s3doc.CheckRule(*rule)
 }
 
-// means tells whether the flags refer to a rule: the one with --id, or else an enabled one whose only filter is
+// selects tells whether the flags refer to a rule: the one with --id, or else an enabled one whose only filter is
 // exactly --prefix.
-func (f *lifecycleFlags) means(rule dfs.LifecycleRule) bool {
+func (f *lifecycleFlags) selects(rule dfs.LifecycleRule) bool {
 	if f.id != "" {
 		return rule.ID == f.id
 	}
-	return rule.Prefix == f.prefix && !rule.Disabled && rule.Tags == "" && rule.MinSize == 0 && rule.SizeBelow == 0
+	hasOtherFilter := rule.Tags != "" || rule.MinSize != 0 || rule.SizeBelow != 0
+	return rule.Prefix == f.prefix && !rule.Disabled && !hasOtherFilter
 }
 
-// setDays stores the value of a flag, if that was given.
+// setDays converts the value of a flag to whole days and stores it in days. It does nothing if the flag is not given.
 func (f *lifecycleFlags) setDays(flag string, value time.Duration, days *uint16) error {
 	if !f.set.Changed(flag) {
 		return nil

@@ -20,7 +20,7 @@ import (
 type policyFlags struct {
 	file, prefix           string
 	public, private, clear bool
-	ifExists               *bool // nothing to remove is no error
+	ifExists               *bool // --private and --clear succeed if there is nothing to remove
 }
 
 func (r *run) policy() *cobra.Command {
@@ -45,11 +45,12 @@ takes what 'aws s3api get-bucket-policy' prints.`,
 	command.Flags().BoolVar(&f.clear, "clear", false, "remove the policy")
 	f.ifExists = subcommand.IfExists(command, "what --private or --clear removes")
 	command.RunE = r.onBucket(func(ctx context.Context, c *client.Client, bucket client.Entry, _ []string) error {
-		changes := count(f.public, f.private, f.file != "", f.clear)
+		changes := countTrue(f.public, f.private, f.file != "", f.clear)
+		takesPrefix := f.public || f.private
 		switch {
 		case changes > 1:
 			return arguments.Errorf("give only one of --public, --private, --file and --clear")
-		case f.prefix != "" && !f.public && !f.private:
+		case f.prefix != "" && !takesPrefix:
 			return arguments.Errorf("--prefix needs --public or --private")
 		case strings.ContainsAny(f.prefix, "*?$"):
 			return arguments.Errorf("--prefix takes the beginning of keys, like assets/; for a pattern, or a key with * ? or $, write a policy and use --file")
@@ -76,18 +77,26 @@ func (r *run) printPolicy(ctx context.Context, c *client.Client, bucket client.E
 	return r.PrintJSON(json.RawMessage(cmp.Or(policy, "null")))
 }
 
-func (r *run) changePolicy(ctx context.Context, c *client.Client, bucket client.Entry, f policyFlags) (err error) {
-	var policy string // the new one; with --clear it stays "", which removes the policy
+// newPolicy returns the policy that the flags ask for. "" means that the bucket is to have no policy.
+func (r *run) newPolicy(ctx context.Context, c *client.Client, bucket client.Entry, f policyFlags) (string, error) {
 	switch {
 	case f.file != "":
-		policy, err = r.readFile(ctx, f.file)
-		policy = unwrapPolicy(policy)
+		text, err := r.readFile(ctx, f.file)
+		return unwrapPolicy(text), err
 	case f.public, f.private:
-		r.doubtPrefix(f.prefix) // warns of a likely mistake
-		if policy, err = s3bucket.Policy(ctx, c, bucket.Path); err == nil {
-			policy, err = s3bucket.WithPublicRead(policy, bucket.Name, f.prefix, f.public, *f.ifExists)
+		r.warnOfOddPrefix(f.prefix)
+		current, err := s3bucket.Policy(ctx, c, bucket.Path)
+		if err != nil {
+			return "", err
 		}
+		return s3bucket.WithPublicRead(current, bucket.Name, f.prefix, f.public, *f.ifExists)
 	}
+	return "", nil // --clear
+}
+
+// changePolicy stores the policy that the flags ask for, and prints the outcome.
+func (r *run) changePolicy(ctx context.Context, c *client.Client, bucket client.Entry, f policyFlags) error {
+	policy, err := r.newPolicy(ctx, c, bucket, f)
 	if err != nil {
 		return err
 	}
@@ -98,17 +107,19 @@ func (r *run) changePolicy(ctx context.Context, c *client.Client, bucket client.
 		return err
 	}
 	// The policy is set. Warn if ACLs or grants still let everybody in.
-	public, objects, err := r.isPublic(ctx, c, bucket)
+	public, objectsCanBePublic, err := r.isPublic(ctx, c, bucket)
 	if err != nil {
 		return err
 	}
 	if public && !iam.IsPublicPolicy(policy) {
 		r.Notice("the bucket " + bucket.Name + " is still public: look at its ACL, and at 'dfs admin key show anonymous'")
-	} else if objects && !public {
+	} else if objectsCanBePublic && !public {
 		r.Notice("objects in " + bucket.Name + " can be public by their ACLs; a public access block with IgnorePublicAcls ends that")
 	}
+	// Scripts expect null for no policy. With --if-exists they get an object instead, which can carry "changed".
+	printsNull := policy == "" && !*f.ifExists
 	switch {
-	case r.JSON && policy == "" && !*f.ifExists: // scripts expect null for no policy
+	case r.JSON && printsNull:
 		return r.PrintJSON(nil)
 	case r.JSON:
 		return r.PrintJSON(subcommand.WithChanged(json.RawMessage(cmp.Or(policy, "{}")), changed))
@@ -124,15 +135,15 @@ func (r *run) changePolicy(ctx context.Context, c *client.Client, bucket client.
 	return r.Say("the policy of %s is set; it is not public", bucket.Name)
 }
 
-// unwrapPolicy returns the policy that 'aws s3api get-bucket-policy' prints as a string: alone, with
-// --query Policy, or in an object. Any other text stays as it is.
+// unwrapPolicy extracts the policy from the output of 'aws s3api get-bucket-policy', which has it as a JSON string:
+// either {"Policy": "..."} or, with --query Policy, just "...". Any other text stays as it is.
 func unwrapPolicy(text string) string {
-	if !utf8.ValidString(text) { // decoding would hide that
+	if !utf8.ValidString(text) { // json.Unmarshal would silently replace the invalid bytes
 		return text
 	}
 	var fields map[string]json.RawMessage
 	quoted := []byte(text)
-	if json.Unmarshal(quoted, &fields) == nil && fields["Statement"] == nil {
+	if json.Unmarshal(quoted, &fields) == nil && fields["Statement"] == nil { // an object, but not itself a policy
 		quoted = fields["Policy"]
 	}
 	var inner string

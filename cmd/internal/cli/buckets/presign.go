@@ -20,9 +20,9 @@ import (
 // presigner is one run of 'dfs bucket presign'.
 type presigner struct {
 	*run
-	link  s3bucket.Link // what to sign, and with which credential
-	valid time.Duration // --expire
-	keyID string        // --key; "" for the caller's own credential
+	link     s3bucket.Link // what to sign, and with which credential
+	lifetime time.Duration // --expire
+	keyID    string        // --key; "" for the caller's own credential
 }
 
 func (r *run) presign() *cobra.Command {
@@ -37,45 +37,50 @@ key, and ends early when that key is renewed or removed, or loses the right to r
 	}
 	p := &presigner{run: r}
 	flags := command.Flags()
-	flags.DurationVar(&p.valid, "expire", time.Hour, "`TIME` for which the URL works, up to 7d")
+	flags.DurationVar(&p.lifetime, "expire", time.Hour, "`TIME` for which the URL works, up to 7d")
 	flags.StringVar(&p.link.Version, "version-id", "", "`ID` of a version (default: the current one at the time of the download)")
 	flags.StringVar(&p.link.Endpoint, "endpoint", "", "`URL` of S3 as the recipient reaches it (default: the cluster's shared address, or a server's, or else $AWS_ENDPOINT_URL)")
 	flags.StringVar(&p.link.Region, "region", "", "`REGION` of the servers, if they have one (default: their s3-region, or else $AWS_REGION)")
 	flags.StringVar(&p.keyID, "key", "", "sign with the key of this `NAME`, which you must be allowed to reveal")
+	signAsCaller := func(config *client.Config) { p.link.Signer = config.Credential } // --key overrides it later
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		return p.print(ctx, c, args[0])
-	}, func(config *client.Config) { p.link.Signer = config.Credential })
+	}, signAsCaller)
 	return command
 }
 
+// print signs and prints a URL for the object that arg names.
 func (p *presigner) print(ctx context.Context, c *client.Client, arg string) error {
 	name, key := p.split(arg)
 	if !s3meta.IsBucketName(name) || key == "" {
 		return arguments.Errorf("%.80q is not an object; write the bucket and the key, like photos/cat.jpg", arg)
 	}
-	p.link.Dir, p.link.Key, p.link.Seconds = path.Join(p.root, name), key, int64(p.valid/time.Second)
+	p.link.Dir, p.link.Key = path.Join(p.root, name), key
+	p.link.Seconds = int64(p.lifetime / time.Second)
 	cluster := admin.New(c)
 	if err := p.findGateway(ctx, cluster); err != nil {
 		return err
 	}
-	expires := time.Now().Add(p.valid).Truncate(time.Second)
+	expires := time.Now().Add(p.lifetime).Truncate(time.Second)
 	who, err := cluster.Whoami(ctx, admin.Current)
 	if err != nil {
 		return err
 	}
 	switch {
-	case p.keyID != "": // go on as that key
+	case p.keyID != "": // replace c by a client that uses only the named key, not the caller's credential
 		if p.link.Signer, err = cluster.RevealKey(ctx, p.keyID); err != nil {
 			return err
 		}
 		c, err = p.Client(func(config *client.Config) {
-			config.Credential, config.SecretFile, config.LatestLogin = p.link.Signer, "", nil
+			config.Credential = p.link.Signer
+			config.SecretFile = ""
+			config.LatestLogin = nil
 		})
 		if err != nil {
 			return err
 		}
 		defer c.Close()
-	case who.Key == nil && dfs.Mode(who.Mode).HasSecret(): // a secured cluster, and the caller is no key
+	case who.Key == nil && dfs.Mode(who.Mode).HasSecret(): // the cluster is secured, and the caller uses no key
 		return arguments.Errorf("only a key can sign a URL, and you have not given one; name one with --key, like --key admin")
 	case who.Temporary != nil && who.Temporary.Expires.Before(expires): // the login ends before the URL would
 		expires = who.Temporary.Expires
@@ -89,7 +94,7 @@ func (p *presigner) print(ctx context.Context, c *client.Client, arg string) err
 }
 
 // findGateway fills in the endpoint and the region that the flags leave open. It asks the cluster, which needs
-// the grant metrics. Failing that, it uses the AWS variables that 'dfs admin key show --env' prints. Those come
+// the grant "metrics". Failing that, it uses the AWS variables that 'dfs admin key show --env' prints. Those come
 // second because they may belong to another store.
 func (p *presigner) findGateway(ctx context.Context, cluster *admin.Client) error {
 	if p.link.Endpoint != "" && p.link.Region != "" {
@@ -105,7 +110,8 @@ func (p *presigner) findGateway(ctx context.Context, cluster *admin.Client) erro
 		inherited, _ := arguments.LookupEnv("AWS_REGION")
 		region = cmp.Or(region, inherited)
 	}
-	p.link.Endpoint, p.link.Region = cmp.Or(p.link.Endpoint, endpoint), cmp.Or(p.link.Region, region)
+	p.link.Endpoint = cmp.Or(p.link.Endpoint, endpoint)
+	p.link.Region = cmp.Or(p.link.Region, region)
 	if p.link.Endpoint == "" {
 		return arguments.Errorf("the address of S3 is not known; give it like --endpoint https://host:9100")
 	}

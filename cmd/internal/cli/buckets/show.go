@@ -22,7 +22,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-// summary is a row of 'dfs bucket ls'. What the caller may not know is left out.
+// summary is a row of 'dfs bucket ls'. Fields that the caller has no right to read stay empty.
 type summary struct {
 	Name             string                  `json:"name"`
 	Path             string                  `json:"path"`
@@ -44,7 +44,8 @@ func summarize(ctx context.Context, c *client.Client, bucket client.Entry) (summ
 	}
 	config, err := c.Bucket(bucket.Path).Config(ctx)
 	if err == nil {
-		s.Versioning, s.ObjectLock, s.DefaultRetention = versioningOf(config), config.ObjectLock, config.DefaultRetention
+		s.Versioning = versioningOf(config)
+		s.ObjectLock, s.DefaultRetention = config.ObjectLock, config.DefaultRetention
 	} else if !dfs.Hidden(err) {
 		return s, err
 	}
@@ -103,7 +104,7 @@ func (r *run) ls() *cobra.Command {
 func (r *run) list(ctx context.Context, c *client.Client) ([]summary, error) {
 	all := []summary{}
 	for e, err := range c.List(ctx, r.root) {
-		if errors.Is(err, client.ErrNotFound) { // the first bucket makes the directory
+		if errors.Is(err, client.ErrNotFound) { // the directory does not exist until the first bucket is created
 			break
 		}
 		if err != nil {
@@ -149,8 +150,12 @@ func (r *run) show() *cobra.Command {
 			if err != nil && !dfs.Hidden(err) {
 				return err
 			}
+			policyHidden := err != nil
 			rules := s3bucket.Lifecycle(bucket)
-			d := details{summary: s, Lifecycle: s3doc.FormatLifecycleJSON(rules), Policy: json.RawMessage(policy), PolicyHidden: err != nil}
+			d := details{
+				summary: s, Lifecycle: s3doc.FormatLifecycleJSON(rules),
+				Policy: json.RawMessage(policy), PolicyHidden: policyHidden,
+			}
 			if d.Public, d.ObjectsCanBePublic, err = r.isPublic(ctx, c, bucket); err != nil {
 				return err
 			}
@@ -163,16 +168,18 @@ func (r *run) show() *cobra.Command {
 }
 
 // isPublic tells whether a bucket is public, and whether its objects can be public by their ACLs. Both are false
-// if the caller may not know.
-func (r *run) isPublic(ctx context.Context, c *client.Client, bucket client.Entry) (public, objects bool, _ error) {
-	access, err := admin.New(c).BucketAccess(ctx, bucket.Path, "")
+// if the caller has no right to ask.
+func (r *run) isPublic(ctx context.Context, c *client.Client, bucket client.Entry) (public, byACL bool, _ error) {
+	const noSetting = "" // fetch neither the policy nor another document
+	access, err := admin.New(c).BucketAccess(ctx, bucket.Path, noSetting)
 	if dfs.Hidden(err) {
 		return false, false, nil
 	}
 	if err == nil && access.Public == nil {
 		r.Notice("the leader is too old to tell whether the bucket is public; upgrade it")
 	}
-	return access.Public != nil && *access.Public, access.ObjectsCanBePublic, err
+	public = access.Public != nil && *access.Public
+	return public, access.ObjectsCanBePublic, err
 }
 
 func (r *run) printDetails(d details, rules []dfs.LifecycleRule) error {
