@@ -9,8 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// This file implements --env-file, which gives a command by hand the same AWS_ variables that the systemd unit of the
-// scheduled off-site copy reads.
+// This file implements --env-file. With it, a command that is run from a shell uses the same AWS_ variables as the
+// systemd unit of the scheduled off-site copy.
 
 // useEnvFile replaces the AWS_ variables of the process by those of a file. On a server, the shell's variables
 // point at the cluster itself, so they are removed even where the file does not set them.
@@ -54,13 +54,16 @@ func parseEnvFile(text string) (map[string]string, error) {
 	variables := make(map[string]string)
 	for text != "" {
 		text = strings.TrimLeft(text, " \t\r\n")
-		end := strings.IndexAny(text+"\n", "\r\n")
-		key, _, assigns := strings.Cut(text[:end], "=")
-		if !assigns || strings.HasPrefix(key, "#") || strings.HasPrefix(key, ";") { // no assignment, or a comment
-			text = text[end:]
+		lineEnd := strings.IndexAny(text+"\n", "\r\n")
+		key, _, isAssignment := strings.Cut(text[:lineEnd], "=")
+		isComment := strings.HasPrefix(key, "#") || strings.HasPrefix(key, ";")
+		if !isAssignment || isComment {
+			text = text[lineEnd:]
 			continue
 		}
-		if words := strings.Fields(key); len(words) > 1 && words[0] == "export" && strings.HasPrefix(words[1], "AWS_") {
+		words := strings.Fields(key)
+		exportsAWSVariable := len(words) > 1 && words[0] == "export" && strings.HasPrefix(words[1], "AWS_")
+		if exportsAWSVariable {
 			return nil, fmt.Errorf("line %d begins with 'export', so systemd skips it; remove that word", line())
 		}
 		value, rest, closed := cutValue(text[len(key)+1:])
@@ -77,40 +80,69 @@ func parseEnvFile(text string) (map[string]string, error) {
 }
 
 // cutValue reads the value at the start of text: first any quoted parts, then the unquoted rest of the line. For
-// example, "a b" 'c' d gives a bcd. A backslash escapes any character outside quotes, only a few in double quotes,
-// and none in single quotes; an escaped newline is dropped. If a quote is left open, closed is false.
+// example, "a b" 'c' d gives a bcd. If a quote is left open, closed is false.
 func cutValue(text string) (value, rest string, closed bool) {
-	var read []byte
-	for text = strings.TrimLeft(text, " \t"); text != "" && (text[0] == '\'' || text[0] == '"'); text = strings.TrimLeft(text, " \t") {
-		quote := text[0]
-		for text = text[1:]; text != "" && text[0] != quote; text = text[1:] {
-			escapes := quote == '"' && text[0] == '\\' && len(text) > 1 && strings.IndexByte("\"\\`$\n", text[1]) >= 0
-			if escapes {
-				text = text[1:]
-			}
-			if !escapes || text[0] != '\n' {
-				read = append(read, text[0])
-			}
+	for {
+		text = strings.TrimLeft(text, " \t")
+		startsWithQuote := text != "" && (text[0] == '\'' || text[0] == '"')
+		if !startsWithQuote {
+			break
 		}
-		if text == "" {
+		var part string
+		part, text, closed = cutQuoted(text)
+		if !closed {
 			return "", "", false
 		}
-		text = text[1:]
+		value += part
 	}
-	kept := len(read) // the length of the value without the blanks at its end
-	for ; text != "" && text[0] != '\n' && text[0] != '\r'; text = text[1:] {
-		switch c := text[0]; {
-		case c == ' ' || c == '\t': // counts only if more follows
-			read = append(read, c)
-			continue
-		case c != '\\':
-			read = append(read, c)
-		case len(text) > 1: // a backslash: take the next character, unless it ends the line
-			if text = text[1:]; text[0] != '\n' && text[0] != '\r' {
-				read = append(read, text[0])
+	unquoted, rest := cutUnquoted(text)
+	return value + unquoted, rest, true
+}
+
+// cutQuoted reads from the quote at the start of text to the matching quote. Backslashes escape nothing in single
+// quotes, and only a few characters in double quotes. An escaped newline is dropped.
+func cutQuoted(text string) (content, rest string, closed bool) {
+	const escapable = "\"\\`$\n"
+	quote := text[0]
+	var read []byte
+	for i := 1; i < len(text); i++ {
+		c := text[i]
+		if c == quote {
+			return string(read), text[i+1:], true
+		}
+		escapableFollows := i+1 < len(text) && strings.IndexByte(escapable, text[i+1]) >= 0
+		if quote == '"' && c == '\\' && escapableFollows {
+			i++
+			c = text[i]
+			if c == '\n' {
+				continue
 			}
 		}
-		kept = len(read)
+		read = append(read, c)
 	}
-	return string(read[:kept]), text, true
+	return "", "", false
+}
+
+// cutUnquoted reads to the end of the line, and drops trailing blanks. A backslash escapes any character. An escaped
+// line break is dropped, and the value continues behind it.
+func cutUnquoted(text string) (content, rest string) {
+	isLineBreak := func(c byte) bool { return c == '\n' || c == '\r' }
+	var read []byte
+	kept := 0 // the length of read without its trailing blanks
+	for text != "" && !isLineBreak(text[0]) {
+		c := text[0]
+		text = text[1:]
+		if c != '\\' {
+			read = append(read, c)
+		} else if text != "" {
+			if escaped := text[0]; !isLineBreak(escaped) {
+				read = append(read, escaped)
+			}
+			text = text[1:]
+		}
+		if c != ' ' && c != '\t' {
+			kept = len(read)
+		}
+	}
+	return string(read[:kept]), text
 }

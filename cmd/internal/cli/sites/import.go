@@ -45,13 +45,10 @@ up. What was written here since is named and kept, unless --overwrite is given. 
 	addReplicationFlag(command, &options.Replication, "keep `N` replicas (default: the cluster's)")
 	addLinkLocalFlag(command, &options.Source.AllowLinkLocal)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		rest, isS3 := strings.CutPrefix(args[0], "s3://")
-		// Refuse a URL with a port, a password or a query, and a prefix without a bucket.
-		if options.Bucket, options.Prefix, _ = strings.Cut(rest, "/"); !isS3 || strings.ContainsAny(options.Bucket, ":@?#") || options.Bucket == "" && rest != "" {
-			return arguments.Errorf("the source is s3://, s3://BUCKET or s3://BUCKET/PREFIX; its endpoint and key go into the AWS_ variables")
-		}
-		if options.Prefix != "" && !strings.HasSuffix(options.Prefix, "/") {
-			options.Prefix += "/"
+		var err error
+		options.Bucket, options.Prefix, err = parseImportSource(args[0])
+		if err != nil {
+			return err
 		}
 		dir, err := arguments.RemotePath(args[1])
 		if err != nil {
@@ -60,11 +57,15 @@ up. What was written here since is named and kept, unless --overwrite is given. 
 		if options.Verify && options.DryRun {
 			return arguments.Errorf("--verify changes nothing, so it takes no --dry-run")
 		}
-		if options.CurrentOnly && flags.Changed("versions") && *versions {
+		asksForVersions := flags.Changed("versions") && *versions
+		if options.CurrentOnly && asksForVersions {
 			return arguments.Errorf("--current-only leaves out what --versions brings; give one of them")
 		}
-		options.CurrentOnly = options.CurrentOnly || !*versions
-		options.Dir, options.Failed, options.Warn = dir.String(), r.Complain, warner(r)
+		if !*versions {
+			options.CurrentOnly = true
+		}
+		options.Dir = dir.String()
+		options.Failed, options.Warn = r.Complain, warner(r)
 		options.Planned = func(url string, size int64) { // Run.Execute reports a failure to print
 			_ = r.Show(map[string]any{"action": "copy", "url": url, "size": size}, "copy %s", display.Quoted(url))
 		}
@@ -72,7 +73,9 @@ up. What was written here since is named and kept, unless --overwrite is given. 
 		options.Progress = progress
 		result, err := s3import.Import(ctx, c, options)
 		stop()
-		if err != nil && errors.Is(ctx.Err(), context.Canceled) && !options.Verify && !options.DryRun {
+		interrupted := err != nil && errors.Is(ctx.Err(), context.Canceled)
+		wasCopying := !options.Verify && !options.DryRun
+		if interrupted && wasCopying {
 			return errors.New("interrupted; repeat the command, and it skips what has arrived")
 		}
 		if err != nil {
@@ -83,6 +86,22 @@ up. What was written here since is named and kept, unless --overwrite is given. 
 	return command
 }
 
+// parseImportSource parses s3://[BUCKET[/PREFIX]]. A prefix that is not empty gets a slash at its end.
+func parseImportSource(text string) (bucket, prefix string, err error) {
+	rest, isS3 := strings.CutPrefix(text, "s3://")
+	bucket, prefix, _ = strings.Cut(rest, "/")
+	looksLikeEndpoint := strings.ContainsAny(bucket, ":@?#") // it has a port, a password or a query
+	prefixWithoutBucket := bucket == "" && rest != ""
+	if !isS3 || looksLikeEndpoint || prefixWithoutBucket {
+		return "", "", arguments.Errorf("the source is s3://, s3://BUCKET or s3://BUCKET/PREFIX; its endpoint and key go into the AWS_ variables")
+	}
+	if prefix != "" && !strings.HasSuffix(prefix, "/") {
+		prefix += "/"
+	}
+	return bucket, prefix, nil
+}
+
+// showImport prints the result of an import. It returns subcommand.ErrReported if any object failed or differs.
 func showImport(r *subcommand.Run, options *s3import.Options, result s3import.Result) (err error) {
 	for _, what := range result.LeftBehind {
 		options.Warn("left behind at " + what)

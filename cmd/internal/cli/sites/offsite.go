@@ -41,7 +41,9 @@ type percent float64
 
 func (p *percent) Set(text string) error {
 	value, err := strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64)
-	if *p = percent(value); err != nil || !(value >= 0 && value <= 100) { // written so that NaN fails too
+	*p = percent(value)
+	inRange := value >= 0 && value <= 100 // false for NaN
+	if err != nil || !inRange {
 		return errors.New("that is not a percentage from 0 to 100")
 	}
 	return nil
@@ -68,7 +70,7 @@ type shownPoint struct {
 	Keys     bool  `json:"with_keys,omitempty"` // it was taken with --with-keys
 }
 
-func show(p *archive.Point) shownPoint {
+func newShownPoint(p *archive.Point) shownPoint {
 	return shownPoint{p.ID, p.Time, p.Files, p.Bytes, p.Versions, p.Omitted, p.Access != nil}
 }
 
@@ -80,7 +82,8 @@ func lsCommand(r *subcommand.Run) *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 	}
 	command.RunE = addTargetFlags(command).with(r, func(ctx context.Context, a *archive.Archive, _ []string) error {
-		points, unreadable := []shownPoint{}, []error(nil)
+		points := []shownPoint{} // not nil, so that JSON has [] for none
+		var unreadable []error
 		for p, err := range offsite.Points(ctx, a) {
 			switch {
 			case err != nil:
@@ -88,33 +91,37 @@ func lsCommand(r *subcommand.Run) *cobra.Command {
 			case p.Damage != nil:
 				unreadable = append(unreadable, p.Damage)
 			default:
-				points = append(points, show(p.Point))
+				points = append(points, newShownPoint(p.Point))
 				if p.Point.Omitted > 0 {
 					r.Notice(fmt.Sprintf("point %s lacks %d items that its run could not read", p.Name, p.Point.Omitted))
 				}
 			}
 		}
-		if len(points) == 0 && len(unreadable) > 0 { // as with a wrong key
+		if len(points) == 0 && len(unreadable) > 0 { // probably one cause, such as a wrong key: report it once
 			return unreadable[0]
 		}
-		var err error
-		if r.JSON {
-			err = r.PrintJSON(map[string]any{"points": points})
-		} else {
-			t := display.NewTable(r.Stdout)
-			t.Row("ID", "TIME", "FILES", "SIZE")
-			for _, p := range points {
-				t.Row(p.ID, display.Time(p.Time), fmt.Sprint(p.Files), health.Size(p.Bytes))
-			}
-			err = t.Flush()
-		}
+		err := printPoints(r, points)
 		for _, damage := range unreadable {
 			r.Complain(damage)
-			err = cmp.Or(err, subcommand.ErrReported)
+		}
+		if len(unreadable) > 0 {
+			return cmp.Or(err, subcommand.ErrReported)
 		}
 		return err
 	})
 	return command
+}
+
+func printPoints(r *subcommand.Run, points []shownPoint) error {
+	if r.JSON {
+		return r.PrintJSON(map[string]any{"points": points})
+	}
+	t := display.NewTable(r.Stdout)
+	t.Row("ID", "TIME", "FILES", "SIZE")
+	for _, p := range points {
+		t.Row(p.ID, display.Time(p.Time), fmt.Sprint(p.Files), health.Size(p.Bytes))
+	}
+	return t.Flush()
 }
 
 func verifyCommand(r *subcommand.Run) *cobra.Command {
@@ -135,7 +142,8 @@ one that is not thawed gives exit code 1.`,
 	command.Flags().StringVar(&options.Point, "point", "", "check only the point whose `ID` begins like this")
 	command.RunE = addTargetFlags(command).with(r, func(ctx context.Context, a *archive.Archive, _ []string) error {
 		found := []offsite.Damage{}
-		options.Warn, options.Found = warner(r), func(d offsite.Damage) {
+		options.Warn = warner(r)
+		options.Found = func(d offsite.Damage) {
 			switch {
 			case r.JSON:
 				found = append(found, d)
@@ -148,13 +156,16 @@ one that is not thawed gives exit code 1.`,
 		progress, stop := showProgress(r, "%d objects checked, %s read")
 		options.Progress = progress
 		result, err := offsite.Verify(ctx, a, options)
-		if stop(); err != nil {
+		stop()
+		if err != nil {
 			return err
 		}
-		err = r.Show(struct {
+		asJSON := struct {
 			offsite.Verified
 			Damage []offsite.Damage `json:"damage"`
-		}{result, found}, "%d points, %d pages and %d packs checked: %d damaged objects, %d damaged files%s", result.Points, result.Pages, result.Packs, result.Damaged, result.Files, andCold(result))
+		}{result, found}
+		err = r.Show(asJSON, "%d points, %d pages and %d packs checked: %d damaged objects, %d damaged files%s",
+			result.Points, result.Pages, result.Packs, result.Damaged, result.Files, coldSuffix(result))
 		if result.Damaged > 0 || result.Unread > 0 {
 			return cmp.Or(err, subcommand.ErrReported)
 		}
@@ -163,8 +174,8 @@ one that is not thawed gives exit code 1.`,
 	return command
 }
 
-// andCold returns the end of verify's summary, about packs in cold storage, or "".
-func andCold(result offsite.Verified) string {
+// coldSuffix returns the end of verify's summary, about packs in cold storage, or "".
+func coldSuffix(result offsite.Verified) string {
 	switch {
 	case result.Unread > 0:
 		return fmt.Sprintf("; %d packs in cold storage could not be read", result.Unread)
@@ -199,21 +210,25 @@ over the source cannot delete. It is safe beside a run.`,
 			return arguments.Errorf("--keep-within and --keep-monthly cannot be negative")
 		}
 		progress, stop := showProgress(r, "%d objects done, %s read")
-		options.Now, options.Warn, options.Progress = time.Now(), warner(r), progress
+		options.Now = time.Now()
+		options.Warn = warner(r)
+		options.Progress = progress
 		result, err := offsite.Prune(ctx, a, options)
 		stop()
-		did := "deleted"
+		verb := "deleted"
 		if options.DryRun {
-			did = "would delete"
+			verb = "would delete"
 		}
-		for i := 0; i < len(result.Points) && !r.JSON; i++ {
-			err = cmp.Or(err, r.Say("%s point %s", did, result.Points[i]))
+		if !r.JSON { // list the points even if Prune has failed halfway
+			for _, point := range result.Points {
+				err = cmp.Or(err, r.Say("%s point %s", verb, point))
+			}
 		}
 		if err != nil {
 			return err
 		}
 		return r.Show(result, "%s %d points and %d other objects (%s); %d points stay, %d objects are still locked",
-			did, len(result.Points), result.Objects, health.Size(result.Bytes), result.Kept, result.Locked)
+			verb, len(result.Points), result.Objects, health.Size(result.Bytes), result.Kept, result.Locked)
 	})
 	return command
 }
@@ -233,9 +248,9 @@ func keygenCommand(r *subcommand.Run) *cobra.Command {
 			return err
 		}
 		err = agekey.Create(args[0], key)
-		exists := *ifNotExists && errors.Is(err, fs.ErrExist)
-		if exists {
-			if _, err := readKey(args[0]); err != nil {
+		keptExisting := *ifNotExists && errors.Is(err, fs.ErrExist)
+		if keptExisting {
+			if _, err := readKey(args[0]); err != nil { // the existing file must hold a usable key
 				return err
 			}
 		} else if err != nil {
@@ -245,7 +260,7 @@ func keygenCommand(r *subcommand.Run) *cobra.Command {
 		if !r.JSON {
 			return nil
 		}
-		return r.PrintJSON(subcommand.WithChanged(map[string]string{"file": args[0]}, !exists))
+		return r.PrintJSON(subcommand.WithChanged(map[string]string{"file": args[0]}, !keptExisting))
 	}
 	return command
 }

@@ -18,18 +18,21 @@ func showProgress(r *subcommand.Run, format string) (progress *offsite.Progress,
 	if subcommand.IsTerminal(r.Stderr) {
 		interval = 3 * time.Second
 	}
-	ticker, done := time.NewTicker(interval), make(chan struct{})
+	ticker := time.NewTicker(interval)
+	done := make(chan struct{})
 	var printer sync.WaitGroup
 	printer.Go(func() {
-		for before := int64(0); ; {
+		var previousBytes int64
+		for {
 			select {
 			case <-done:
 				return
 			case <-ticker.C:
 			}
 			bytes := progress.Bytes.Load()
-			r.Notice(fmt.Sprintf(format+", %s/s", progress.Items.Load(), health.Size(bytes), health.Size((bytes-before)/int64(interval/time.Second))))
-			before = bytes
+			perSecond := (bytes - previousBytes) / int64(interval/time.Second)
+			r.Notice(fmt.Sprintf(format+", %s/s", progress.Items.Load(), health.Size(bytes), health.Size(perSecond)))
+			previousBytes = bytes
 		}
 	})
 	return progress, func() {

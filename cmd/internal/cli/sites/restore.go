@@ -59,40 +59,47 @@ A file that cannot get one of those, or a hard link, is restored and counts as f
 	command.Flags().BoolVar(&local.Scope.NoXattrs, "no-xattrs", false, "in a local directory, leave out extended attributes, but not ACLs")
 	addReplicationFlag(command, &cluster.Replication, "in a cluster, give all files `N` replicas (default: what they had)")
 	command.RunE = addTargetFlags(command).with(r, func(ctx context.Context, a *archive.Archive, args []string) error {
-		if options.Path = path.Clean(strings.TrimLeft(options.Path, "/")); options.Path == "." {
+		options.Path = path.Clean(strings.TrimLeft(options.Path, "/"))
+		if options.Path == "." { // the whole point
 			options.Path = ""
 		} else if _, err := dfs.ParsePath(options.Path); err != nil {
 			return arguments.Errorf("--path: %s", err)
 		}
-		if options.MendOnly && (options.Force || !strings.HasPrefix(args[0], "dfs:")) {
+		dst := args[0] // TARGET is no longer in args
+		canMendOnly := strings.HasPrefix(dst, "dfs:") && !options.Force
+		if options.MendOnly && !canMendOnly {
 			return arguments.Errorf("--mend-only needs a DST in the cluster, such as dfs:/, and does not go with --force")
 		}
 		cluster.Force = options.Force
 		cluster.DryRun = options.DryRun
-		to, done, err := destination(r, args[0], cluster, local)
+		local.DryRun = options.DryRun
+		to, done, err := destination(r, dst, cluster, local)
 		if err != nil {
 			return err
 		}
 		defer done()
 		progress, stop := showProgress(r, "%d files restored, %s read")
-		options.Progress, options.Failed = progress, r.Complain
+		options.Progress = progress
+		options.Failed = r.Complain
 		var planned []plannedFile
-		options.Planned = func(action, path string) {
+		options.Planned = func(action, name string) {
 			if r.JSON {
-				planned = append(planned, plannedFile{action, path})
+				planned = append(planned, plannedFile{action, name})
 			} else {
-				_ = r.Say("would %s %s", action, display.Quoted(path)) // Run.Execute reports a failure to print
+				_ = r.Say("would %s %s", action, display.Quoted(name)) // Run.Execute reports a failure to print
 			}
 		}
+		warn := warner(r)
 		options.Skipping = func(file offsite.SkippedTrash) {
 			will := "will"
 			if options.DryRun {
 				will = "would"
 			}
-			warner(r)(fmt.Sprintf("%q %s be replaced without the trash: %s", file.Path, will, file.Reason))
+			warn(fmt.Sprintf("%q %s be replaced without the trash: %s", file.Path, will, file.Reason))
 		}
 		result, err := offsite.Restore(ctx, a, to, options)
-		if stop(); err != nil {
+		stop()
+		if err != nil {
 			return err
 		}
 		return showRestored(r, &options, shownRestore{result, planned})
@@ -110,47 +117,57 @@ type shownRestore struct {
 	Planned []plannedFile `json:"planned,omitempty"`
 }
 
+// showRestored prints the result of a restore. It returns subcommand.ErrReported if a file failed, or if
+// --mend-only has left a file damaged.
 func showRestored(r *subcommand.Run, options *offsite.RestoreOptions, result shownRestore) (err error) {
-	mend, be, stay := "mended", "", "is still" // words that differ in a dry run
+	mendVerb, wouldBe, stayVerb := "mended", "", "is still"
 	if options.DryRun {
-		mend, be, stay = "would mend", "would be ", "would stay"
+		mendVerb, wouldBe, stayVerb = "would mend", "would be ", "would stay"
 	}
-	for i := 0; i < len(result.Mended) && !r.JSON; i++ {
-		err = cmp.Or(err, r.Say("%s %s", mend, display.Quoted(result.Mended[i])))
+	if !r.JSON {
+		for _, name := range result.Mended {
+			err = cmp.Or(err, r.Say("%s %s", mendVerb, display.Quoted(name)))
+		}
 	}
 	if !options.MendOnly {
 		r.Notice("not restored: " + strings.Join(result.LeftOut, "; "))
 	}
 	for _, file := range result.Damaged {
-		r.Complain(dfs.Errorf(dfs.Corrupt, "%.300q %s damaged: %s", file.Path, stay, file.Reason))
+		r.Complain(dfs.Errorf(dfs.Corrupt, "%.300q %s damaged: %s", file.Path, stayVerb, file.Reason))
 	}
 	for _, snapshot := range result.DamagedSnapshots {
-		r.Complain(dfs.Errorf(dfs.Corrupt, "the snapshot %q %s damaged", snapshot, stay))
+		r.Complain(dfs.Errorf(dfs.Corrupt, "the snapshot %q %s damaged", snapshot, stayVerb))
 	}
 	if len(result.Damaged) > 0 {
 		warner(r)("delete nothing while a server or a disk is away: its chunks count as lost until it is back; see 'dfs status'")
 	}
-	summary := fmt.Sprintf("%d files %smended, %d still damaged", len(result.Mended), be, len(result.Damaged))
-	restored := fmt.Sprintf("point %s: %d files %srestored (%s), %d already there, %d failed%s", result.Point, result.Files, be, health.Size(result.Bytes), result.Present, result.Failed, andVersions(result.Versions))
+	mendSummary := fmt.Sprintf("%d files %smended, %d still damaged", len(result.Mended), wouldBe, len(result.Damaged))
+	restoreSummary := fmt.Sprintf("point %s: %d files %srestored (%s), %d already there, %d failed%s",
+		result.Point, result.Files, wouldBe, health.Size(result.Bytes), result.Present, result.Failed,
+		versionsSuffix(result.Versions))
+	var summary string
 	switch {
-	case options.MendOnly: // nothing was restored, so the summary stays
+	case options.MendOnly:
+		summary = mendSummary
 	case len(result.Mended)+len(result.Damaged) > 0:
-		summary = restored + "; " + summary
+		summary = restoreSummary + "; " + mendSummary
 	default:
-		summary = restored
+		summary = restoreSummary
 	}
 	err = cmp.Or(err, r.Show(result, "%s", summary))
-	if result.Failed > 0 || options.MendOnly && len(result.Damaged) > 0 {
+	mendFailed := options.MendOnly && len(result.Damaged) > 0
+	if result.Failed > 0 || mendFailed {
 		return cmp.Or(err, subcommand.ErrReported)
 	}
 	return err
 }
 
-// destination completes and returns cluster if the argument DST is dfs:/path, or local if it is a local path. The
-// caller must call done.
+// destination returns where to restore to, for the argument DST in text. The parameters cluster and local hold the
+// flags for the two kinds of DST; it fills in and returns the one that applies. The caller must call done.
 func destination(r *subcommand.Run, text string, cluster *site.Destination, local *offsite.Local) (to offsite.Destination, done func(), err error) {
 	if first, _, _ := strings.Cut(text, "/"); !strings.Contains(first, ":") { // no scheme: a local path
-		local.Path, local.Warn, local.DryRun = text, warner(r), cluster.DryRun
+		local.Path = text
+		local.Warn = warner(r)
 		return local, local.Close, nil
 	}
 	if !strings.HasPrefix(text, "dfs:/") || strings.HasPrefix(text, "dfs://") {

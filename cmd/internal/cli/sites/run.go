@@ -45,7 +45,8 @@ out, with exit code 1.`,
 		Args: cobra.ExactArgs(2),
 	}
 	var runner site.Runner
-	targetOptions, flags := addTargetFlags(command), command.Flags()
+	targetOptions := addTargetFlags(command)
+	flags := command.Flags()
 	flags.DurationVar(&runner.Every, "every", 0, "keep running, and add a point at this interval; 'dfs status' reports a copy that is two intervals behind")
 	flags.DurationVar(&runner.Options.LockFor, "lock-for", 0, "put all that a point uses under S3 object lock in compliance mode, for at least this long")
 	flags.Var((*arguments.Bandwidth)(&targetOptions.bandwidth), "bwlimit", "average `RATE` per second to the target, like 500K or 1.5M; a bare number is KiB, and 0 no limit")
@@ -57,10 +58,13 @@ out, with exit code 1.`,
 	addMaxDelete(command, &runner.Options.MaxDelete)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		dir, err := arguments.RemotePath(args[0])
-		if err = cmp.Or(err, checkInterval("--every", runner.Every, flags.Changed("every"), dfs.MaxInterval*time.Second), checkInterval("--lock-for", runner.Options.LockFor, flags.Changed("lock-for"), maxLock)); err != nil {
+		everyErr := checkInterval("--every", runner.Every, flags.Changed("every"), dfs.MaxInterval*time.Second)
+		lockErr := checkInterval("--lock-for", runner.Options.LockFor, flags.Changed("lock-for"), maxLock)
+		if err := cmp.Or(err, everyErr, lockErr); err != nil {
 			return err
 		}
-		if runner.WithKeys && (!dir.IsRoot() || targetOptions.keyFile == "") {
+		mayCopyKeys := dir.IsRoot() && targetOptions.keyFile != ""
+		if runner.WithKeys && !mayCopyKeys {
 			return arguments.Errorf("--with-keys needs the directory / and --encryption-key")
 		}
 		if _, err := transfer.Excluder(runner.Exclude); err != nil {
@@ -71,10 +75,13 @@ out, with exit code 1.`,
 			return err
 		}
 		defer to.close()
-		to.sameCluster = *sameCluster
-		runner.Client, runner.Target, runner.Options.Warn = c, to.String(), warner(r)
+		to.allowSameCluster = *sameCluster
+		runner.Client = c
+		runner.Target = to.String()
+		runner.Options.Warn = warner(r)
 		if os.Getenv("GOGC") == "" { // the heap is mostly an index without pointers, which is cheap to collect
-			defer debug.SetGCPercent(debug.SetGCPercent(gcPercent))
+			previous := debug.SetGCPercent(gcPercent)
+			defer debug.SetGCPercent(previous)
 		}
 		if runner.Every == 0 {
 			return runOnce(ctx, r, runner, dir, to)
@@ -86,6 +93,7 @@ out, with exit code 1.`,
 
 const maxLock = 100 * 365 * 24 * time.Hour // the longest retention that S3 allows
 
+// checkInterval checks that d, the value of a flag, lies between a second and most, if the flag was given.
 func checkInterval(flag string, d time.Duration, given bool, most time.Duration) error {
 	if given && (d < time.Second || d > most) {
 		return arguments.Errorf("%s must be between 1s and %dd", flag, most/(24*time.Hour))
@@ -96,19 +104,21 @@ func checkInterval(flag string, d time.Duration, given bool, most time.Duration)
 // repeat calls run at the interval every until ctx ends. After a failure, which 'dfs status' shows, it retries
 // sooner. It returns an error only if the very first run fails permanently.
 func repeat(ctx context.Context, r *subcommand.Run, every time.Duration, run func() error) error {
-	for first, retry := true, retryAfter; ; first = false {
+	backoff := retryAfter
+	for first := true; ; first = false {
 		next := time.Now().Add(every)
 		err := run()
 		switch {
 		case ctx.Err() != nil:
 			return nil
 		case err == nil, errors.Is(err, subcommand.ErrReported): // a restore point that omits files counts as success
-			retry = retryAfter
+			backoff = retryAfter
 		case first && site.Permanent(err): // refused for its arguments or its key
 			return err
 		default:
 			r.Complain(err)
-			next, retry = time.Now().Add(min(retry, every)), min(2*retry, every)
+			next = time.Now().Add(min(backoff, every))
+			backoff = min(2*backoff, every)
 		}
 		debug.FreeOSMemory()
 		select {
@@ -120,39 +130,45 @@ func repeat(ctx context.Context, r *subcommand.Run, every time.Duration, run fun
 }
 
 // runOnce adds one restore point and prints it. It returns subcommand.ErrReported if the point omits something.
-func runOnce(ctx context.Context, r *subcommand.Run, runner site.Runner, dir dfs.Path, to *opened) (err error) {
+func runOnce(ctx context.Context, r *subcommand.Run, runner site.Runner, dir dfs.Path, to *openTarget) (err error) {
 	source, err := runner.Client.Stat(ctx, dir.String())
-	runner.Dir = cmp.Or(source.Path, dir.String())
+	runner.Dir = cmp.Or(source.Path, dir.String()) // also after an error, because ReportFailure needs it
 	if err == nil && !source.IsDir() {
 		err = dfs.Errorf(dfs.Invalid, "%s is not a directory", dir)
 	}
 	if err != nil {
-		if site.Permanent(err) { // after other errors, the cluster could not take a report either
+		if site.Permanent(err) { // any other error means that the cluster is unavailable, so a report would fail too
 			runner.ReportFailure(ctx, err)
 		}
 		return err
 	}
 	// Prepare checks where the target lies, and creates it if the archive is new.
 	runner.Prepare = func(ctx context.Context, isNew bool) error {
-		if err := checkApart(ctx, runner, to); err != nil || !isNew {
+		if err := checkOffsite(ctx, runner, to); err != nil {
 			return err
 		}
-		return to.create(ctx)
+		if isNew {
+			return to.create(ctx)
+		}
+		return nil
 	}
 	progress, stop := showProgress(r, "%d files seen, %s sent")
 	runner.Options.Progress = progress
 	point, err := runner.Run(ctx, to.Archive)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		return err
 	}
 	sent := progress.Bytes.Load()
 	r.Notice("not in the point: " + strings.Join(point.LeftOut(), "; "))
-	err = r.Show(struct {
+	asJSON := struct {
 		shownPoint
 		Sent      int64              `json:"sent_bytes"`
 		LeftOut   []string           `json:"left_out"`
 		Omissions []archive.Omission `json:"omissions,omitempty"`
-	}{show(point), sent, point.LeftOut(), point.Omissions}, "restore point %s: %d files, %s; %s of data sent%s", point.ID, point.Files, health.Size(point.Bytes), health.Size(sent), andVersions(point.Versions))
+	}{newShownPoint(point), sent, point.LeftOut(), point.Omissions}
+	err = r.Show(asJSON, "restore point %s: %d files, %s; %s of data sent%s",
+		point.ID, point.Files, health.Size(point.Bytes), health.Size(sent), versionsSuffix(point.Versions))
 	if incomplete := site.Incomplete(point); incomplete != nil {
 		r.Complain(incomplete)
 		return cmp.Or(err, subcommand.ErrReported)
@@ -160,30 +176,37 @@ func runOnce(ctx context.Context, r *subcommand.Run, runner site.Runner, dir dfs
 	return err
 }
 
-func andVersions(count int64) string {
+func versionsSuffix(count int64) string {
 	if count == 0 {
 		return ""
 	}
 	return fmt.Sprintf("; %d noncurrent versions and delete markers", count)
 }
 
-// checkApart refuses a target that lies in the cluster being copied, unless --allow-same-cluster is given. A
+// checkOffsite refuses a target that lies in the cluster being copied, unless --allow-same-cluster is given. A
 // cluster without a secret, which is for trying things out, only gets a warning. A target inside the copied
 // directory is always refused, because the archive would contain itself.
-func checkApart(ctx context.Context, runner site.Runner, to *opened) error {
+func checkOffsite(ctx context.Context, runner site.Runner, to *openTarget) error {
 	if to.locate == nil { // a local directory
 		return nil
 	}
-	cluster, dir, err := to.locate(ctx)
-	if err != nil || cluster == "" || cluster != runner.Client.ClusterID() {
+	targetCluster, targetDir, err := to.locate(ctx)
+	if err != nil {
 		return err
 	}
-	if strings.HasPrefix(dir+"/", strings.TrimSuffix(runner.Dir, "/")+"/") {
+	if targetCluster == "" || targetCluster != runner.Client.ClusterID() { // another store, or another cluster
+		return nil
+	}
+	insideSource := strings.HasPrefix(targetDir+"/", strings.TrimSuffix(runner.Dir, "/")+"/")
+	if insideSource {
 		return dfs.Errorf(dfs.Invalid, "%s lies in %s of the same cluster; choose a target at another site, and check AWS_ENDPOINT_URL", to, runner.Dir)
 	}
 	who, err := admin.New(runner.Client).Whoami(ctx, admin.Current)
-	if err != nil || to.sameCluster {
+	if err != nil {
 		return err
+	}
+	if to.allowSameCluster {
+		return nil
 	}
 	problem := fmt.Sprintf("%s is in the same cluster, and would be lost with it", to)
 	if dfs.Mode(who.Mode).HasSecret() {
@@ -204,12 +227,12 @@ The next run accepts a target that has lost restore points.`,
 	}
 	ifExists := subcommand.IfExists(command, "the copy")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		dir, errDir := arguments.RemotePath(args[0])
-		if errDir != nil {
-			return errDir
+		dir, err := arguments.RemotePath(args[0])
+		if err != nil {
+			return err
 		}
 		target := args[1]
-		if target != health.NoOffsiteTarget { // that placeholder is no location to parse
+		if target != health.NoOffsiteTarget { // a placeholder that 'dfs status' shows; it cannot be parsed
 			to, err := parseLocation(target)
 			if err != nil {
 				return err
@@ -217,7 +240,8 @@ The next run accepts a target that has lost restore points.`,
 			target = to.String()
 		}
 		runner := site.Runner{Client: c, Dir: dir.String(), Target: target, Options: offsite.RunOptions{Warn: warner(r)}}
-		if source, err := c.Stat(ctx, runner.Dir); err == nil { // it may be gone
+		// Name the directory as runOnce does, by the path that Stat returns, unless the directory is gone.
+		if source, err := c.Stat(ctx, runner.Dir); err == nil {
 			runner.Dir = source.Path
 		}
 		changed, err := subcommand.Removed(runner.Forget(ctx), *ifExists)

@@ -28,7 +28,7 @@ type location struct {
 	path   string // absolute and clean
 }
 
-// String is the same for all spellings of a place.
+// String returns the canonical form, which is the same for all spellings of a location.
 func (p location) String() string {
 	if p.scheme == "" {
 		return p.path
@@ -36,17 +36,21 @@ func (p location) String() string {
 	return p.scheme + "://" + p.host + strings.TrimSuffix(p.path, "/")
 }
 
-// parseLocation does not repeat a URL in its errors, since that may have a password in it.
+// parseLocation parses a TARGET argument. Its errors do not quote the text, since a URL may contain a password.
 func parseLocation(text string) (p location, err error) {
 	scheme, rest, isURL := strings.Cut(text, "://")
-	// No scheme: a local directory.
-	if first, _, _ := strings.Cut(text, "/"); !isURL && !strings.Contains(first, ":") || strings.HasPrefix(text, "/") {
+	firstElement, _, _ := strings.Cut(text, "/")
+	hasScheme := isURL || strings.Contains(firstElement, ":") // also a malformed one, as in s3:/bucket
+	if strings.HasPrefix(text, "/") || !hasScheme {           // a local directory
 		p.path, err = filepath.Abs(text)
 		return p, err
 	}
 	host, below, _ := strings.Cut(rest, "/")
 	p = location{scheme, host, "/" + strings.TrimSuffix(below, "/")}
-	if scheme != "s3" && scheme != "dfs" || host == "" || scheme == "s3" && strings.ContainsAny(host, ":@?#") || path.Clean(p.path) != p.path {
+	knownScheme := scheme == "s3" || scheme == "dfs"
+	looksLikeEndpoint := scheme == "s3" && strings.ContainsAny(host, ":@?#") // it has a port, a password or a query
+	validHost := host != "" && !looksLikeEndpoint
+	if !knownScheme || !validHost || path.Clean(p.path) != p.path {
 		return p, arguments.Errorf("a target is s3://BUCKET/PREFIX with the AWS_ variables, dfs://LOGIN/PATH with the name of a 'dfs login', or a local directory")
 	}
 	return p, nil
@@ -73,6 +77,7 @@ func addLinkLocalFlag(command *cobra.Command, allow *bool) {
 	command.Flags().BoolVar(allow, "allow-link-local", false, "for S3, use the role of the machine or container, from its metadata service")
 }
 
+// addReplicationFlag adds --replication. *replication stays nil unless the flag is given.
 func addReplicationFlag(command *cobra.Command, replication **int, usage string) {
 	command.Flags().Func("replication", usage, func(text string) error {
 		n, err := strconv.Atoi(text)
@@ -81,26 +86,27 @@ func addReplicationFlag(command *cobra.Command, replication **int, usage string)
 	})
 }
 
-// opened is a TARGET with its archive ready for use. It must be closed.
-type opened struct {
+// openTarget is a TARGET with its archive ready for use. It must be closed.
+type openTarget struct {
 	location
 	archive.Archive
-	create  func(context.Context) error // makes the place of a new archive
-	cluster *client.Client              // of a dfs:// target
-	// locate returns the ID of the cluster that holds the target, if any, and its path there.
-	locate      func(context.Context) (cluster, dir string, err error)
-	sameCluster bool // --allow-same-cluster: the target may lie in the cluster being copied
+	create  func(context.Context) error // creates the directory of a new archive; does nothing for S3
+	cluster *client.Client              // nil unless the target is dfs://
+	// locate returns the ID of the cluster that holds the target, if any, and its path there. locate is nil for a
+	// local directory.
+	locate           func(context.Context) (cluster, dir string, err error)
+	allowSameCluster bool // --allow-same-cluster: the target may lie in the cluster being copied
 }
 
-func (o *opened) close() {
+func (o *openTarget) close() {
 	if o.cluster != nil {
 		o.cluster.Close()
 	}
 }
 
 // open prepares the store and the encryption key of the TARGET text. It sends no request yet.
-func (f *targetFlags) open(ctx context.Context, r *subcommand.Run, text string) (o *opened, err error) {
-	o = new(opened)
+func (f *targetFlags) open(ctx context.Context, r *subcommand.Run, text string) (o *openTarget, err error) {
+	o = new(openTarget)
 	if o.location, err = parseLocation(text); err != nil {
 		return nil, err
 	}
@@ -115,11 +121,13 @@ func (f *targetFlags) open(ctx context.Context, r *subcommand.Run, text string) 
 	throttle := newThrottle(f.bandwidth)
 	switch o.scheme {
 	case "s3":
-		store, err := target.NewBucket(ctx, s3client.Options{AllowLinkLocal: f.allowLinkLocal, Throttle: throttle}, o.host, strings.TrimPrefix(strings.TrimSuffix(o.path, "/")+"/", "/"), warner(r))
+		options := s3client.Options{AllowLinkLocal: f.allowLinkLocal, Throttle: throttle}
+		keyPrefix := strings.TrimPrefix(strings.TrimSuffix(o.path, "/")+"/", "/") // "/a/b" gives "a/b/"; "/" gives ""
+		store, err := target.NewBucket(ctx, options, o.host, keyPrefix, warner(r))
 		o.Store, o.create, o.locate = store, store.Create, store.Locate
 		return o, err
 	case "dfs":
-		if o.cluster, err = loggedIn(r, o.host); err != nil {
+		if o.cluster, err = clientForLogin(r, o.host); err != nil {
 			return nil, err
 		}
 		store := target.Cluster{Client: o.cluster, Dir: o.path, Replication: f.replication, Throttle: throttle}
@@ -131,7 +139,8 @@ func (f *targetFlags) open(ctx context.Context, r *subcommand.Run, text string) 
 	return o, nil
 }
 
-// with runs a subcommand whose first argument is a TARGET.
+// with returns the RunE of a subcommand whose first argument is a TARGET. It opens the target, and calls do with the
+// archive and the other arguments.
 func (f *targetFlags) with(r *subcommand.Run, do func(ctx context.Context, a *archive.Archive, args []string) error) func(*cobra.Command, []string) error {
 	return func(command *cobra.Command, args []string) error {
 		o, err := f.open(command.Context(), r, args[0])
@@ -143,9 +152,9 @@ func (f *targetFlags) with(r *subcommand.Run, do func(ctx context.Context, a *ar
 	}
 }
 
-// loggedIn returns a client for the cluster of a saved login. It ignores the credential and the addresses in flags
-// and environment variables, which are meant for the other cluster.
-func loggedIn(r *subcommand.Run, name string) (*client.Client, error) {
+// clientForLogin returns a client for the cluster of a saved login. It ignores the credential and the addresses in
+// flags and environment variables, which are meant for the cluster that is being copied or restored.
+func clientForLogin(r *subcommand.Run, name string) (*client.Client, error) {
 	file, err := subcommand.ReadLogins()
 	if err != nil {
 		return nil, err
@@ -154,7 +163,10 @@ func loggedIn(r *subcommand.Run, name string) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return client.New(client.Config{NameNodes: login.NameNodes, Credential: login.Key, LatestLogin: subcommand.LatestLogin(name), Timeout: r.Timeout, Notice: r.Notice, Network: r.Network})
+	return client.New(client.Config{
+		NameNodes: login.NameNodes, Credential: login.Key, LatestLogin: subcommand.LatestLogin(name),
+		Timeout: r.Timeout, Notice: r.Notice, Network: r.Network,
+	})
 }
 
 // readKey reads the age key in a file. It returns nil if file is "", which means an unencrypted archive.
@@ -176,7 +188,7 @@ func readKey(file string) (*archive.Key, error) {
 	return key, nil
 }
 
-// newThrottle returns nil for no limit.
+// newThrottle returns a function that waits until the given bytes may be sent. It returns nil for 0, which is no limit.
 func newThrottle(bytesPerSecond int64) target.Throttle {
 	if bytesPerSecond == 0 {
 		return nil
@@ -184,7 +196,7 @@ func newThrottle(bytesPerSecond int64) target.Throttle {
 	const burst = 64 << 10 // bytes
 	limiter := rate.NewLimiter(rate.Limit(bytesPerSecond), burst)
 	return func(ctx context.Context, bytes int64) (err error) {
-		for ; bytes > 0 && err == nil; bytes -= burst {
+		for ; bytes > 0 && err == nil; bytes -= burst { // WaitN refuses more than burst at a time
 			err = limiter.WaitN(ctx, int(min(bytes, burst)))
 		}
 		return err
