@@ -12,7 +12,7 @@ import (
 // kernel reads that from the memory to which the strings of os.Args point, so os.Args gets copies.
 func hideSecretArguments() {
 	for i, argument := range os.Args {
-		if !strings.Contains(strings.ToLower(argument), "dfs-") { // spares most commands the search
+		if !strings.Contains(strings.ToLower(argument), "dfs-") { // a cheap test: every token and key has this prefix
 			continue
 		}
 		redacted := credential.Redact([]byte(argument))
@@ -21,6 +21,6 @@ func hideSecretArguments() {
 		}
 		os.Args[i] = strings.Clone(argument)
 		shown := unsafe.Slice(unsafe.StringData(argument), len(argument))
-		copy(shown, string(redacted)+strings.Repeat(" ", len(argument)))
+		copy(shown, string(redacted)+strings.Repeat(" ", len(argument))) // spaces overwrite the rest of the original
 	}
 }

@@ -58,7 +58,8 @@ The exit code is 2 if a daemon would not start.`,
 	return subcommand.Family("config", "Work with config files", check)
 }
 
-// describe returns the roles of a server with a config file, or else the separate daemons of that file.
+// describe returns the daemons that a config file would start: the roles of the server in dir, or, if dir is "", of
+// the server that the file belongs to. A file that belongs to no server describes separate daemons.
 func (a *app) describe(dir, file string) ([]roles.Description, error) {
 	if dir == "" {
 		dir = server.DirOf(file)

@@ -36,12 +36,13 @@ func (a *app) dataNode() *cobra.Command {
 	}
 }
 
-// daemonManual returns the help of the command namenode or datanode, whose flags cobra does not know;
-// "" for any other.
+// daemonManual returns the help text of the command namenode or datanode, whose flags cobra does not know. It
+// returns "" for any other command.
 func daemonManual(command string) string {
 	var text strings.Builder
-	loader, help := &roles.Loader{Stdout: &text}, roles.Source{Args: []string{"-help"}}
-	switch command { // both return flag.ErrHelp
+	loader := &roles.Loader{Stdout: &text}
+	help := roles.Source{Args: []string{"-help"}}
+	switch command { // with -help, the loader only prints the help and returns flag.ErrHelp
 	case "namenode":
 		_, _, _ = loader.LoadNameNode(help, namenode.Config{})
 	case "datanode":
@@ -58,24 +59,25 @@ func (a *app) gateway() *cobra.Command {
 		}
 		return a.console.Gateway(command.Context(), g)
 	}
-	// single makes the subcommand that serves one protocol, like 'dfs gateway s3'. usual is the default of --listen,
-	// whose value is stored in address; flags adds the flags of that protocol.
-	single := func(name, protocol, usual string, address *string, flags func(*pflag.FlagSet, string)) *cobra.Command {
+	// oneProtocol makes a subcommand like 'dfs gateway s3'. When that runs, it stores --listen in *address, which
+	// turns the protocol on. addFlags adds the flags of the protocol, with a prefix before their names.
+	oneProtocol := func(name, protocol, defaultListen string, address *string,
+		addFlags func(set *pflag.FlagSet, prefix string)) *cobra.Command {
 		command := &cobra.Command{
 			Use:     name,
 			Short:   "Serve the cluster over " + protocol,
-			Example: fmt.Sprintf("  dfs gateway %s --listen %s", name, usual),
+			Example: fmt.Sprintf("  dfs gateway %s --listen %s", name, defaultListen),
 			Args:    cobra.NoArgs,
 		}
-		listen := command.Flags().String("listen", usual, "`ADDRESS` to listen on")
-		flags(command.Flags(), "") // without a prefix in their names
+		listen := command.Flags().String("listen", defaultListen, "`ADDRESS` to listen on")
+		addFlags(command.Flags(), "")
 		command.RunE = func(command *cobra.Command, args []string) error {
 			*address = *listen
 			return run(command, args)
 		}
 		return command
 	}
-	all := &cobra.Command{
+	parent := &cobra.Command{
 		Use:   "gateway",
 		Short: "Serve the cluster over S3, WebDAV or SFTP",
 		Long: `Serve the cluster over S3, WebDAV or SFTP, or several of them in one process.
@@ -91,13 +93,13 @@ The subcommands for a single protocol take flags only.`,
 		Args:    cobra.NoArgs,
 		RunE:    run,
 	}
-	g.CommonFlags(all.PersistentFlags())
-	g.ProtocolFlags(all.Flags())
-	all.AddCommand(
-		single("s3", "S3", ":9100", &g.Protocols.S3, g.S3Flags),
-		single("webdav", "WebDAV", ":9101", &g.Protocols.WebDAV, g.WebDAVFlags),
-		single("sftp", "SFTP", ":9102", &g.Protocols.SFTP, g.SFTPFlags))
-	return all
+	g.CommonFlags(parent.PersistentFlags())
+	g.ProtocolFlags(parent.Flags())
+	parent.AddCommand(
+		oneProtocol("s3", "S3", ":9100", &g.Protocols.S3, g.S3Flags),
+		oneProtocol("webdav", "WebDAV", ":9101", &g.Protocols.WebDAV, g.WebDAVFlags),
+		oneProtocol("sftp", "SFTP", ":9102", &g.Protocols.SFTP, g.SFTPFlags))
+	return parent
 }
 
 func (a *app) dev() *cobra.Command {

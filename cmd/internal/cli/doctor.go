@@ -19,7 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/server/roles/settings"
 )
 
-// installedConfigs is where the package keeps the config files of daemons.
+// installedConfigs matches the config files of separate daemons, where the OS package installs them.
 const installedConfigs = "/etc/dfs/*.yaml"
 
 func (a *app) doctor() *cobra.Command {
@@ -40,11 +40,15 @@ there is no daemon, directory or cluster to check.`,
 	}
 	dirs := command.Flags().StringArray("dir", nil, "also check the directory `DIR`, which need not exist yet")
 	command.RunE = func(command *cobra.Command, files []string) error {
-		ctx, exam := command.Context(), doctor.Exam{Dirs: *dirs}
-		if dir := server.LocalDir(); len(files) == 0 && dir != "" {
-			exam.Daemons = a.daemonsOf(dir, "") // the config files of the package are not in use
-		} else if len(files) == 0 {
-			files, _ = filepath.Glob(installedConfigs) // the pattern is good
+		ctx := command.Context()
+		exam := doctor.Exam{Dirs: *dirs}
+		serverDir := server.LocalDir()
+		switch {
+		case len(files) > 0: // check just those
+		case serverDir != "": // this machine runs 'dfs server', which does not use installedConfigs
+			exam.Daemons = a.daemonsOf(serverDir, "")
+		default:
+			files, _ = filepath.Glob(installedConfigs) // fails only for a malformed pattern
 		}
 		for _, file := range files {
 			exam.Daemons = append(exam.Daemons, a.daemonsOf("", file)...)
@@ -60,29 +64,37 @@ there is no daemon, directory or cluster to check.`,
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := a.printFindings(findings, note); err != nil || doctor.Passed(findings) {
+		if err := a.printFindings(findings, note); err != nil {
 			return err
 		}
-		return subcommand.ErrReported
+		if !doctor.Passed(findings) {
+			return subcommand.ErrReported
+		}
+		return nil
 	}
 	return command
 }
 
-// daemonsOf returns the daemons to check: those of the server in the directory server, or of a config file. If
-// the configuration cannot be read, it returns one daemon whose check fails with that error.
-func (a *app) daemonsOf(server, file string) (daemons []doctor.Daemon) {
-	described, err := a.describe(server, file)
+// daemonsOf returns the daemons to check: those of the server in serverDir, or those of a config file. The other
+// argument is "". If the configuration cannot be read, it returns one daemon whose check fails with that error.
+func (a *app) daemonsOf(serverDir, file string) (daemons []doctor.Daemon) {
+	described, err := a.describe(serverDir, file)
 	if err != nil {
-		return []doctor.Daemon{{Name: "the daemon of " + cmp.Or(file, server), Check: func() error { return err }}}
+		return []doctor.Daemon{{Name: "the daemon of " + cmp.Or(file, serverDir), Check: func() error { return err }}}
 	}
 	for _, d := range described {
-		if d.Role == settings.Gateway && d.URL != "" { // in a server, it shares the ID of the DataNode before it
-			daemons = append(daemons, doctor.Daemon{Name: "gateway", ID: daemons[len(daemons)-1].ID, Listen: d.Listen, SecretFile: d.SecretFile, Check: d.Check})
+		// Only a server's gateway has a URL. It follows the server's DataNode in the list, and goes by that one's ID.
+		if d.Role == settings.Gateway && d.URL != "" {
+			dataNode := daemons[len(daemons)-1]
+			daemons = append(daemons, doctor.Daemon{
+				Name: "gateway", ID: dataNode.ID, Listen: d.Listen, SecretFile: d.SecretFile, Check: d.Check,
+			})
 			continue
 		}
 		daemons = append(daemons, doctor.Daemon{
-			Name: strings.TrimSpace(string(d.Role) + " " + d.ID), ID: d.ID, Listen: d.Listen, Addresses: slices.Concat(d.NameNodes, []string{d.URL, d.RaftAddr}),
-			Dirs: d.Dirs, Reserve: d.Reserve, SecretFile: d.SecretFile, Check: d.Check,
+			Name: strings.TrimSpace(string(d.Role) + " " + d.ID), ID: d.ID, Listen: d.Listen,
+			Addresses: slices.Concat(d.NameNodes, []string{d.URL, d.RaftAddr}),
+			Dirs:      d.Dirs, Reserve: d.Reserve, SecretFile: d.SecretFile, Check: d.Check,
 		})
 	}
 	return daemons
@@ -100,9 +112,12 @@ func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) (note []str
 	// A NameNode reuses a status for a moment, so the status may be a little older than the request.
 	exam.Asked = time.Now().Add(-time.Second)
 	status, err := subcommand.SettledStatus(ctx, admin.New(c))
-	if exam.Answered, exam.NoStatus = time.Now(), err; err == nil {
+	exam.Answered = time.Now()
+	exam.NoStatus = err
+	if err == nil {
 		exam.Status = &status
 	}
+	// The doctor needs the cluster's CA to check the certificates at the addresses that the servers share.
 	if len(status.Addresses) > 0 && status.Leader != "" {
 		security, _ := admin.New(c).Security(ctx) // without the admin grant, the issuer of certificates is not checked
 		exam.CA = security.CA
@@ -128,5 +143,7 @@ func (a *app) printFindings(findings []doctor.Finding, note []string) error {
 		}
 	}
 	lines = append(lines, note...)
-	return a.PrintLines(append(lines, "", fmt.Sprintf("Failed: %d. Warnings: %d. Good: %d.", counts[doctor.Failed], counts[doctor.Warning], counts[doctor.OK])))
+	totals := fmt.Sprintf("Failed: %d. Warnings: %d. Good: %d.",
+		counts[doctor.Failed], counts[doctor.Warning], counts[doctor.OK])
+	return a.PrintLines(append(lines, "", totals))
 }

@@ -20,7 +20,8 @@ func gatewayClientFlags(set *pflag.FlagSet) roles.Connect {
 	return a.connectGateway
 }
 
-// connectGateway has a gateway find its cluster and its credential as every subcommand does.
+// connectGateway fills in config.Client, so that a gateway finds its cluster and its credential as every subcommand
+// does. It makes a client only to obtain and validate that configuration.
 func (a *app) connectGateway(set *pflag.FlagSet, config *gateway.Config) error {
 	if !set.Changed("timeout") {
 		a.Timeout = server.GatewayTimeout

@@ -22,34 +22,37 @@ import (
 // Program is one of the commands, from arguments to exit code.
 type Program func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int
 
-// Execute runs a program as the process. The first SIGINT or SIGTERM ends its
-// context, so that it can stop in good order; the second ends the process. One
+// Execute runs a program with the arguments and streams of the process, and returns its exit code. The first SIGINT
+// or SIGTERM cancels the program's context, so that it can stop in good order; the second kills the process. A signal
 // that was ignored when the process began stays ignored.
 func Execute(program Program) int {
 	hideSecretArguments() // from ps
 	relaxTimers()         // sets Linux's timer slack
-	signalled, stop := endingContext(os.Interrupt, syscall.SIGTERM)
-	defer stop()
+	signalled, stopCatching := signalContext(os.Interrupt, syscall.SIGTERM)
+	defer stopCatching()
 	// ownsProcess tells subcommands that they may catch further signals, which they must not inside a test.
-	ctx, end := context.WithCancelCause(context.WithValue(context.Background(), ownsProcess{}, true))
-	defer end(nil)
+	ctx := context.WithValue(context.Background(), ownsProcess{}, true)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	// Stop catching signals before ctx ends, so that a second signal works as soon as the program is seen to stop.
 	context.AfterFunc(signalled, func() {
-		stop() // first: whoever sees the program stopping can count on the second signal
-		end(context.Cause(signalled))
+		stopCatching()
+		cancel(context.Cause(signalled))
 	})
-	return subcommand.CloseOutput(os.Stdout, os.Stderr, program(ctx, os.Args[1:], subcommand.StandardInput(os.Stdin), os.Stdout, os.Stderr))
+	code := program(ctx, os.Args[1:], subcommand.StandardInput(os.Stdin), os.Stdout, os.Stderr)
+	return subcommand.CloseOutput(os.Stdout, os.Stderr, code)
 }
 
-// endingContext returns a context that ends when one of these signals arrives. Ignored signals stay ignored.
-func endingContext(signals ...os.Signal) (context.Context, context.CancelFunc) {
+// signalContext returns a context that ends when one of these signals arrives. Ignored signals stay ignored.
+func signalContext(signals ...os.Signal) (context.Context, context.CancelFunc) {
 	signals = slices.DeleteFunc(signals, signal.Ignored)
-	if len(signals) == 0 { // for NotifyContext that would mean all there are
+	if len(signals) == 0 { // NotifyContext would take an empty list to mean all signals
 		return context.WithCancel(context.Background())
 	}
 	return signal.NotifyContext(context.Background(), signals...)
 }
 
-// Main is the program dfs: everything.
+// Main is the program dfs, which has all subcommands.
 func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := newApp("dfs", stdin, stdout, stderr)
 	root := a.root("A distributed file system", `dfs stores files on several machines, so that they survive the loss of any one.
@@ -59,7 +62,9 @@ servers also run a NameNode, which holds the metadata and replicates it with Raf
 	subcommand.AddGroup(root, "Serve", a.server())
 	a.addClientSubcommands(root)
 	args = a.addMountSubcommands(root, args)
-	subcommand.AddUnlisted(root, subcommand.SeparateDaemons, a.nameNode(), a.dataNode(), subcommand.OwnChecks(a.gateway())[0])
+	gateway := a.gateway()
+	subcommand.OwnChecks(gateway)
+	subcommand.AddUnlisted(root, subcommand.SeparateDaemons, a.nameNode(), a.dataNode(), gateway)
 	root.AddCommand(a.config(), a.doctor(), subcommand.Unlisted(subcommand.SeparateDaemons, a.dev()))
 	return a.run(ctx, root, args)
 }
@@ -87,7 +92,7 @@ func DataNodeMain(ctx context.Context, args []string, stdin io.Reader, stdout, s
 	return a.ExitCode(a.console.DataNode(ctx, args))
 }
 
-// app is a run of a program that may be a daemon.
+// app is one run of a program. It adds to subcommand.Run what is needed to run daemons.
 type app struct {
 	*subcommand.Run
 	console *daemon.Console // runs daemons, with the stdout and stderr of Run
@@ -114,6 +119,7 @@ func (a *app) addClientSubcommands(root *cobra.Command) {
 	root.AddCommand(a.version(), manCommand(root))
 }
 
+// root returns the top command of a program, with the global flags and the help, but without subcommands.
 func (a *app) root(short, long string) *cobra.Command {
 	root := &cobra.Command{
 		Use:           a.Name,

@@ -24,7 +24,7 @@ import (
 )
 
 // mountThreads is the lowest GOMAXPROCS of a mount. A thread that waits for the kernel's next request keeps its
-// slot in Go's scheduler for a while, which on two processors makes long reads a sixth slower.
+// slot in Go's scheduler for a while. With only two slots, that makes long reads a sixth slower.
 const mountThreads = 8
 
 // hardTimeout is the client's timeout with --hard. It cannot be endless, because a NameNode refuses a request
@@ -39,17 +39,19 @@ func (a *app) addMountSubcommands(root *cobra.Command, args []string) []string {
 	return args
 }
 
-// fromFstab translates "dfs:/ROOT DIR -o OPTIONS", with which mount(8) runs the program of a file
-// system of the type fuse.dfs. It leaves all else as it is.
+// fromFstab translates "dfs:/ROOT DIR -o OPTIONS" into the arguments of 'dfs mount'. mount(8) runs this program in
+// that form for a file system of the type fuse.dfs. Any other arguments are returned unchanged.
 func fromFstab(args []string) []string {
-	if len(args) != 4 || !strings.HasPrefix(args[0], "dfs:/") || args[2] != "-o" {
+	isFromMount := len(args) == 4 && strings.HasPrefix(args[0], "dfs:/") && args[2] == "-o"
+	if !isFromMount {
 		return args
 	}
 	translated := []string{"mount", args[1], "--root=" + strings.TrimPrefix(args[0], "dfs:")}
 	var nameNodes []string
 	for _, option := range arguments.SplitList(args[3]) {
-		switch name, value, _ := strings.Cut(option, "="); {
-		case option == "rw" || option == "exec": // as for mount(8), the last one counts
+		name, value, _ := strings.Cut(option, "=")
+		switch {
+		case option == "rw" || option == "exec": // as in mount(8), these undo an earlier ro or noexec
 			opposite := map[string]string{"rw": "--read-only", "exec": "--noexec"}[option]
 			translated = slices.DeleteFunc(translated, func(flag string) bool { return flag == opposite })
 		case mounts.IgnoresOption(name): // dropped: it has no flag
@@ -58,7 +60,8 @@ func fromFstab(args []string) []string {
 		case name == "namenodes": // commas separate options, so each NameNode has an option of its own
 			nameNodes = append(nameNodes, value)
 		default:
-			translated = append(translated, "--"+strings.ReplaceAll(name, "_", "-")+option[len(name):])
+			assignment := option[len(name):] // "=VALUE", or ""
+			translated = append(translated, "--"+strings.ReplaceAll(name, "_", "-")+assignment)
 		}
 	}
 	if nameNodes != nil {
@@ -78,8 +81,8 @@ type mountFlags struct {
 	cacheSize        arguments.Size
 }
 
-// mount returns 'dfs mount'. all is the whole command line, which the background process is started with again.
-func (a *app) mount(all []string) *cobra.Command {
+// mount returns 'dfs mount'. commandLine has all arguments of the program, to start the background process with.
+func (a *app) mount(commandLine []string) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "mount DIR",
 		Short: "Mount the cluster as a local directory",
@@ -121,30 +124,19 @@ See docs/connect/mount.md.`,
 	f.StringVar(&m.keyFile, "key-file", "", "use the key in `FILE`; $"+subcommand.KeyFileVariable)
 	f.StringVar(&m.logFile, "log-file", "", "in the background, append the log to `FILE` (default: syslog or the journal)")
 	command.RunE = func(command *cobra.Command, args []string) error {
-		if _, err := arguments.RemotePath(m.Root); err != nil || m.AttrTimeout < 0 {
-			return cmp.Or(err, arguments.Errorf("--attr-timeout cannot be negative; 0s turns the cache off"))
+		if err := a.checkMountFlags(m); err != nil {
+			return err
 		}
-		if m.CommitInterval < 0 {
-			return arguments.Errorf("--commit-interval cannot be negative; 0s turns the timer off")
+		m.Dir = args[0]
+		if m.CommitInterval == 0 {
+			m.CommitInterval = -1 // in mount.Config, 0 selects the default, and a negative value turns the timer off
 		}
-		m.CommitInterval = cmp.Or(m.CommitInterval, -1) // in mount.Config, a negative value turns the timer off
-		// --delegations has three states: off, on by default (neither field is set), and explicitly on.
+		// mount.Config has three states for delegations: forced off, forced on, and automatic, with neither field set.
 		m.NoDelegations = !m.Delegations
-		m.Delegations = m.Delegations && f.Changed("delegations")
-		if m.foreground && m.logFile != "" {
-			return arguments.Errorf("with --foreground the log goes to standard error; leave out --log-file")
+		if !f.Changed("delegations") {
+			m.Delegations = false
 		}
-		if m.remount && m.Replace {
-			return arguments.Errorf("--remount and --replace cannot be used together")
-		}
-		if m.placeholder && (m.remount || m.Replace) {
-			return arguments.Errorf("--placeholder cannot be used together with --remount or --replace")
-		}
-		if m.keyFile != "" && a.SecretFile != "" {
-			return arguments.Errorf("--key-file and --secret-file cannot be used together")
-		}
-		// The flags are valid.
-		m.Dir, a.SecretFile = args[0], cmp.Or(m.keyFile, a.SecretFile)
+		a.SecretFile = cmp.Or(m.keyFile, a.SecretFile) // a client reads either kind of credential from that file
 		switch {
 		case m.placeholder:
 			return mount.AddPlaceholder(m.Dir)
@@ -155,9 +147,31 @@ See docs/connect/mount.md.`,
 		case os.Getenv(backgroundVariable) != "": // this is the process that startInBackground has started
 			return a.serveInBackground(command.Context(), m)
 		}
-		return a.startInBackground(command.Context(), m, all)
+		return a.startInBackground(command.Context(), m, commandLine)
 	}
 	return command
+}
+
+// checkMountFlags refuses invalid values, and flags that exclude each other.
+func (a *app) checkMountFlags(m mountFlags) error {
+	if _, err := arguments.RemotePath(m.Root); err != nil {
+		return err
+	}
+	switch {
+	case m.AttrTimeout < 0:
+		return arguments.Errorf("--attr-timeout cannot be negative; 0s turns the cache off")
+	case m.CommitInterval < 0:
+		return arguments.Errorf("--commit-interval cannot be negative; 0s turns the timer off")
+	case m.foreground && m.logFile != "":
+		return arguments.Errorf("with --foreground the log goes to standard error; leave out --log-file")
+	case m.remount && m.Replace:
+		return arguments.Errorf("--remount and --replace cannot be used together")
+	case m.placeholder && (m.remount || m.Replace):
+		return arguments.Errorf("--placeholder cannot be used together with --remount or --replace")
+	case m.keyFile != "" && a.SecretFile != "":
+		return arguments.Errorf("--key-file and --secret-file cannot be used together")
+	}
+	return nil
 }
 
 // remount applies --read-only and --noexec to an existing mount. It only warns of the settings that it cannot
@@ -171,16 +185,17 @@ func (a *app) remount(command *cobra.Command, m mountFlags) error {
 	return mount.Remount(m.Config)
 }
 
-// covers tells whether a mount at dir would hide a file, or a link to it.
-func covers(dir, file string) bool {
-	mounted, err := os.Stat(dir)
+// mountWouldHide tells whether file lies below dir, either by its own path or with symbolic links resolved.
+func mountWouldHide(dir, file string) bool {
+	mountPoint, err := os.Stat(dir)
 	if err != nil {
 		return false // nothing can be mounted there
 	}
 	target, _ := filepath.EvalSymlinks(file) // "" when there is no file
 	for _, name := range []string{file, target} {
-		for ; filepath.IsAbs(name) && name != filepath.Dir(name); name = filepath.Dir(name) {
-			if above, err := os.Stat(filepath.Dir(name)); err == nil && os.SameFile(above, mounted) {
+		for filepath.IsAbs(name) && name != filepath.Dir(name) { // go up through its ancestors, as far as the root
+			name = filepath.Dir(name)
+			if ancestor, err := os.Stat(name); err == nil && os.SameFile(ancestor, mountPoint) {
 				return true
 			}
 		}
@@ -188,11 +203,11 @@ func covers(dir, file string) bool {
 	return false
 }
 
-// checkMountRoot checks that --root exists, and waits for the cluster as any command does. Its result is the
-// time at which the credential expires, or the zero time for never.
+// checkMountRoot checks that --root exists, waiting at most --timeout for the cluster. It also returns the time at
+// which the credential expires, or the zero time for never.
 func (a *app) checkMountRoot(ctx context.Context, m mountFlags) (expires time.Time, _ error) {
-	var proof string
-	c, err := a.Client(func(config *client.Config) { proof = config.Credential })
+	var credentialText string
+	c, err := a.Client(func(config *client.Config) { credentialText = config.Credential })
 	if err != nil {
 		return expires, err
 	}
@@ -200,7 +215,7 @@ func (a *app) checkMountRoot(ctx context.Context, m mountFlags) (expires time.Ti
 	if _, err := c.Stat(ctx, m.Root); err != nil {
 		return expires, err
 	}
-	return expiryOf(ctx, c, proof)
+	return expiryOf(ctx, c, credentialText)
 }
 
 // serveMount mounts, and serves until the mount ends. It calls announce as soon as the mount works.
@@ -216,30 +231,31 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 		level = hclog.Debug
 	}
 	m.Logger = hclog.New(&hclog.LoggerOptions{Name: "mount", Level: level, Output: a.Stderr})
-	if m.hard { // even with --hard, mounting fails after --timeout
+	if m.hard { // the client below would wait for weeks, but mounting itself must fail after --timeout
 		if _, err := a.checkMountRoot(ctx, m); err != nil {
 			return err
 		}
 	}
-	var proof string
+	var credentialText string
 	c, err := a.Client(func(config *client.Config) {
-		proof = config.Credential
+		credentialText = config.Credential
 		if m.hard {
 			config.Timeout = hardTimeout
 			config.Notice = func(cause string) { m.Logger.Warn("programs wait for the cluster", "cause", cause) }
 		}
-		config.CacheSize, config.Logger = int64(m.cacheSize), m.Logger
+		config.CacheSize = int64(m.cacheSize)
+		config.Logger = m.Logger
 		config.LongRunning = true
-		config.Patience = config.Timeout / 2 // the kernel tries a failed read twice
-		if covers(m.Dir, config.SecretFile) {
-			config.SecretFile = "" // to read it again, the mount would wait for itself
+		config.Patience = config.Timeout / 2 // the kernel tries a failed read twice; both tries must fit in --timeout
+		if mountWouldHide(m.Dir, config.SecretFile) {
+			config.SecretFile = "" // do not watch it for changes: to read it, the mount would wait for itself
 		}
 	})
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	expires, err := expiryOf(ctx, c, proof)
+	expires, err := expiryOf(ctx, c, credentialText)
 	if err != nil {
 		return err
 	}
@@ -253,7 +269,7 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 	m.Stop, m.Hurry = second, third
 	m.Busy = unitStatus{m.Logger}
 	err = mount.Serve(ctx, c, m.Config, func() {
-		// The working directory is let go of, so that it can be unmounted.
+		// Leave the working directory, so that this process does not keep its file system from being unmounted.
 		if err := errors.Join(os.Chdir("/"), announce()); err != nil {
 			m.Logger.Warn("the mount works, but its process could not detach", "error", err)
 		}
@@ -265,7 +281,7 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 	return err
 }
 
-// unitStatus tells systemd whether a mount is busy. The stop of dfs-mount@ waits while it is.
+// unitStatus tells systemd whether a mount is busy. Stopping the unit dfs-mount@ waits until the mount is idle.
 type unitStatus struct{ log hclog.Logger }
 
 func (u unitStatus) SetBusy(busy bool) {

@@ -17,8 +17,8 @@ import (
 	"github.com/dfs-go/dfs-go/server/daemon"
 )
 
-// backgroundVariable tells a mount that it is the one in the background. Its first line of standard
-// output is empty when the mount works, and otherwise says why not.
+// backgroundVariable is set in the environment of the mount process that startInBackground starts. That process
+// writes one line to its standard output: an empty line when the mount works, and otherwise the error.
 const backgroundVariable = "DFS_MOUNT_BACKGROUND"
 
 // startInBackground runs this program again as the mount process, and waits for the line in which that reports
@@ -36,24 +36,28 @@ func (a *app) startInBackground(ctx context.Context, m mountFlags, args []string
 		return dfs.Errorf(dfs.Invalid, "the log cannot be written to %s: %s", m.logFile, display.SystemReason(err))
 	}
 	defer logFile.Close() // the child has its own
-	program, err := os.Executable()
+	program, programErr := os.Executable()
 	child := exec.Command(program, args...)
 	child.Env = append(os.Environ(), backgroundVariable+"=1")
 	child.Stderr = logFile
 	report, pipeErr := child.StdoutPipe()
-	if err = cmp.Or(err, pipeErr); err == nil {
+	err = cmp.Or(programErr, pipeErr)
+	if err == nil {
 		err = child.Start()
 	}
 	if err != nil {
 		return dfs.Errorf(dfs.Internal, "the mount cannot be started in the background (%w); try --foreground", err)
 	}
-	defer context.AfterFunc(ctx, func() { _ = child.Process.Signal(syscall.SIGTERM) })() // it may have ended
-	line, err := bufio.NewReader(report).ReadString('\n')
+	// Pass an interruption on to the child. The signal fails only if the child has ended already.
+	stopForwarding := context.AfterFunc(ctx, func() { _ = child.Process.Signal(syscall.SIGTERM) })
+	defer stopForwarding()
+	line, readErr := bufio.NewReader(report).ReadString('\n')
 	if line == "\n" { // the mount works
 		return child.Process.Release()
 	}
-	if ended := child.Wait(); err != nil {
-		return dfs.Errorf(dfs.Internal, "the mount process exited before the mount was ready (%v); try --foreground", ended)
+	exitErr := child.Wait()
+	if readErr != nil {
+		return dfs.Errorf(dfs.Internal, "the mount process exited before the mount was ready (%v); try --foreground", exitErr)
 	}
 	err = errors.New(strings.TrimSpace(line))
 	if child.ProcessState.ExitCode() == subcommand.ExitHeld { // another --exclusive mount holds the lock
@@ -62,31 +66,32 @@ func (a *app) startInBackground(ctx context.Context, m mountFlags, args []string
 	return err
 }
 
-// serveInBackground is the side of the mount process. It serves the mount, and writes the one line that
+// serveInBackground runs in the mount process. It serves the mount, and writes the one line that
 // startInBackground waits for.
 func (a *app) serveInBackground(ctx context.Context, m mountFlags) error {
 	if m.logFile == "" {
 		a.Stderr = new(syslogWriter)
 	}
-	told := false
-	tell := func(line string) (err error) {
-		if !told {
-			_, err = fmt.Fprintln(os.Stdout, line)
+	reported := false
+	reportOnce := func(line string) error {
+		if reported {
+			return nil
 		}
-		told = true
+		reported = true
+		_, err := fmt.Fprintln(os.Stdout, line)
 		return err
 	}
 	announce := func() error {
-		// The process leaves its group only now: until an automount is complete, the kernel
-		// makes all but the group of the automounter wait at the mount point.
+		// Detach only now that the mount works. During an automount, the kernel blocks every process that touches
+		// the mount point, except those in the automounter's process group, and Setsid leaves that group.
 		_, err := syscall.Setsid()
-		if m.Replace && os.Getenv("MAINPID") != "" { // the reload of a unit
+		if m.Replace && os.Getenv("MAINPID") != "" { // systemd is reloading the unit: become its main process
 			err = errors.Join(err, daemon.Notify(fmt.Sprint("MAINPID=", os.Getpid())))
 		}
-		return errors.Join(err, tell(""))
+		return errors.Join(err, reportOnce(""))
 	}
 	if err := a.serveMount(ctx, m, announce); err != nil {
-		return errors.Join(err, tell(display.Sentence(err.Error())))
+		return errors.Join(err, reportOnce(display.Sentence(err.Error())))
 	}
 	return nil
 }

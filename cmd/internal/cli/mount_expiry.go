@@ -20,15 +20,15 @@ const (
 )
 
 // expiryOf returns when the credential of a client expires; the zero time for never.
-func expiryOf(ctx context.Context, c *client.Client, proof string) (time.Time, error) {
-	key, err := credential.ParseKey(credential.Clean(proof))
+func expiryOf(ctx context.Context, c *client.Client, credentialText string) (time.Time, error) {
+	key, err := credential.ParseKey(credential.Clean(credentialText))
 	if err != nil || !dfs.IsTemporaryID(string(key.ID)) {
 		return time.Time{}, nil // a secret, a fingerprint or an ordinary key
 	}
 	return currentExpiry(ctx, c)
 }
 
-// currentExpiry asks the cluster when the login expires that the client uses now; the zero time for never.
+// currentExpiry asks the cluster when the client's present login expires; the zero time for never.
 func currentExpiry(ctx context.Context, c *client.Client) (time.Time, error) {
 	who, err := admin.New(c).Whoami(ctx, admin.Current)
 	if err != nil || who.Temporary == nil {
@@ -42,8 +42,8 @@ func expiryWarning(expires time.Time) string {
 		"it goes on if you sign in again with 'dfs login' or replace its DFS_KEY_FILE, but cannot follow DFS_KEY"
 }
 
-// warnOfExpiry warns now, and shortly before each login expires that no other has replaced. The caller
-// calls stop when the mount has ended.
+// warnOfExpiry logs a warning now, and again shortly before the credential expires. If the user logs in again
+// meanwhile, the second warning waits for the new expiry. The caller calls stop when the mount has ended.
 func warnOfExpiry(ctx context.Context, c *client.Client, expires time.Time, log hclog.Logger) (stop func()) {
 	if expires.IsZero() {
 		return func() {}
@@ -52,12 +52,13 @@ func warnOfExpiry(ctx context.Context, c *client.Client, expires time.Time, log 
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		var warned time.Time
+		var warnedOf time.Time // the expiry that the loop has last warned of
 		for {
+			untilNotice := time.Until(expires) - expiryNotice
 			select {
 			case <-ctx.Done():
 				return
-			case <-time.After(max(time.Until(expires)-expiryNotice, expiryRecheck)):
+			case <-time.After(max(untilNotice, expiryRecheck)):
 			}
 			latest, err := currentExpiry(ctx, c)
 			if err == nil { // else the mount's own requests report the failure
@@ -66,9 +67,10 @@ func warnOfExpiry(ctx context.Context, c *client.Client, expires time.Time, log 
 			if expires.IsZero() { // a key that never expires has replaced the login
 				return
 			}
-			if time.Until(expires) <= expiryNotice && !expires.Equal(warned) && ctx.Err() == nil {
+			warningDue := time.Until(expires) <= expiryNotice && !expires.Equal(warnedOf)
+			if warningDue && ctx.Err() == nil {
 				log.Warn(expiryWarning(expires))
-				warned = expires
+				warnedOf = expires
 			}
 		}
 	})

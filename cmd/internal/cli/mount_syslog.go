@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// syslogWriter sends lines of a log to syslog, or to the journal, which listens at the same socket. It connects for
-// each line until that has worked, because a mount may start before either. Lines are dropped until then.
+// syslogWriter sends lines of a log to syslog, or to the journal, which listens at the same socket. A mount may start
+// before either of them, so each write tries to connect until a connection exists. Lines are dropped until then.
 type syslogWriter struct {
 	network, address string // "" for those of the system
 	conn             *syslog.Writer
@@ -22,6 +22,7 @@ func (w *syslogWriter) Write(lines []byte) (int, error) {
 	return len(lines), nil
 }
 
+// send sends a line of hclog's form "TIME [LEVEL] TEXT" with the matching priority, and any other line as a notice.
 func (w *syslogWriter) send(line string) (err error) {
 	if w.conn == nil {
 		if w.conn, err = syslog.Dial(w.network, w.address, syslog.LOG_DAEMON, "dfs"); err != nil {

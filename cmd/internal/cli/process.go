@@ -14,6 +14,8 @@ import (
 // endingAtHangup makes SIGHUP cancel the context of client subcommands, so that they stop cleanly when their
 // terminal closes. SIGHUP often arrives twice, so it stays caught until the subcommand returns. If it was
 // ignored at the start, as under nohup, it stays ignored.
+//
+// It changes the given commands and all below them, and returns its arguments.
 func endingAtHangup(subcommands ...*cobra.Command) []*cobra.Command {
 	for _, subcommand := range subcommands {
 		endingAtHangup(subcommand.Commands()...)
@@ -31,10 +33,11 @@ func endingAtHangup(subcommands ...*cobra.Command) []*cobra.Command {
 	return subcommands
 }
 
-// ownsProcess is a context key that Execute sets. Without it, the program runs inside another one, and leaves
-// the signals to that.
+// ownsProcess is a context key that Execute sets. Without it, the program runs inside another program, such as a
+// test, and must not catch signals.
 type ownsProcess struct{}
 
+// untilHangup returns a context that SIGHUP cancels, if the program may catch that signal.
 func untilHangup(ctx context.Context) (context.Context, context.CancelFunc) {
 	if ctx.Value(ownsProcess{}) == nil {
 		return context.WithCancel(ctx)
@@ -47,13 +50,14 @@ func untilHangup(ctx context.Context) (context.Context, context.CancelFunc) {
 
 // laterSignals returns channels that are closed by the second and the third SIGINT or SIGTERM. None of these signals
 // ends the process until the caller calls stop.
-func laterSignals(ctx context.Context) (_, _ <-chan struct{}, stop func()) {
+func laterSignals(ctx context.Context) (atSecond, atThird <-chan struct{}, stop func()) {
 	signals := slices.DeleteFunc([]os.Signal{os.Interrupt, syscall.SIGTERM}, signal.Ignored)
 	if ctx.Value(ownsProcess{}) == nil || len(signals) == 0 {
 		return nil, nil, func() {}
 	}
 	first, second, third := make(chan struct{}), make(chan struct{}), make(chan struct{})
-	received, stopped := make(chan os.Signal, 3), make(chan struct{})
+	received := make(chan os.Signal, 3)
+	stopped := make(chan struct{})
 	signal.Notify(received, signals...)
 	var watching sync.WaitGroup
 	watching.Go(func() {

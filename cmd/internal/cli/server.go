@@ -116,8 +116,11 @@ func (a *app) nextStart() *cobra.Command {
 	ifNotExists := command.Flags().Bool("if-not-exists", false, "store nothing if the server has its cluster, and works with these flags already")
 	a.withServerFlags(command, func(config *server.Config) error {
 		next, err := server.SetNextStart(config, *cancel, *ifNotExists)
-		if err != nil || a.Quiet {
+		if err != nil {
 			return err
+		}
+		if a.Quiet {
+			return nil
 		}
 		return a.printNextStart(next)
 	})

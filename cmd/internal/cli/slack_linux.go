@@ -11,18 +11,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// timerSlack is how late the kernel may end a short sleep of a thread, so that it
-// need not wake up for each. The thread of Go's runtime that looks after the others
-// (sysmon) sleeps for 20 us at a time while anything runs: with the usual slack of
-// 50 us, a daemon that answers a thousand short calls a second spends a fifth of its
-// time on waking it. Nothing here needs timers as exact as that.
+// timerSlack is how much the kernel may prolong a thread's sleep, in order to merge wake-ups. It is raised because
+// sysmon, the monitor thread of Go's runtime, sleeps for only 20 us at a time while anything runs. With the default
+// slack of 50 us, a daemon that answers a thousand short calls a second spends a fifth of its time on waking sysmon.
+// Nothing here needs such exact timers.
 const timerSlack = 2 * time.Millisecond
 
-// relaxTimers has every thread set its own timer slack, which needs no privileges. New threads
-// inherit it. If that fails, everything works as well, at a higher price.
+// relaxTimers sets the timer slack of all threads, which needs no privileges. New threads inherit it. A failure is
+// ignored, since it only costs processor time.
 //
-// A build with cgo cannot reach all its threads. There a daemon or mount sets the slack of one
-// thread and executes itself again, so relaxTimers must come before anything else.
+// In a build with cgo, AllThreadsSyscall fails with ENOTSUP. A daemon or mount then sets the slack of one thread and
+// executes itself again, so that all threads inherit it. Therefore relaxTimers must come before any real work.
 func relaxTimers() {
 	_, _, errno := syscall.AllThreadsSyscall(unix.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0)
 	if errno != syscall.ENOTSUP || !slices.ContainsFunc(os.Args, namesDaemon) {
@@ -31,7 +30,7 @@ func relaxTimers() {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if isRelaxed() {
-		return // this is the second run
+		return // this is already the second execution
 	}
 	if err := unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0, 0, 0); err != nil || !isRelaxed() {
 		return // the kernel gives no slack to a real-time thread

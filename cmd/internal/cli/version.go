@@ -15,7 +15,7 @@ import (
 // versionInfo is the release, and what the Go toolchain has put into the binary.
 type versionInfo struct {
 	Version  string `json:"version"`
-	MinLevel uint64 `json:"min_level"` // of a cluster that its daemons can work in
+	MinLevel uint64 `json:"min_level"` // with MaxLevel, the feature levels of a cluster that this release supports
 	MaxLevel uint64 `json:"max_level"`
 	Revision string `json:"revision,omitempty"`
 	Modified bool   `json:"modified,omitempty"` // built from a checkout with changes
@@ -66,8 +66,8 @@ func readVersion() versionInfo {
 	return v
 }
 
-// addVersionFlag makes --version. Cobra's own needs a template to say the same as the subcommand,
-// and with text/template the linker keeps every exported method: megabytes in each process.
+// addVersionFlag adds --version. Cobra's built-in flag would need a template to print the same as 'dfs version'.
+// Using text/template makes the linker keep every exported method, which adds megabytes to each process.
 func addVersionFlag(root *cobra.Command) {
 	requested := root.Flags().Bool("version", false, "print the version")
 	root.RunE = func(*cobra.Command, []string) error {
