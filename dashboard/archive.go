@@ -59,7 +59,7 @@ func (d *Dashboard) offerArchive(c *request) (any, error) {
 		rows[i].Key = key
 	}
 	checks := c.checks()
-	err = eachRow(rows, func(row *objectError) error {
+	err = eachRow(rows, func(row *objectError) error { // only a rejected row gets a Message
 		rejection := checks.GetObject(dir, row.Key, "")
 		if !checks.pass(rejection) {
 			row.Message = dfs.MessageOf(rejection)
@@ -69,7 +69,8 @@ func (d *Dashboard) offerArchive(c *request) (any, error) {
 	if err := cmp.Or(err, checks.failure()); err != nil {
 		return nil, err
 	}
-	if failed := slices.DeleteFunc(rows, func(row objectError) bool { return row.Message == "" }); len(failed) > 0 {
+	failed := slices.DeleteFunc(rows, func(row objectError) bool { return row.Message == "" })
+	if len(failed) > 0 {
 		return offer{Failed: failed[:min(len(failed), pageSize)]}, nil
 	}
 	return d.issueDownloadToken(c, func(c *request) error { return c.sendArchive(name, dir, selected) }), nil
@@ -123,13 +124,13 @@ func (c *request) addToArchive(archive *zip.Writer, bucket client.Bucket, key st
 	return writeEntry(archive, &zip.FileHeader{Name: archivedName(key, o.Size), Modified: o.MTime}, file, o.Size)
 }
 
-// writeEntry stores a file as it is. The file may be nil if its size is 0.
+// writeEntry adds a file to the archive, uncompressed. The file may be nil if its size is 0.
 func writeEntry(archive *zip.Writer, header *zip.FileHeader, file *client.File, size int64) error {
 	entry, err := archive.CreateHeader(header)
 	if err != nil || size == 0 {
 		return err
 	}
-	content, stop := read(file, size)
+	content, stop := streamFile(file, size)
 	defer stop()
 	_, err = io.Copy(entry, content)
 	return err
@@ -142,15 +143,18 @@ func writeEntry(archive *zip.Writer, header *zip.FileHeader, file *client.File, 
 func (d *Dashboard) offerDirectory(c *request) (any, error) {
 	dir, partial := c.path(), c.query.Has("partial")
 	_, private, err := c.entriesBelow(dir)
-	if err != nil || len(private) > 0 && !partial {
-		return map[string][]string{"private": private}, err
+	if err != nil {
+		return nil, err
+	}
+	if len(private) > 0 && !partial {
+		return map[string][]string{"private": private}, nil
 	}
 	return d.issueDownloadToken(c, func(c *request) error { return c.sendDirectory(dir, partial) }), nil
 }
 
 // entriesBelow lists a tree for an archive. private has the names of the entries that the viewer may not read.
 func (c *request) entriesBelow(dir string) (entries []entry, private []string, _ error) {
-	var names []string
+	var names []string // as they will be in the archive
 	for e, err := range c.client.Walk(c.ctx, dir, client.WalkOptions{GrantedOnly: true}) {
 		if err != nil {
 			return nil, nil, err
@@ -162,12 +166,14 @@ func (c *request) entriesBelow(dir string) (entries []entry, private []string, _
 			private = append(private, e.Name)
 			continue
 		}
-		row, _ := entryOf(e)
-		entries, names = append(entries, row), append(names, path.Join(path.Base(dir), row.Name))
+		row := entryOf(e)
+		entries = append(entries, row)
+		names = append(names, path.Join(path.Base(dir), row.Name))
 	}
 	return entries, private, checkDistinct(names)
 }
 
+// sendDirectory streams the ZIP file of offerDirectory. Like sendArchive, it lists the entries again.
 func (c *request) sendDirectory(dir string, partial bool) error {
 	entries, private, err := c.entriesBelow(dir)
 	if err != nil {
@@ -176,7 +182,10 @@ func (c *request) sendDirectory(dir string, partial bool) error {
 	if len(private) > 0 && !partial {
 		return objectError{private[0], "it has become private"}
 	}
-	top := cmp.Or(strings.Trim(path.Base(path.Join("/", dir)), "/"), "files")
+	top := path.Base(path.Join("/", dir)) // the name of the archive, and of its top directory
+	if top == "/" {
+		top = "files"
+	}
 	archive := zip.NewWriter(c.beginAttachment(top + ".zip"))
 	for _, e := range entries {
 		if err := c.archiveEntry(archive, path.Join(dir, e.Name), top+"/"+e.Name, e); err != nil {
@@ -186,6 +195,7 @@ func (c *request) sendDirectory(dir string, partial bool) error {
 	return archive.Close()
 }
 
+// archiveEntry adds e, whose path in the cluster is source, to the archive under name.
 func (c *request) archiveEntry(archive *zip.Writer, source, name string, e entry) error {
 	header := &zip.FileHeader{Name: archivedName(name, e.Size), Modified: e.MTime}
 	switch e.Type {
@@ -221,9 +231,10 @@ var unsafeInName = regexp.MustCompile(`^[^/]:|[\\\p{Cc}]`)
 func archivedName(key string, size int64) string {
 	names := strings.Split(unsafeInName.ReplaceAllStringFunc(key, url.QueryEscape), "/")
 	for i, name := range names {
+		marksFolder := i == len(names)-1 && size <= 0
 		if name == "." || name == ".." {
 			names[i] = strings.Repeat("%2E", len(name))
-		} else if name == "" && (size > 0 || i < len(names)-1) {
+		} else if name == "" && !marksFolder {
 			names[i] = "%2F"
 		}
 	}

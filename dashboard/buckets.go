@@ -21,8 +21,8 @@ import (
 
 func (c *request) bucket() client.Bucket { return c.client.Bucket(c.path()) }
 
-// refused tells whether an error may only mean that the viewer lacks the right to see something. That includes
-// "not found", which the cluster also returns for a path that the viewer may not read.
+// refused tells whether an error is "forbidden" or "not found". Both can mean that the viewer lacks a right,
+// because the cluster also answers "not found" for a path that the viewer may not read.
 func refused(err error) bool {
 	return errors.Is(err, client.ErrForbidden) || errors.Is(err, client.ErrNotFound)
 }
@@ -45,8 +45,7 @@ func listBuckets(c *request) (any, error) {
 		}
 		c.query.Set("path", settings.Root())
 	}
-	// 0: the client's default page size.
-	buckets, err := collect(c.children(0), maxScannedNames, nameOf, func(e client.Entry) (bucketRow, bool) {
+	buckets, err := collect(c.children(defaultFetch), maxScannedNames, nameOf, func(e client.Entry) (bucketRow, bool) {
 		name := strings.TrimSuffix(e.Name, "/")
 		return bucketRow{Name: name}, e.IsDir() && s3meta.IsBucketName(name)
 	})
@@ -80,7 +79,7 @@ func listBuckets(c *request) (any, error) {
 	}{buckets, mayCreate, c.path()}, checks.failure()
 }
 
-// isPublic returns false if the viewer may not know.
+// isPublic tells whether the bucket at dir is public. It returns false if the viewer may not know.
 func (c *request) isPublic(dir string) (bool, error) {
 	access, err := c.admin.BucketAccess(c.ctx, dir, "")
 	if refused(err) {
@@ -126,15 +125,16 @@ func bucketSettings(c *request) (any, error) {
 	}
 	settings.Policy, err = s3bucket.Policy(c.ctx, c.client, c.path())
 	if refused(err) {
-		settings.NoPolicy, err = dfs.MessageOf(err), nil
+		settings.NoPolicy = dfs.MessageOf(err)
+		err = nil
 	}
 	if err == nil {
 		settings.Public, err = c.isPublic(c.path())
 	}
 	settings.Published = s3bucket.Publishes(settings.Policy, path.Base(c.path()), "")
-	block, _, badBlock := c.publicAccessBlock()
-	if !refused(badBlock) {
-		err = cmp.Or(err, badBlock)
+	block, _, blockErr := c.publicAccessBlock()
+	if !refused(blockErr) { // a viewer who may not read the block sees the bucket as not blocked
+		err = cmp.Or(err, blockErr)
 	}
 	settings.Blocked = block.BlockPublicPolicy || block.RestrictPublicBuckets
 	checks := c.checks()
@@ -149,8 +149,8 @@ func bucketSettings(c *request) (any, error) {
 	return settings, cmp.Or(err, checks.failure())
 }
 
-// bucketKeys returns the keys that have grants within the bucket. After its removal, they would have access to a
-// new bucket of the same name.
+// bucketKeys returns the IDs of the access keys that have grants within the bucket. The grants outlast a removal of
+// the bucket, so these keys would have access to a new bucket of the same name.
 func bucketKeys(c *request) (any, error) {
 	grants, err := s3bucket.Grants(c.ctx, c.client, c.path())
 	return slices.Sorted(maps.Keys(grants)), err
@@ -168,10 +168,12 @@ func removeBucket(c *request) (any, error) {
 	return nil, err
 }
 
-// makePublic adds one statement to the policy, as 'dfs bucket policy --public' does.
+// makePublic lets everybody download all objects. It adds one statement to the policy, as 'dfs bucket policy
+// --public' does.
 func makePublic(c *request) (any, error) {
 	return nil, c.changePolicy(func(policy string) (string, error) {
-		return s3bucket.WithPublicRead(policy, path.Base(c.path()), "", true, true) // for all keys: the prefix is ""
+		const anyPrefix, public, ifExists = "", true, true
+		return s3bucket.WithPublicRead(policy, path.Base(c.path()), anyPrefix, public, ifExists)
 	})
 }
 
@@ -199,11 +201,15 @@ func (c *request) publicAccessBlock() (_ iam.Block, ownership string, _ error) {
 	return block, access.Ownership, cmp.Or(err, badBlock)
 }
 
-// ignorePublicACLs uses the public access block, which also reaches the ACLs of all objects.
+// ignorePublicACLs sets IgnorePublicAcls in the bucket's public access block. That disables the public ACLs of the
+// bucket and of all its objects in one step.
 func (c *request) ignorePublicACLs() error {
 	block, ownership, err := c.publicAccessBlock()
-	if err != nil || ownership == "" || ownership == iam.OwnerEnforced { // ACLs are off
+	if err != nil {
 		return err
+	}
+	if ownership == "" || ownership == iam.OwnerEnforced { // ACLs are off already
+		return nil
 	}
 	block.IgnorePublicAcls = true
 	return c.admin.SetBucketAccess(c.ctx, c.path(), string(iam.SettingBlock), block.String())
@@ -213,7 +219,7 @@ func (c *request) ignorePublicACLs() error {
 func (c *request) revokeFromEverybody() error {
 	grants, err := s3bucket.Grants(c.ctx, c.client, c.path())
 	if public := grants[admin.Anonymous]; len(public) > 0 {
-		_, err = c.admin.Revoke(c.ctx, admin.Anonymous, false, public...)
+		_, err = c.admin.Revoke(c.ctx, admin.Anonymous, noWait, public...)
 	}
 	return err
 }
@@ -224,12 +230,13 @@ func setVersioning(c *request) (any, error) {
 
 func setObjectLock(c *request) (any, error) {
 	days, err := c.days("days")
-	retention := client.DefaultRetention{Mode: c.query.Get("mode"), Days: int(days)}
-	if err == nil && (retention.Mode == "") != (days == 0) {
-		err = dfs.Errorf(dfs.Invalid, "a default retention needs both a mode and a number of days")
-	}
 	if err != nil {
 		return nil, err
+	}
+	retention := client.DefaultRetention{Mode: c.query.Get("mode"), Days: int(days)}
+	hasMode, hasDays := retention.Mode != "", days != 0
+	if hasMode != hasDays {
+		return nil, dfs.Errorf(dfs.Invalid, "a default retention needs both a mode and a number of days")
 	}
 	return nil, c.bucket().SetObjectLock(c.ctx, retention)
 }
@@ -252,7 +259,7 @@ func setBucketPolicy(c *request) (any, error) {
 	return nil, s3bucket.SetPolicy(c.ctx, c.client, c.path(), strings.TrimSpace(string(policy)))
 }
 
-// changeLifecycle changes one rule, and leaves the others as S3 has set them.
+// changeLifecycle replaces the lifecycle rules of the bucket with what change makes of them.
 func (c *request) changeLifecycle(change func([]dfs.LifecycleRule) ([]dfs.LifecycleRule, error)) error {
 	_, err := s3bucket.ChangeLifecycle(c.ctx, c.client, c.path(), change)
 	return err

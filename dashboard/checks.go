@@ -43,16 +43,19 @@ func (k *checks) pass(err error) bool {
 	return false
 }
 
-// owns tells whether the viewer has the grant own on a directory, or above it.
+// owns tells whether the viewer has the grant "own" on dir or on an ancestor. Limit, the check for setting a
+// quota, needs that grant above its path, so owns asks about a child of dir.
 func (k *checks) owns(dir string) bool { return k.pass(k.Limit(path.Join(dir, anyName))) }
 
+// failure returns the first error given to pass that was not a rejection, or nil.
 func (k *checks) failure() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.failed
 }
 
-// eachRow completes several rows at a time, so that their requests travel in batches.
+// eachRow calls complete for every row, and returns the first error. It runs rowsAtOnce calls concurrently, so that
+// the client can batch their requests.
 func eachRow[T any](rows []T, complete func(*T) error) error {
 	var group errgroup.Group
 	group.SetLimit(rowsAtOnce)

@@ -31,8 +31,8 @@ import (
 const (
 	maxRequests       = 32  // short requests at once
 	maxSignIns        = 16  // separate, so that a slow provider cannot hold up other requests
-	maxStreams        = 64  // of server-sent events
-	maxTransfers      = 6   // of transferBytes each, or of one chunk where the cluster's are larger
+	maxStreams        = 64  // streams of server-sent events
+	maxTransfers      = 6   // each holds transferBytes in memory, or one chunk if that is larger
 	maxClients        = 64  // keys that keep their connections
 	maxDownloadTokens = 256 // each may hold a selection of maxSelection bytes
 
@@ -42,6 +42,9 @@ const (
 )
 
 const apiPrefix = "/ui/api/"
+
+// noWait is the argument "now" of RenewKey and the like: do not wait until the DataNodes enforce the change.
+const noWait = false
 
 // pace is the minimum speed at which a viewer must send or receive a body. It is lenient, because the time also
 // runs while the cluster, not the viewer, is slow.
@@ -53,11 +56,11 @@ var static embed.FS
 // Host is the NameNode that serves a Dashboard.
 type Host interface {
 	Mode() dfs.Mode
-	// Members returns the base URLs of the group, the host's own first.
+	// Members returns the base URLs of the NameNodes in the Raft group, the host's own first.
 	Members() []string
 	// CA returns the root certificates of the cluster in PEM; "" if it has no secret.
 	CA() (string, error)
-	// CheckLocal refuses a request that no program on the host's machine has made for itself.
+	// CheckLocal accepts only a request that a program on the host's machine has made on its own behalf.
 	CheckLocal(*http.Request) error
 	// Admit refuses a request as the host would refuse a call of its own API: for a wrong key,
 	// a key in the clear, or another machine where there is no secret.
@@ -234,7 +237,7 @@ type request struct {
 	w         http.ResponseWriter
 	r         *http.Request
 	query     url.Values
-	key       string // the viewer's; "" where none is needed; the cluster's fingerprint during a sign-in
+	key       string // the viewer's access key; "" if none is needed; see admitSignIn for a sign-in
 	client    *client.Client
 	admin     *admin.Client
 	unread    bool // some of the request's body has not been read
@@ -243,9 +246,14 @@ type request struct {
 
 func (c *request) path() string { return c.query.Get("path") }
 
+// pacedBody returns a reader of the body, which fails beyond limit bytes or below the minimum pace.
+func (c *request) pacedBody(limit int64) (admission.Body, error) {
+	return pace.Body(c.w, c.r, limit, nil, 0) // no memory account is charged
+}
+
 // body returns all of a small body.
 func (c *request) body(limit int64) ([]byte, error) {
-	body, err := pace.Body(c.w, c.r, limit, nil, 0)
+	body, err := c.pacedBody(limit)
 	if err != nil {
 		return nil, err
 	}
@@ -276,7 +284,8 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.serving.RLock()
 	defer d.serving.RUnlock()
 	c := &request{w: w, r: r, unread: r.ContentLength != 0}
-	defer d.bind(c)()
+	release := d.bind(c)
+	defer release()
 	response, err := d.serve(c)
 	if c.responded {
 		if err != nil {
@@ -316,8 +325,9 @@ func (d *Dashboard) bind(c *request) (release func()) {
 		_ = http.NewResponseController(c.w).SetReadDeadline(time.Now()) // fails only when the viewer is gone
 	})
 	return func() {
-		if cancel(); !stop() {
-			<-interrupted // a ResponseWriter must not be touched after its handler
+		cancel()
+		if !stop() {
+			<-interrupted // the function above uses c.w, so it must end before the handler returns
 		}
 	}
 }
@@ -340,17 +350,18 @@ func (d *Dashboard) serve(c *request) (any, error) {
 	if name == "GET download" {
 		return nil, d.download(c)
 	}
-	if err = d.checkOrigin(c); err == nil {
-		switch {
-		case c.r.Method == http.MethodOptions:
-			return nil, preflight(c)
-		case name == "GET session" && d.lacksKey(c.r):
-			return session{Login: true, SignInURL: d.signInURL()}, nil // not an error status, which browsers would log
-		case d.routes[name].slots == d.signIns: // a step of a sign-in, which has no key yet
-			err = d.admitSignIn(c)
-		default:
-			err = d.admit(c)
-		}
+	if err := d.checkOrigin(c); err != nil {
+		return nil, err
+	}
+	switch {
+	case c.r.Method == http.MethodOptions:
+		return nil, preflight(c)
+	case name == "GET session" && d.lacksKey(c.r):
+		return session{Login: true, SignInURL: d.signInURL()}, nil // not an error status, which browsers would log
+	case d.routes[name].slots == d.signIns: // a step of a sign-in, which has no key yet
+		err = d.admitSignIn(c)
+	default:
+		err = d.admit(c)
 	}
 	if err != nil {
 		return nil, err
@@ -362,8 +373,9 @@ func (d *Dashboard) serve(c *request) (any, error) {
 	return d.serveInSlot(c, route)
 }
 
+// serveInSlot waits for one of the route's slots, gives the request its client, and runs the route's handler.
 func (d *Dashboard) serveInSlot(c *request, route route) (any, error) {
-	// HTTP/2 ends a request at the server's deadline for writing, even while nothing is written.
+	// Clear the server's write deadline: HTTP/2 would end the request then, even while nothing is being written.
 	c.allowWriting(time.Time{})
 	who := admission.Address(c.r.RemoteAddr)
 	if key, err := credential.ParseKey(c.key); err == nil {
@@ -390,11 +402,11 @@ func (d *Dashboard) serveInSlot(c *request, route route) (any, error) {
 
 // serveFile answers with a part of the page, which is the same for everybody.
 func (d *Dashboard) serveFile(c *request) error {
-	// A local or a secured cluster serves the page without TLS only to this machine. A local one refuses others, and a
-	// secured one sends them to https.
+	// In ModeLocal and ModeSecured, only this machine gets the page without TLS. Other machines are refused in
+	// ModeLocal, and redirected to https in ModeSecured.
 	if c.r.TLS == nil && (d.host.Mode() == dfs.ModeLocal || d.host.Mode() == dfs.ModeSecured) {
-		// A link from elsewhere may lead to the page: only its calls can do anything.
-		if err := d.host.CheckLocal(without(c.r, "Sec-Fetch-Site")); err != nil {
+		// Ignore Sec-Fetch-Site, so that a link on another site may lead here. Loading the page changes nothing.
+		if err := d.host.CheckLocal(withoutHeaders(c.r, "Sec-Fetch-Site")); err != nil {
 			if d.host.Mode() == dfs.ModeLocal {
 				return err
 			}
@@ -412,11 +424,12 @@ func (d *Dashboard) serveFile(c *request) error {
 		name = "index.html"
 	}
 	content, err := static.ReadFile("static/" + name)
-	if err != nil || c.r.Method != http.MethodGet && c.r.Method != http.MethodHead {
+	isRead := c.r.Method == http.MethodGet || c.r.Method == http.MethodHead
+	if err != nil || !isRead {
 		return dfs.Errorf(dfs.NotFound, "the dashboard has no %.20s %.200q; its start page is /", c.r.Method, c.r.URL.Path)
 	}
 	h := c.w.Header()
-	h.Set("Content-Security-Policy", policy(name, d.origins(c.r)))
+	h.Set("Content-Security-Policy", securityPolicy(name, d.origins(c.r)))
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	_, err = c.begin(typeOf(name)).Write(content)

@@ -4,9 +4,10 @@
 // with the rights of the NameNode that it runs in. See docs/dashboard.md and decision 0032.
 //
 // A handler takes a *request, named c, reads its parameters from the query, and returns what is sent as JSON.
-// c.path() is the parameter "path". To offer only actions that will work, a handler gets c.checks(): a dry run
-// of changes, whose method pass says whether one is allowed, and whose method failure returns an outage that
-// happened meanwhile. refused(err) means that the viewer may not see something, or that it does not exist.
+// c.path() is the parameter "path". So that the page offers only actions that will work, a handler tries them in
+// a dry run, c.checks(). Its method pass says whether an action is allowed, and its method failure returns any
+// outage that happened meanwhile. refused(err) means that the viewer may not see something, or that it does not
+// exist.
 //
 //   - dashboard.go: the table of routes, and the way of one request
 //   - viewer.go: who may ask, from which origin, and the client that acts for them

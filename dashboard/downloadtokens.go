@@ -65,7 +65,10 @@ func (t *downloadToken) redeem(address string) func(*request) error {
 	defer t.mu.Unlock()
 	send := t.send
 	t.send = nil
-	if send != nil && (t.address != address || time.Now().After(t.expires)) {
+	if send == nil {
+		return nil
+	}
+	if t.address != address || time.Now().After(t.expires) {
 		t.result = failedWith("the link of the download was used too late, or from another address")
 		return nil
 	}

@@ -18,7 +18,10 @@ const (
 	searchNames     = 20_000 // names that a search scans for one response
 	maxScannedNames = 2_000  // names that one response scans to find subdirectories
 
-	maxChunks = 16_384 // of a file that is opened: its list of chunks takes about as much memory as a transfer
+	// maxChunks limits the files that are opened. A list of so many chunks takes about as much memory as a transfer.
+	maxChunks = 16_384
+
+	defaultFetch = 0 // for children: fetch as many entries at a time as the client does by default
 )
 
 // page is some rows of a list.
@@ -29,31 +32,36 @@ type page[T any] struct {
 }
 
 // collect builds one page from items. The function pick turns an item into a row, or rejects it. The page ends
-// after pageSize rows, or when most items have been scanned; the name of the last scanned item is the cursor.
-func collect[I, T any](items iter.Seq2[I, error], most int, name func(I) string, pick func(I) (T, bool)) (page[T], error) {
-	p, last := page[T]{Rows: []T{}}, ""
+// after pageSize rows, or after maxSeen items; the name of the last scanned item is then the cursor.
+func collect[I, T any](items iter.Seq2[I, error], maxSeen int, name func(I) string, pick func(I) (T, bool)) (page[T], error) {
+	p := page[T]{Rows: []T{}}
+	last := ""
 	for item, err := range items {
 		if err != nil {
 			return p, err
 		}
-		if len(p.Rows) == pageSize || p.Seen == most {
+		if len(p.Rows) == pageSize || p.Seen == maxSeen {
 			p.Next = last
 			break
 		}
 		if row, ok := pick(item); ok {
 			p.Rows = append(p.Rows, row)
 		}
-		p.Seen, last = p.Seen+1, name(item)
+		p.Seen++
+		last = name(item)
 	}
 	return p, nil
 }
 
-// behind yields the items whose names sort after the name after, which need not exist any more. It pages through
-// lists that are sorted by name and have no cursor of their own.
-func behind[I any](items iter.Seq2[I, error], after string, name func(I) string) iter.Seq2[I, error] {
+// itemsAfter yields the items whose names sort after cursor, a name that need not exist any more. It serves to page
+// through lists that are sorted by name and have no cursor of their own.
+func itemsAfter[I any](items iter.Seq2[I, error], cursor string, name func(I) string) iter.Seq2[I, error] {
 	return func(yield func(I, error) bool) {
 		for item, err := range items {
-			if (err != nil || name(item) > after) && !yield(item, err) {
+			if err == nil && name(item) <= cursor {
+				continue
+			}
+			if !yield(item, err) {
 				return
 			}
 		}
@@ -62,7 +70,7 @@ func behind[I any](items iter.Seq2[I, error], after string, name func(I) string)
 
 // entry is a client.Entry without its attributes, which may be long.
 type entry struct {
-	Name   string    `json:"name"` // from the directory that was asked for
+	Name   string    `json:"name"` // relative to the directory that was asked for
 	Type   string    `json:"type"`
 	Size   int64     `json:"size"`
 	MTime  time.Time `json:"mtime"`
@@ -82,10 +90,12 @@ func (c *request) changesOf(checks *checks, name string) changes {
 		return changes{Rename: true, Delete: true}
 	}
 	// A Preflight checks its deletions one after the other, so each deletion gets a Preflight of its own.
-	return changes{Delete: checks.pass(c.client.Preflight(c.ctx).Delete(name, client.DeleteOptions{Recursive: true}))}
+	err := c.client.Preflight(c.ctx).Delete(name, client.DeleteOptions{Recursive: true})
+	return changes{Delete: checks.pass(err)}
 }
 
-// withChanges adds to each entry what the viewer may do with it, if the query has "changes".
+// withChanges takes the results of collect. If the query has "changes", it adds to each entry what the viewer may
+// do with that entry.
 func (c *request) withChanges(listed page[entry], err error) (any, error) {
 	if err != nil || !c.query.Has("changes") {
 		return listed, err
@@ -105,28 +115,29 @@ func mayAdd(c *request) (any, error) {
 	return map[string]bool{"may_add": may}, checks.failure()
 }
 
-// entryOf converts an entry. Its second result is always true, so that it can be the pick function of collect.
-func entryOf(e client.Entry) (entry, bool) {
-	return entry{strings.TrimSuffix(e.Name, "/"), e.Type, e.Size, e.MTime, e.Target(), changes{}}, true
+func entryOf(e client.Entry) entry {
+	return entry{strings.TrimSuffix(e.Name, "/"), e.Type, e.Size, e.MTime, e.Target(), changes{}}
 }
 
 func nameOf(e client.Entry) string { return e.Name }
 
 // children yields the entries of the request's directory that come after the parameter "after" and begin with the
-// parameter "prefix". It fetches page entries at a time; 0 means the client's default.
-func (c *request) children(page int) iter.Seq2[client.Entry, error] {
-	return c.client.Walk(c.ctx, c.path(), client.WalkOptions{Shallow: true, Prefix: c.query.Get("prefix"), After: c.query.Get("after"), Page: page, GrantedOnly: true})
+// parameter "prefix". It asks the NameNode for fetchSize entries at a time.
+func (c *request) children(fetchSize int) iter.Seq2[client.Entry, error] {
+	return c.client.Walk(c.ctx, c.path(), client.WalkOptions{
+		Shallow: true, Prefix: c.query.Get("prefix"), After: c.query.Get("after"), Page: fetchSize, GrantedOnly: true,
+	})
 }
 
 // list returns a page of a directory, or with the parameter "directories" of its subdirectories alone.
 func list(c *request) (any, error) {
 	if !c.query.Has("directories") {
-		// One more shows whether a page follows.
-		return c.withChanges(collect(c.children(pageSize+1), pageSize, nameOf, entryOf))
+		entries := c.children(pageSize + 1) // the extra entry shows whether a page follows
+		keepAll := func(e client.Entry) (entry, bool) { return entryOf(e), true }
+		return c.withChanges(collect(entries, pageSize, nameOf, keepAll))
 	}
-	return collect(c.children(0), maxScannedNames, nameOf, func(e client.Entry) (entry, bool) {
-		row, _ := entryOf(e)
-		return row, e.IsDir()
+	return collect(c.children(defaultFetch), maxScannedNames, nameOf, func(e client.Entry) (entry, bool) {
+		return entryOf(e), e.IsDir()
 	})
 }
 
@@ -135,7 +146,7 @@ func search(c *request) (any, error) {
 	text := strings.ToLower(c.query.Get("text"))
 	names := c.client.Walk(c.ctx, c.path(), client.WalkOptions{After: c.query.Get("after"), GrantedOnly: true})
 	return c.withChanges(collect(names, searchNames, nameOf, func(e client.Entry) (entry, bool) {
-		row, _ := entryOf(e)
+		row := entryOf(e)
 		return row, strings.Contains(strings.ToLower(path.Base(row.Name)), text)
 	}))
 }
@@ -176,7 +187,7 @@ func layout(c *request) (any, error) {
 	file.Chunks = file.Chunks[first:min(first+pageSize, count)]
 	for _, chunk := range file.Chunks {
 		for i := range chunk.Locations {
-			chunk.Locations[i].Ticket = "" // this access token would outlive the key, and the page needs none
+			chunk.Locations[i].Ticket = "" // it would stay valid if the viewer's key ended, and the page needs none
 		}
 	}
 	checks := c.checks()

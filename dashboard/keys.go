@@ -15,8 +15,7 @@ import (
 )
 
 // This file has the handlers of the page of keys. An "expiring pair" is an S3 access key pair with an expiry, which an
-// application gets in place of the secret of its key; see addApplicationKey. The argument false of RenewKey and the
-// like means not to wait for the DataNodes.
+// application gets in place of the secret of its key; see addApplicationKey.
 
 type keyRow struct {
 	admin.Key
@@ -34,14 +33,21 @@ func listKeys(c *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	admins := slices.DeleteFunc(slices.Clone(keys), func(k admin.Key) bool { return k.Disabled || k.Lost || !slices.Contains(k.Grants, "admin") })
+	admins := slices.DeleteFunc(slices.Clone(keys), func(k admin.Key) bool { return !isWorkingAdmin(k) })
+	text := strings.ToLower(c.query.Get("text"))
 	var rows []keyRow
 	for _, k := range keys {
-		if mentions(k, strings.ToLower(c.query.Get("text"))) {
-			rows = append(rows, keyRow{k, pairs[k.ID].ID, pairs[k.ID].Expires, len(admins) == 1 && admins[0].ID == k.ID})
+		if mentions(k, text) {
+			pair := pairs[k.ID] // zero if the key has none
+			lastAdmin := len(admins) == 1 && admins[0].ID == k.ID
+			rows = append(rows, keyRow{Key: k, AccessKey: pair.ID, Expires: pair.Expires, LastAdmin: lastAdmin})
 		}
 	}
 	return pageOf(rows, c.query.Get("after"), func(k keyRow) string { return k.ID })
+}
+
+func isWorkingAdmin(k admin.Key) bool {
+	return !k.Disabled && !k.Lost && slices.Contains(k.Grants, "admin")
 }
 
 // mentions tells whether a text in lower case is in the name of a key, or in what is known of its user.
@@ -53,7 +59,7 @@ func mentions(k admin.Key, text string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return strings.Contains(strings.ToLower(name), text) })
 }
 
-// pageOf returns a page of a list that is in the order of its names.
+// pageOf returns one page of a list that is sorted by name. The page begins behind the name given in after.
 func pageOf[T any](all []T, after string, name func(T) string) (page[T], error) {
 	items := func(yield func(T, error) bool) {
 		for _, item := range all {
@@ -62,7 +68,7 @@ func pageOf[T any](all []T, after string, name func(T) string) (page[T], error) 
 			}
 		}
 	}
-	return collect(behind(items, after, name), pageSize, name, func(item T) (T, bool) { return item, true })
+	return collect(itemsAfter(items, after, name), pageSize, name, func(item T) (T, bool) { return item, true })
 }
 
 // checkFullPaths refuses a grant like write:app. The cluster would make the directory /app for it,
@@ -70,8 +76,9 @@ func pageOf[T any](all []T, after string, name func(T) string) (page[T], error) 
 func (c *request) checkFullPaths() error {
 	for _, grant := range c.query["grant"] {
 		right, name, _ := strings.Cut(grant, ":")
-		if _, err := dfs.ParseGrant(grant); err != nil || name == "" || name[0] == '/' {
-			continue
+		isRelative := name != "" && name[0] != '/'
+		if _, err := dfs.ParseGrant(grant); err != nil || !isRelative {
+			continue // the cluster itself refuses a malformed grant
 		}
 		settings, err := s3bucket.ReadSettings(c.ctx, c.admin)
 		if err != nil {
@@ -89,8 +96,9 @@ func addKey(c *request) (any, error) {
 	return c.admin.AddKey(c.ctx, admin.Key{ID: c.query.Get("id"), Grants: c.query["grant"], Root: c.query.Get("root")})
 }
 
-// renewKey gives a key a new secret. A key with an expiring pair (see addApplicationKey) gets a new pair instead,
-// which lasts for "days", or else expires at the same time as the old one. With "days", any key gets such a pair.
+// renewKey gives a key a new secret, and returns it. It returns a new expiring pair instead if the query has "days",
+// or if the key has such a pair now. The new pair lasts for "days"; without a positive number of days, it expires
+// when the old pair would have.
 func renewKey(c *request) (any, error) {
 	id := c.query.Get("id")
 	days, badDays := c.days("days")
@@ -103,11 +111,11 @@ func renewKey(c *request) (any, error) {
 	case days > 0:
 		expires = daysFromNow(days)
 	case expires.IsZero() && !c.query.Has("days"): // an ordinary key
-		return c.admin.RenewKey(c.ctx, id, false)
-	case expires.Before(time.Now()):
+		return c.admin.RenewKey(c.ctx, id, noWait)
+	case expires.Before(time.Now()): // there is no future expiry to take over
 		return nil, dfs.Errorf(dfs.Conflict, "the secret of %s has ended; choose when the new one expires", id)
 	}
-	if _, err := c.admin.RenewKey(c.ctx, id, false); err != nil {
+	if _, err := c.admin.RenewKey(c.ctx, id, noWait); err != nil { // this ends the old pair too
 		return nil, err
 	}
 	pair, err := c.addExpiringPair(id, expires)
@@ -117,9 +125,9 @@ func renewKey(c *request) (any, error) {
 	return pair, nil
 }
 
-func removeKey(c *request) (any, error) { return c.admin.RemoveKey(c.ctx, c.query.Get("id"), false) }
+func removeKey(c *request) (any, error) { return c.admin.RemoveKey(c.ctx, c.query.Get("id"), noWait) }
 
-func disableKey(c *request) (any, error) { return c.admin.DisableKey(c.ctx, c.query.Get("id"), false) }
+func disableKey(c *request) (any, error) { return c.admin.DisableKey(c.ctx, c.query.Get("id"), noWait) }
 
 func enableKey(c *request) (any, error) { return c.admin.EnableKey(c.ctx, c.query.Get("id")) }
 
@@ -131,7 +139,7 @@ func grant(c *request) (any, error) {
 }
 
 func revoke(c *request) (any, error) {
-	return c.admin.Revoke(c.ctx, c.query.Get("id"), false, c.query["grant"]...)
+	return c.admin.Revoke(c.ctx, c.query.Get("id"), noWait, c.query["grant"]...)
 }
 
 // revealKey returns the text of a key and its S3 secret. It refuses a key with an expiring pair.
@@ -141,7 +149,7 @@ func revealKey(c *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, expires := pairs[id]; expires {
+	if _, hasPair := pairs[id]; hasPair {
 		return nil, dfs.Errorf(dfs.Conflict, "the secret of %s expires, and was shown only once; renew the key to get a new one", id)
 	}
 	text, err := c.admin.RevealKey(c.ctx, id)
@@ -158,7 +166,8 @@ func listCredentials(c *request) (any, error) {
 	if err != nil && !errors.Is(err, client.ErrConflict) { // a cluster that is not secured has none
 		return nil, err
 	}
-	return pageOf(slices.DeleteFunc(all, isExpiringPair), c.query.Get("after"), func(c admin.Credential) string { return c.ID })
+	imported := slices.DeleteFunc(all, isExpiringPair)
+	return pageOf(imported, c.query.Get("after"), func(row admin.Credential) string { return row.ID })
 }
 
 func removeCredential(c *request) (any, error) {

@@ -18,7 +18,8 @@ import (
 
 const (
 	newsInterval = 2 * time.Second
-	// newsTimeout is below the silence after which the page turns to another member (api.js).
+	// newsTimeout limits the gathering of one event. It is shorter than the time for which the page waits for an
+	// event before it fails over to another member; see api.js.
 	newsTimeout = 8 * time.Second
 )
 
@@ -107,8 +108,11 @@ func (d *Dashboard) live(c *request) (any, error) {
 		if err != nil {
 			n.Error = new(protocol.BodyOf(err))
 		}
-		if failure := send(n); failure != nil || errors.Is(err, client.ErrUnauthenticated) {
-			return nil, failure
+		if err := send(n); err != nil {
+			return nil, err
+		}
+		if errors.Is(err, client.ErrUnauthenticated) { // the key has ended, and the event has told the page so
+			return nil, nil
 		}
 		select {
 		case <-c.ctx.Done():
@@ -124,9 +128,10 @@ type reporter struct {
 	// into the audit log.
 	denied bool
 
-	leader      string       // whose history it was
-	state       health.State // at that time
-	requestedAt time.Time    // by the leader's clock
+	// The leader, the cluster's state and the leader's clock when the history was last fetched.
+	leader      string
+	state       health.State
+	requestedAt time.Time
 }
 
 // gather fills in n: with the status if the viewer may see it, and else only with whether there is a leader.
@@ -136,14 +141,16 @@ func (r *reporter) gather(c *request, n *news) error {
 	if !r.denied {
 		status, err := c.admin.Status(ctx)
 		if err == nil {
-			n.Status, n.Led = &status, status.Leader != ""
+			n.Status = &status
+			n.Led = status.Leader != ""
 			n.Servers = serversOf(&status)
 			n.History = r.history(ctx, c.admin, &status)
 			return nil
 		}
-		if r.denied = errors.Is(err, client.ErrForbidden); !r.denied {
+		if !errors.Is(err, client.ErrForbidden) {
 			return err
 		}
+		r.denied = true
 	}
 	group, err := c.admin.Leader(ctx)
 	n.Led = group.Leader != nil

@@ -31,9 +31,13 @@ type actions struct {
 	Link     bool `json:"link,omitempty"`    // a presigned URL can be made
 }
 
+// objectOf converts an object to a row. As in S3, a version without an ID is called "null".
 func objectOf(o client.Object) object {
 	return object{o.Key, cmp.Or(o.VersionID, "null"), &o.Size, o.LastModified(), o.Latest, o.DeleteMarker, o.Prefix, o.Lock, actions{}}
 }
+
+// keepObject is a pick function for collect that rejects nothing.
+func keepObject(o client.Object) (object, bool) { return objectOf(o), true }
 
 func keyOf(o client.Object) string { return o.Key }
 
@@ -45,8 +49,10 @@ func describeFolder(c *request) (any, error) {
 		MayUpload  bool    `json:"may_upload"`
 		MayList    bool    `json:"may_list_versions"`
 	}
-	prefix, checks := c.query.Get("prefix"), c.checks()
-	folder.MayUpload = checks.pass(checks.PutObject(c.path(), prefix+anyName, false))
+	prefix := c.query.Get("prefix")
+	checks := c.checks()
+	const overwrite = false
+	folder.MayUpload = checks.pass(checks.PutObject(c.path(), prefix+anyName, overwrite))
 	folder.MayList = checks.pass(checks.ListVersions(c.path(), prefix))
 	var err error
 	if folder.Versioning, err = c.versioning(); err != nil {
@@ -65,7 +71,8 @@ func (c *request) versioning() (*string, error) {
 	return &config.Versioning, err
 }
 
-// sizeBelow is sizeOf for a prefix. The cluster keeps no totals for one that is no directory, like "a//".
+// sizeBelow returns the bytes below a prefix of the bucket. It returns nil if the viewer may not know, and for a
+// prefix like "a//" that maps to no directory, since the cluster keeps totals only for directories.
 func (c *request) sizeBelow(prefix string) (*int64, error) {
 	bucket, err := dfs.ParsePath(c.path())
 	if err != nil {
@@ -95,29 +102,34 @@ func listObjects(c *request) (any, error) {
 	}
 	unversioned := versioning != nil && *versioning == ""
 	checks := c.checks()
-	err = eachRow(listed.Rows, func(row *object) (err error) {
-		key := row.Key
-		if row.Prefix { // a folder is checked by its first object
-			if row.Size, err = c.sizeBelow(row.Key); err != nil {
-				return err
-			}
-			if key, err = c.firstKey(row.Key); err != nil {
-				return err
-			}
-		}
-		switch {
-		case key == "" && unversioned && row.Size != nil: // an empty directory
-			row.May.Delete = checks.pass(checks.DeleteObject(c.path(), row.Key, client.DeleteObjectOptions{}))
-		case row.DeleteMarker || key == "" && !unversioned: // deleted, or a folder without current objects
-			return c.offerUndelete(row, checks)
-		case key != "": // an object, or a folder with one
-			row.May.Download = checks.pass(checks.GetObject(c.path(), key, ""))
-			row.May.Link = row.May.Download && !row.Prefix
-			row.May.Delete = checks.pass(checks.DeleteObject(c.path(), key, client.DeleteObjectOptions{}))
-		}
-		return nil
-	})
+	err = eachRow(listed.Rows, func(row *object) error { return c.completeObject(row, checks, unversioned) })
 	return listed, cmp.Or(err, checks.failure())
+}
+
+// completeObject fills in the actions of a row of listObjects, and the size of a folder. unversioned says that the
+// bucket is known never to have had versioning.
+func (c *request) completeObject(row *object, checks *checks, unversioned bool) (err error) {
+	key := row.Key // the key whose rights are checked; for a folder, that of its first object
+	if row.Prefix {
+		if row.Size, err = c.sizeBelow(row.Key); err != nil {
+			return err
+		}
+		if key, err = c.firstKey(row.Key); err != nil {
+			return err
+		}
+	}
+	emptyFolder := key == "" // it has no current object that the viewer may list
+	switch {
+	case emptyFolder && unversioned && row.Size != nil: // only a directory has a size, and it can be deleted
+		row.May.Delete = checks.pass(checks.DeleteObject(c.path(), row.Key, client.DeleteObjectOptions{}))
+	case row.DeleteMarker, emptyFolder && !unversioned: // there may be earlier versions
+		return c.offerUndelete(row, checks)
+	case !emptyFolder: // an object, or a folder with objects
+		row.May.Download = checks.pass(checks.GetObject(c.path(), key, ""))
+		row.May.Link = row.May.Download && !row.Prefix
+		row.May.Delete = checks.pass(checks.DeleteObject(c.path(), key, client.DeleteObjectOptions{}))
+	}
+	return nil
 }
 
 // firstKey returns the first key with a prefix; "" if there is none, or if the viewer may not list them.
@@ -134,7 +146,7 @@ func (c *request) firstKey(prefix string) (string, error) {
 // listObjectKeys is listObjects without sizes and checks.
 func listObjectKeys(c *request) (any, error) {
 	objects := c.bucket().List(c.ctx, client.ListObjectsOptions{Prefix: c.query.Get("prefix"), Delimiter: "/", After: c.query.Get("after"), Page: pageSize + 1})
-	return collect(objects, pageSize, keyOf, func(o client.Object) (object, bool) { return objectOf(o), true })
+	return collect(objects, pageSize, keyOf, keepObject)
 }
 
 // deleteObject permanently deletes the given "version". Without a version, it adds a delete marker in a versioned
@@ -152,25 +164,31 @@ func listVersions(c *request) (any, error) {
 		return nil, err
 	}
 	options := client.ListObjectsOptions{Prefix: key, Versions: true, Page: pageSize + 1}
-	if options.AfterVersion = c.query.Get("after"); options.AfterVersion != "" {
-		options.After = key
+	if after := c.query.Get("after"); after != "" { // a version ID
+		options.After, options.AfterVersion = key, after
 	}
 	versions := func(yield func(client.Object, error) bool) {
 		for o, err := range c.bucket().List(c.ctx, options) {
-			if err == nil && o.Key != key || !yield(o, err) { // the key's versions come first; stop at a longer key
+			if err == nil && o.Key != key { // the key's own versions come first, and longer keys follow
+				return
+			}
+			if !yield(o, err) {
 				return
 			}
 		}
 	}
-	listed, err := collect(versions, pageSize, func(o client.Object) string { return objectOf(o).VersionID }, func(o client.Object) (object, bool) { return objectOf(o), true })
+	versionOf := func(o client.Object) string { return objectOf(o).VersionID }
+	listed, err := collect(versions, pageSize, versionOf, keepObject)
 	if err != nil {
 		return nil, err
 	}
 	checks := c.checks()
-	mayReplace := checks.pass(checks.PutObject(c.path(), key, true))
+	const overwrite = true
+	mayReplace := checks.pass(checks.PutObject(c.path(), key, overwrite))
 	mayGetCurrent := checks.pass(checks.GetObject(c.path(), key, ""))
 	err = eachRow(listed.Rows, func(row *object) error {
-		may, deletion := &row.May, client.DeleteObjectOptions{VersionID: row.VersionID}
+		may := &row.May
+		deletion := client.DeleteObjectOptions{VersionID: row.VersionID}
 		may.Delete = checks.pass(checks.DeleteObject(c.path(), key, deletion))
 		if !may.Delete && row.Lock.Mode == client.Governance {
 			deletion.BypassGovernance = true
@@ -181,10 +199,11 @@ func listVersions(c *request) (any, error) {
 			return nil
 		}
 		may.Download = checks.pass(checks.GetObject(c.path(), key, row.VersionID))
-		if row.Latest { // its link names no version
+		if row.Latest { // its link names no version, so it needs the right to get the current object
 			may.Link = mayGetCurrent
 		} else {
-			may.Link, may.Restore = may.Download, may.Download && mayReplace
+			may.Link = may.Download
+			may.Restore = may.Download && mayReplace
 		}
 		return nil
 	})

@@ -26,7 +26,8 @@ func planUpload(c *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan, checks := uploadPlan{Exists: first == key}, c.checks()
+	plan := uploadPlan{Exists: first == key}
+	checks := c.checks()
 	if plan.Exists {
 		if o, err := c.bucket().Stat(c.ctx, key, ""); checks.pass(err) {
 			plan.Path, plan.Size, plan.Version = o.Path, o.Size, o.Version
@@ -49,7 +50,7 @@ func uploadObject(c *request) (any, error) {
 		}
 		metadata[s3meta.AttrType] = parsed
 	}
-	body, err := pace.Body(c.w, c.r, maxUpload, nil, 0) // limits its size, and enforces a minimum speed
+	body, err := c.pacedBody(maxUpload)
 	if err != nil {
 		return nil, err
 	}
@@ -62,26 +63,26 @@ func uploadObject(c *request) (any, error) {
 
 	// When Put fails, one of its Reads may still be running. A request's body must not be read after the handler
 	// has returned, so Put reads from a pipe.
-	out, in := io.Pipe()
+	reader, writer := io.Pipe()
 	var storing sync.WaitGroup
 	var result client.UploadResult
-	var notStored error
+	var putErr error
 	storing.Go(func() {
-		result, notStored = c.bucket().Put(c.ctx, c.query.Get("key"), out, options)
-		out.CloseWithError(notStored)
+		result, putErr = c.bucket().Put(c.ctx, c.query.Get("key"), reader, options)
+		reader.CloseWithError(putErr)
 	})
-	_, err = io.Copy(io.MultiWriter(sum, in), &body)
+	_, err = io.Copy(io.MultiWriter(sum, writer), &body)
 	if err == nil {
 		c.unread = false
 		err = body.Finish(c.w)
 	}
 	if err == nil {
-		in.Close()
-	} else {
-		in.CloseWithError(errors.New("the upload has broken off")) // Put could mistake err itself for the end of the data
+		writer.Close()
+	} else { // do not pass on err itself, which Put could mistake for the end of the data
+		writer.CloseWithError(errors.New("the upload has broken off"))
 	}
 	storing.Wait()
-	return result, cmp.Or(err, notStored)
+	return result, cmp.Or(err, putErr)
 }
 
 // offerObject returns the one-time link at which the browser downloads a version of an object.

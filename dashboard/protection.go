@@ -52,8 +52,8 @@ type gap struct {
 	Offsite   string `json:"offsite"`  // likewise, a copy
 }
 
-// isOpen tells whether the snapshots or the off-site copy fall short, so that the gap is shown.
-func (g gap) isOpen() bool { return min(g.Snapshots, g.Copy) < coverWhole }
+// fallsShort tells whether the snapshots or the off-site copy fall short, so that the gap is shown.
+func (g gap) fallsShort() bool { return min(g.Snapshots, g.Copy) < coverWhole }
 
 // showProtection looks for gaps among the directories in / and in the root of the buckets.
 func showProtection(c *request) (any, error) {
@@ -73,8 +73,8 @@ func showProtection(c *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	buckets := settings.Root()
-	for _, parent := range slices.Compact([]string{"/", buckets}) {
+	bucketRoot := settings.Root()
+	for _, parent := range slices.Compact([]string{"/", bucketRoot}) {
 		held, err := c.heldBySnapshots(&p, parent)
 		if err != nil {
 			return nil, err
@@ -83,21 +83,27 @@ func showProtection(c *request) (any, error) {
 		found, err := collect(entries, maxScannedNames, nameOf, func(e client.Entry) (gap, bool) {
 			dir := path.Join(parent, e.Name)
 			row := gap{
-				Path: dir, Bucket: parent == buckets && s3meta.IsBucketName(path.Base(dir)),
-				Snapshots: max(held[e.Inode], p.coverBySchedule(dir)), Copy: coverByCopies(dir, status.Offsite),
+				Path:      dir,
+				Bucket:    parent == bucketRoot && s3meta.IsBucketName(path.Base(dir)),
+				Snapshots: max(held[e.Inode], p.coverBySchedule(dir)),
+				Copy:      coverByCopies(dir, status.Offsite),
 			}
-			return row, e.IsDir() && dir != buckets && row.isOpen()
+			isCandidate := e.IsDir() && dir != bucketRoot // the buckets are rated one by one instead of their root
+			return row, isCandidate && row.fallsShort()
 		})
 		if err != nil && !errors.Is(err, client.ErrNotFound) { // there may be no buckets yet
 			return nil, err
 		}
 		p.Gaps = append(p.Gaps, found.Rows...)
-		p.MoreGaps = p.MoreGaps || found.Next != ""
+		if found.Next != "" {
+			p.MoreGaps = true
+		}
 	}
 	if err := eachRow(p.Gaps, c.completeGap); err != nil {
 		return nil, err
 	}
-	p.Gaps = slices.DeleteFunc(p.Gaps, func(row gap) bool { return !row.isOpen() })
+	// Filter again, because completeGap may have found versioning, which closes a gap in the snapshots.
+	p.Gaps = slices.DeleteFunc(p.Gaps, func(row gap) bool { return !row.fallsShort() })
 	return p, nil
 }
 
@@ -126,8 +132,8 @@ func (p *protection) coverBySchedule(dir string) (best cover) {
 	return best
 }
 
-// heldBySnapshots returns the cover of each entry of parent, by inode, that is in the newest snapshot of a
-// schedule at or above parent.
+// heldBySnapshots finds out which entries of parent are in the newest snapshot of a schedule at or above parent. It
+// returns their covers by inode, so that a new directory under an old name does not count as covered.
 func (c *request) heldBySnapshots(p *protection, parent string) (map[uint64]cover, error) {
 	held := make(map[uint64]cover)
 	for _, s := range p.Schedules {
@@ -135,13 +141,14 @@ func (c *request) heldBySnapshots(p *protection, parent string) (map[uint64]cove
 			continue
 		}
 		snapshot := client.SnapshotPath(s.Path, s.Newest.UTC().Format(dfs.ScheduledSnapshotLayout))
-		entries := c.client.Walk(c.ctx, path.Join(snapshot, strings.TrimPrefix(parent, s.Path)), client.WalkOptions{Shallow: true})
-		// Only to bound the scan; it keeps no rows.
-		_, err := collect(entries, 2*maxScannedNames, nameOf, func(e client.Entry) (none struct{}, _ bool) {
+		parentInSnapshot := path.Join(snapshot, strings.TrimPrefix(parent, s.Path))
+		entries := c.client.Walk(c.ctx, parentInSnapshot, client.WalkOptions{Shallow: true})
+		// collect serves only to bound the scan, so every entry is rejected as a row.
+		_, err := collect(entries, 2*maxScannedNames, nameOf, func(e client.Entry) (struct{}, bool) {
 			held[e.Inode] = max(held[e.Inode], p.coverOf(s))
-			return none, false
+			return struct{}{}, false
 		})
-		if err != nil && !isAbsent(err) && !refused(err) {
+		if err != nil && !isAbsent(err) {
 			return nil, err
 		}
 	}
@@ -151,12 +158,15 @@ func (c *request) heldBySnapshots(p *protection, parent string) (map[uint64]cove
 // coverByCopies returns the best cover that an off-site copy gives dir, by the content and the age of its newest
 // restore point.
 func coverByCopies(dir string, copies []health.Offsite) (best cover) {
-	for _, c := range copies {
-		switch gaps := cmp.Or(c.Gaps, &health.OffsiteGaps{}); {
-		case !within(dir, c.Dir) || c.Point == "": // a copy of something else, or one without a restore point yet
+	for _, offsite := range copies {
+		if !within(dir, offsite.Dir) || offsite.Point == "" { // it copies something else, or has no restore point yet
+			continue
+		}
+		gaps := cmp.Or(offsite.Gaps, &health.OffsiteGaps{}) // what the restore point lacks
+		switch {
 		case slices.Contains(gaps.Paths, dir):
 			best = max(best, coverLacking)
-		case c.IsOld():
+		case offsite.IsOld():
 			best = max(best, coverOld)
 		case gaps.Unknown || len(gaps.Paths) < gaps.Count: // dir may be among the gaps that are not listed
 			best = max(best, coverUnknown)

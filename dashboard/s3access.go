@@ -24,8 +24,9 @@ type s3Access struct {
 	SecondsLeft *int64 `json:"seconds_left,omitempty"` // until the viewer's sign-in, and so any presigned link, expires
 }
 
-// describeS3 finds the gateway as 'dfs bucket presign' does. A viewer who may not see the status gets
-// the gateway of this server. A path, if there is one, is a bucket that the gateway has to serve.
+// describeS3 returns an s3Access. It finds the gateway in the status, as 'dfs bucket presign' does, and falls back
+// to the gateway of this server, for example if the viewer may not see the status. If "path" names a bucket that no
+// gateway serves, the endpoint is "".
 func (d *Dashboard) describeS3(c *request) (any, error) {
 	settings, err := s3bucket.ReadSettings(c.ctx, c.admin)
 	if err != nil {
@@ -42,9 +43,9 @@ func (d *Dashboard) describeS3(c *request) (any, error) {
 	endpoint, region := settings.Endpoint(&status)
 	var ownCertificate bool // the gateway has the operator's certificate, so no CA is needed
 	if host, ok := d.host.(interface{ S3Gateway() (string, bool) }); ok {
-		var own string
-		own, ownCertificate = host.S3Gateway()
-		endpoint = cmp.Or(endpoint, settings.Shared(own))
+		var hostGateway string
+		hostGateway, ownCertificate = host.S3Gateway()
+		endpoint = cmp.Or(endpoint, settings.Shared(hostGateway))
 	}
 	// The gateway serves only buckets in s3-root.
 	if c.path() != "" && path.Dir(path.Join("/", c.path())) != settings.Root() {
@@ -52,7 +53,8 @@ func (d *Dashboard) describeS3(c *request) (any, error) {
 	}
 	access := s3Access{Endpoint: endpoint, Region: cmp.Or(region, "us-east-1")}
 	if who.Temporary != nil {
-		access.SecondsLeft = new(max(1, int64(time.Until(who.Temporary.Expires)/time.Second)))
+		seconds := int64(time.Until(who.Temporary.Expires) / time.Second)
+		access.SecondsLeft = new(max(1, seconds))
 	}
 	if !ownCertificate {
 		access.CA, err = d.host.CA()
@@ -60,14 +62,15 @@ func (d *Dashboard) describeS3(c *request) (any, error) {
 	return access, err
 }
 
-// findBucket returns the bucket that has the path as an object or a folder, and the key of that path.
-// It returns neither for a path that is in none.
+// findBucket returns the bucket that contains the path, and the key that the path has in that bucket. For a path
+// outside all buckets it returns an empty object.
 func findBucket(c *request) (any, error) {
 	settings, err := s3bucket.ReadSettings(c.ctx, c.admin)
 	if err != nil {
 		return nil, err
 	}
-	rest, below := strings.CutPrefix(path.Join("/", c.path()), strings.TrimSuffix(settings.Root(), "/")+"/")
+	rootPrefix := strings.TrimSuffix(settings.Root(), "/") + "/"
+	rest, below := strings.CutPrefix(path.Join("/", c.path()), rootPrefix)
 	name, key, _ := strings.Cut(rest, "/")
 	if !below || !s3meta.IsBucketName(name) {
 		return map[string]string{}, nil
@@ -96,7 +99,7 @@ type s3Key struct {
 	Expires   time.Time `json:"expires,omitzero"`
 }
 
-// withS3Secret adds the short secret, as 'dfs admin key show --s3 --short' prints it.
+// withS3Secret returns a key together with its S3 secret, in the short form of 'dfs admin key show --s3 --short'.
 func withS3Secret(change admin.Change) (s3Key, error) {
 	key, err := credential.ParseKey(change.Key)
 	if err != nil {
@@ -126,7 +129,7 @@ func addApplicationKey(c *request) (any, error) {
 	}
 	pair, err := c.addExpiringPair(key.ID, daysFromNow(days))
 	if err != nil {
-		if _, stays := c.admin.RemoveKey(context.WithoutCancel(c.ctx), key.ID, false); stays != nil {
+		if _, removeErr := c.admin.RemoveKey(context.WithoutCancel(c.ctx), key.ID, noWait); removeErr != nil {
 			return nil, dfs.Errorf(dfs.CodeOf(err), "the expiry cannot be set, and the key %s is left without one; remove it: %w", key.ID, err)
 		}
 		return nil, dfs.Errorf(dfs.CodeOf(err), "the expiry cannot be set, so no key is created: %w", err)
@@ -145,9 +148,10 @@ func expiringID(key string, expires time.Time) string {
 
 func isExpiringPair(pair admin.Credential) bool { return pair.ID == expiringID(pair.Key, pair.Expires) }
 
+// addExpiringPair gives an existing key an S3 credential that expires, and returns it without the key's own secret.
 func (c *request) addExpiringPair(key string, expires time.Time) (s3Key, error) {
-	// 40 characters, as an AWS secret has.
-	pair := admin.SecretCredential{ID: expiringID(key, expires), Secret: (rand.Text() + rand.Text())[:40], Expires: expires}
+	secret := (rand.Text() + rand.Text())[:40] // as long as an AWS secret
+	pair := admin.SecretCredential{ID: expiringID(key, expires), Secret: secret, Expires: expires}
 	change, err := c.admin.ImportKey(c.ctx, admin.KeyImport{ID: key, Credentials: []admin.SecretCredential{pair}})
 	return s3Key{admin.Change{ID: key, Unreached: change.Unreached}, pair.ID, pair.Secret, expires}, err
 }
@@ -171,7 +175,8 @@ func (c *request) expiringPairs() (map[string]admin.Credential, error) {
 // applicationKey returns the key that the query asks for. Its buckets must exist: the cluster would
 // make a directory for each that does not.
 func (c *request) applicationKey() (admin.Key, error) {
-	key, right := admin.Key{ID: c.query.Get("id")}, c.query.Get("right")
+	key := admin.Key{ID: c.query.Get("id")}
+	right := c.query.Get("right")
 	if !slices.Contains([]string{"read", "add", "write"}, right) {
 		return key, dfs.Errorf(dfs.Invalid, "the right must be read, add or write, not %.40q", right)
 	}

@@ -105,7 +105,7 @@ func endMaintenance(c *request) (any, error) {
 	return nil, c.admin.EndMaintenance(c.ctx, name)
 }
 
-// addDisk also cancels the drain of a disk.
+// addDisk adds the data directory "dir" to a server, or cancels the drain of that directory.
 func addDisk(c *request) (any, error) {
 	name, err := c.server()
 	if err != nil {
@@ -114,8 +114,8 @@ func addDisk(c *request) (any, error) {
 	return c.admin.AddDisk(c.ctx, name, c.query.Get("dir"))
 }
 
-// removeDisk does not wait for a drain, which the server finishes by itself. For a failed disk it
-// waits until the NameNodes know what that held.
+// removeDisk begins to remove the data directory "dir" from a server. It does not wait for the drain, which the
+// server finishes by itself. For a failed disk, it retries until the NameNodes know which chunks the disk held.
 func removeDisk(c *request) (any, error) {
 	name, err := c.server()
 	if err != nil {

@@ -24,7 +24,7 @@ type signInHost interface {
 	Fingerprint() dfs.Fingerprint
 }
 
-// signInURL is that of the page at which people sign in, or "".
+// signInURL returns the URL of the page at which people sign in, or "" if sign-in is off.
 func (d *Dashboard) signInURL() string {
 	host, ok := d.host.(signInHost)
 	if !ok || d.host.Mode() != dfs.ModeSecured {
@@ -38,10 +38,12 @@ func (d *Dashboard) admitSignIn(c *request) error {
 	if d.signInURL() == "" {
 		return dfs.Errorf(dfs.Conflict, "nobody can sign in with a provider here: that needs a secured cluster, and servers with --dashboard-url")
 	}
-	if c.r.TLS == nil && d.host.CheckLocal(without(c.r, "Origin", "Sec-Fetch-Site")) != nil {
+	if c.r.TLS == nil && d.host.CheckLocal(withoutHeaders(c.r, "Origin", "Sec-Fetch-Site")) != nil {
 		return dfs.Errorf(dfs.Forbidden, "a credential is not sent in the clear; sign in at %s", d.signInURL())
 	}
-	c.key = string(d.host.(signInHost).Fingerprint()) // the client then sends the sign-in code only to this cluster
+	// A client whose credential is a fingerprint has no rights, but verifies the cluster's certificate. So it sends
+	// the sign-in code only to this cluster.
+	c.key = string(d.host.(signInHost).Fingerprint())
 	return nil
 }
 
@@ -63,14 +65,15 @@ type signInStep struct {
 func (c *request) signInStep() (step signInStep, err error) {
 	body, err := c.body(maxSignInBody)
 	if err == nil {
-		err = protocol.Decode(body, true, &step)
+		const strict = true // refuse unknown fields
+		err = protocol.Decode(body, strict, &step)
 	}
 	return step, err
 }
 
 func listProviders(c *request) (any, error) { return c.admin.LoginOptions(c.ctx) }
 
-// authorize returns the URL at the provider that the page goes to. Nothing is kept of it.
+// authorize returns the URL at the provider that the page goes to. The dashboard keeps no state for it.
 func (d *Dashboard) authorize(c *request) (any, error) {
 	step, err := c.signInStep()
 	if err != nil {
@@ -96,7 +99,8 @@ func (d *Dashboard) redeem(c *request) (any, error) {
 	return map[string]any{"credential": issued.Text, "user": issued.Key, "expires": issued.Expires}, err
 }
 
-// logOut ends the viewer's credential, also when the tab is closed meanwhile. A key stays valid.
+// logOut ends the viewer's temporary credential, and refuses a permanent key. It uses the dashboard's context, so
+// that closing the tab does not cancel the call.
 func (d *Dashboard) logOut(c *request) (any, error) {
 	own, err := credential.ParseKey(c.key)
 	if err != nil || !dfs.IsTemporaryID(string(own.ID)) {
@@ -111,7 +115,7 @@ func listTemporary(c *request) (any, error) {
 	if err != nil && !errors.Is(err, client.ErrConflict) { // a cluster that is not secured has none
 		return nil, err
 	}
-	return pageOf(all, c.query.Get("after"), func(c admin.TemporaryCredential) string { return c.ID })
+	return pageOf(all, c.query.Get("after"), func(row admin.TemporaryCredential) string { return row.ID })
 }
 
 func endTemporary(c *request) (any, error) {

@@ -39,16 +39,16 @@ func listSnapshots(c *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	now, err := c.client.Lstat(c.ctx, p.Path)
-	if isAbsent(err) && len(all) > 0 {
+	found, err := c.client.Lstat(c.ctx, p.Path)
+	if isAbsent(err) && len(all) > 0 { // only snapshots have the path, so take its type from one of them
 		p.Deleted = true
-		now, err = c.client.Lstat(c.ctx, all[len(all)-1].Path)
+		found, err = c.client.Lstat(c.ctx, all[len(all)-1].Path)
 	}
 	if err != nil {
 		return nil, err
 	}
-	p.Type = now.Type
-	if now.IsDir() && !p.Deleted {
+	p.Type = found.Type
+	if found.IsDir() && !p.Deleted {
 		own, errOwn := c.snapshotsOf(p.Path)
 		schedule, errSchedule := c.scheduleOf(p.Path)
 		if err := cmp.Or(errOwn, errSchedule); err != nil {
@@ -65,8 +65,8 @@ func listSnapshots(c *request) (any, error) {
 		p.Next = strconv.FormatInt(first+pageSize, 10)
 	}
 	checks := c.checks()
-	// Stage checks the right to rename, inside the path or of the path itself. Limit checks the right to set a
-	// schedule.
+	// The viewer may write if they may rename a name inside the path, or the path itself; Stage checks that. Limit
+	// checks the right to set a schedule.
 	p.MayWrite = checks.pass(checks.Stage(path.Join(p.Path, anyName))) || checks.pass(checks.Stage(p.Path))
 	p.MaySchedule = checks.pass(checks.Limit(p.Path))
 	return p, checks.failure()
@@ -93,7 +93,8 @@ func (c *request) scheduleOf(dir string) (*client.Schedule, error) {
 	if refused(err) {
 		return nil, nil
 	}
-	if err != nil || len(all) == 0 || all[0].Path != dir {
+	hasOwn := len(all) > 0 && all[0].Path == dir // the schedules of subdirectories come after that of dir
+	if err != nil || !hasOwn {
 		return &client.Schedule{}, err
 	}
 	return &all[0].Schedule, nil
@@ -107,7 +108,7 @@ func removeSnapshot(c *request) (any, error) {
 	return nil, c.client.DeleteSnapshot(c.ctx, c.path(), c.query.Get("name"))
 }
 
-// setSchedule ends the schedule if the query has no numbers.
+// setSchedule sets the snapshot schedule of a directory, or ends the schedule if the query has no numbers.
 func setSchedule(c *request) (any, error) {
 	seconds, badSeconds := c.number("every_seconds")
 	keep, badKeep := c.number("keep")
@@ -118,9 +119,11 @@ func setSchedule(c *request) (any, error) {
 	return nil, c.client.ScheduleSnapshots(c.ctx, c.path(), client.Schedule{Seconds: seconds, Keep: keep, KeepDaily: daily})
 }
 
-// copyFromSnapshot copies "source" to the path if that is free, and says whether it was.
+// copyFromSnapshot copies "source", a path in a snapshot, to "path". If "path" exists, it copies nothing, and
+// responds with "copied": false.
 func (d *Dashboard) copyFromSnapshot(c *request) (any, error) {
-	defer d.detachFromViewer(c)()
+	release := d.detachFromViewer(c)
+	defer release()
 	err := c.client.RestoreTo(client.WithoutLinks(c.ctx), c.query.Get("source"), c.path())
 	if client.CodeOf(err) == client.ErrExists {
 		return map[string]bool{"copied": false}, nil
@@ -143,12 +146,13 @@ func (d *Dashboard) restoreSnapshot(c *request) (any, error) {
 	if err := c.checkDifferences(source); err != nil {
 		return nil, err
 	}
-	defer d.detachFromViewer(c)()
+	release := d.detachFromViewer(c)
+	defer release()
 	return nil, c.client.RestoreFrom(c.ctx, source, c.path())
 }
 
-// checkNoLink keeps a symbolic link that has taken a name since the snapshot from leading the restore
-// into another directory, whose files it would replace.
+// checkNoLink refuses a path that leads through a symbolic link. A link made since the snapshot would otherwise
+// send the restore into another directory, whose files it would replace.
 func (c *request) checkNoLink() error {
 	target, err := c.client.RealPath(c.ctx, c.path())
 	if err == nil && target != c.path() {
@@ -161,7 +165,8 @@ func (c *request) checkNoLink() error {
 func (c *request) checkDifferences(source string) error {
 	for _, name := range []string{source, c.path()} {
 		e, err := c.client.Stat(c.ctx, name)
-		if isAbsent(err) || err == nil && !e.IsDir() {
+		isFile := err == nil && !e.IsDir()
+		if isFile || isAbsent(err) {
 			return nil // the restore takes one step, or says what is missing
 		}
 	}
@@ -170,7 +175,8 @@ func (c *request) checkDifferences(source string) error {
 		if err != nil {
 			return err
 		}
-		if differences++; differences > maxDifferences {
+		differences++
+		if differences > maxDifferences {
 			return dfs.Errorf(dfs.TooLarge, "more than %d names differ from the snapshot; restore it with 'dfs snapshot restore'", maxDifferences)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// maxPolicyFiles bounds a directory whose policy is set here: each of its files may get a request.
+// maxPolicyFiles is how many files a directory may have for setStoragePolicy, which may send a request for each.
 const maxPolicyFiles = 100_000
 
 func storagePolicy(c *request) (any, error) {

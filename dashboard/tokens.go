@@ -28,7 +28,7 @@ func (d *Dashboard) addToken(c *request) (any, error) {
 	if err != nil || seconds < 1 || seconds > int64(protocol.MaxTokenLife/time.Second) {
 		return nil, dfs.Errorf(dfs.Invalid, "a token is valid for one second to 30 days")
 	}
-	if _, err := c.admin.Tokens(c.ctx); err != nil { // only an administrator learns whether a secret is right
+	if _, err := c.admin.Tokens(c.ctx); err != nil { // fails for all but administrators, so no others can guess secrets
 		return nil, err
 	}
 	fingerprints, err := c.admin.Fingerprints(c.ctx)
@@ -46,5 +46,6 @@ func (d *Dashboard) addToken(c *request) (any, error) {
 		return nil, err
 	}
 	defer operator.Close()
-	return admin.New(operator).AddToken(dfs.OnBehalf(c.ctx, ""), time.Duration(seconds)*time.Second)
+	ctx := dfs.OnBehalf(c.ctx, "") // undo vouch: this call is made with the secret, not on behalf of the viewer
+	return admin.New(operator).AddToken(ctx, time.Duration(seconds)*time.Second)
 }

@@ -23,8 +23,11 @@ const (
 )
 
 func (c *request) uploadOptions() client.UploadOptions {
-	chunk := c.client.ChunkSize()
-	return client.UploadOptions{Size: c.r.ContentLength, ExactSize: true, Overwrite: c.query.Has("overwrite"), ChunkSize: chunk, Buffers: int(max(1, transferBytes/chunk))}
+	chunkSize := c.client.ChunkSize()
+	return client.UploadOptions{
+		Size: c.r.ContentLength, ExactSize: true, Overwrite: c.query.Has("overwrite"),
+		ChunkSize: chunkSize, Buffers: int(max(1, transferBytes/chunkSize)),
+	}
 }
 
 // uploadPlan tells the page, before the browser sends a file, whether the name exists and whether the upload would
@@ -50,11 +53,11 @@ func planFileUpload(c *request) (any, error) {
 
 // upload stores the body as a file, which appears only when all of it has come.
 func upload(c *request) (any, error) {
-	body, err := pace.Body(c.w, c.r, maxUpload, nil, 0) // limits its size, and enforces a minimum speed
+	body, err := c.pacedBody(maxUpload)
 	if err != nil {
 		return nil, err
 	}
-	// With Create, unlike Upload, nobody reads the body after this function has returned.
+	// Use Create, not Upload, which might still read the body after this handler has returned.
 	file, err := c.client.Create(c.ctx, c.path(), c.uploadOptions())
 	if err != nil {
 		return nil, err
@@ -96,6 +99,7 @@ func (d *Dashboard) offerFile(c *request) (any, error) {
 	return d.issueDownloadToken(c, func(c *request) error { return c.sendFile(name, client.ToTheEnd) }), nil
 }
 
+// sendFile responds with at most length bytes from the start of a file, or with all of it for client.ToTheEnd.
 func (c *request) sendFile(name string, length int64) error {
 	if _, err := c.statWithinChunkLimit(name); err != nil {
 		return err
@@ -118,7 +122,7 @@ func (c *request) sendFile(name string, length int64) error {
 // send responds with the first length bytes of a file. It sends the status only after the first byte has been
 // read, so that an unreadable file gets an error response.
 func (c *request) send(file *client.File, name string, length int64) error {
-	source, stop := read(file, length)
+	source, stop := streamFile(file, length)
 	defer stop()
 	content := bufio.NewReaderSize(source, admission.TransferBuffer)
 	if _, err := content.Peek(1); err != nil && !errors.Is(err, io.EOF) {
@@ -129,17 +133,18 @@ func (c *request) send(file *client.File, name string, length int64) error {
 	return err
 }
 
-// read streams the first length bytes of a file until stop is called. A nil file is empty. It uses a pipe, because
-// a Write of a failed WriteRange may still be running, which is not safe on a ResponseWriter.
-func read(file *client.File, length int64) (content io.Reader, stop func()) {
+// streamFile returns a reader of the first length bytes of a file; the caller must call stop. A nil file is empty.
+// The pipe keeps WriteRange away from the ResponseWriter: after WriteRange has failed, one of its Writes may still
+// be running, and must not touch the ResponseWriter once the handler has returned.
+func streamFile(file *client.File, length int64) (content io.Reader, stop func()) {
 	if file == nil {
 		return strings.NewReader(""), func() {}
 	}
-	out, in := io.Pipe()
+	reader, writer := io.Pipe()
 	var fetching sync.WaitGroup
-	fetching.Go(func() { in.CloseWithError(file.WriteRange(in, 0, length, transferBytes)) })
-	return out, func() {
-		out.Close()
+	fetching.Go(func() { writer.CloseWithError(file.WriteRange(writer, 0, length, transferBytes)) })
+	return reader, func() {
+		reader.Close()
 		fetching.Wait()
 	}
 }

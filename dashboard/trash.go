@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	maxTrashBytes = 64 << 20 // of the items that one request holds: about 250,000
-	trashedBytes  = 220      // of memory that an item takes besides its path
+	maxTrashBytes = 64 << 20 // memory for the trash items of one request: about 250,000 items
+	trashedBytes  = 220      // memory that one item takes besides its path
+
+	ofAllKeys = true // for Client.Trash: also list what other keys have deleted, as far as the viewer may see it
 
 	// deletionGap is the longest pause between two files of one deletion. It outlasts a failover.
 	deletionGap = time.Minute
@@ -72,32 +74,36 @@ type trashRows struct {
 	isFolder func(dir string) bool          // whether a row may stand for the directory
 	hasFiles func(dir string) (bool, error) // whether the directory has files now, outside the trash
 
-	open  map[keyedPath]*trashRow // the rows that older items may still join
-	known map[string]bool         // whether a directory has files, or has an item of its own
+	open map[keyedPath]*trashRow // the rows that older items may still join
+
+	// excluded is true for a directory that was not deleted together with the items below it, because it still has
+	// files or has a trash item of its own. It is false if hasFiles has found none, and unset until hasFiles is asked.
+	excluded map[string]bool
 }
 
 // add takes the next older item. It returns a new row that begins with the item, or nil if the item has joined an
 // open row.
 func (t *trashRows) add(item client.Trashed) (*trashRow, error) {
 	if item.Type == client.TypeDirectory {
-		t.known[item.Path] = true
+		t.excluded[item.Path] = true
 	}
-	way := slices.Collect(undelete.Above(item.Path)) // the directories above the item, from the top
-	slices.Reverse(way)
-	for _, dir := range append(way, item.Path) {
+	ancestors := slices.Collect(undelete.Above(item.Path))
+	slices.Reverse(ancestors) // from the top
+	for _, dir := range append(ancestors, item.Path) {
 		row := t.open[keyedPath{item.Key, dir}]
 		if row == nil {
 			continue
 		}
-		// again says that the item is an earlier deletion of the folder itself.
-		if again := dir == item.Path && row.paths[dir]; !again && row.oldest.Sub(item.Deleted) <= deletionGap {
+		deletedEarlier := dir == item.Path && row.paths[dir] // the row has a later deletion of this same folder
+		longPause := row.oldest.Sub(item.Deleted) > deletionGap
+		if !deletedEarlier && !longPause {
 			row.add(item)
 			return nil, nil
 		}
 		row.paths = nil // the row is closed
 		delete(t.open, row.folder)
 	}
-	folder, err := t.folderOf(item, way)
+	folder, err := t.folderOf(item, ancestors)
 	row := &trashRow{Trashed: item, Items: 1, FirstID: item.ID, folder: keyedPath{item.Key, folder}, oldest: item.Deleted}
 	if folder != "" {
 		row.paths = map[string]bool{item.Path: true}
@@ -106,23 +112,22 @@ func (t *trashRows) add(item client.Trashed) (*trashRow, error) {
 	return row, err
 }
 
-// folderOf returns the folder that was deleted together with an item, or "". That is the highest directory in way
-// (the item's ancestors, from the top) that has no files left and no trash item of its own. If there is none, it
-// is the item itself, provided that is an empty directory.
-func (t *trashRows) folderOf(item client.Trashed, way []string) (string, error) {
-	for _, dir := range way {
+// folderOf returns the folder that was deleted together with an item, or "". That is the highest of the item's
+// ancestors, given from the top, that has no files left and no trash item of its own. If there is none, it is the
+// item itself, provided that the item is an empty directory.
+func (t *trashRows) folderOf(item client.Trashed, ancestors []string) (string, error) {
+	for _, dir := range ancestors {
 		if !t.isFolder(dir) {
 			continue
 		}
-		there, known := t.known[dir]
-		if !known {
-			var err error
-			if there, err = t.hasFiles(dir); err != nil {
+		if _, known := t.excluded[dir]; !known {
+			hasFiles, err := t.hasFiles(dir)
+			if err != nil {
 				return "", err
 			}
-			t.known[dir] = there
+			t.excluded[dir] = hasFiles
 		}
-		if !there {
+		if !t.excluded[dir] {
 			return dir, nil
 		}
 	}
@@ -136,7 +141,7 @@ func (t *trashRows) folderOf(item client.Trashed, way []string) (string, error) 
 // maxTrashBytes, it drops the oldest, and sets cut.
 func (c *request) newestInTrash(below string, match func(client.Trashed) bool) (items []client.Trashed, cut bool, _ error) {
 	size := 0
-	for item, err := range c.client.Trash(c.ctx, below, true) {
+	for item, err := range c.client.Trash(c.ctx, below, ofAllKeys) {
 		if err != nil {
 			return nil, false, err
 		}
@@ -144,17 +149,22 @@ func (c *request) newestInTrash(below string, match func(client.Trashed) bool) (
 			continue
 		}
 		items = append(items, item)
-		for size += trashedBytes + len(item.Path); size > maxTrashBytes; items = items[1:] {
+		size += trashedBytes + len(item.Path)
+		for size > maxTrashBytes {
 			size -= trashedBytes + len(items[0].Path)
+			items = items[1:]
 			cut = true
 		}
 	}
 	return items, cut, nil
 }
 
-// listTrash returns a page of the rows below "path" whose paths have a "text", the newest first.
+// listTrash returns a page of the trash below "path", the newest row first. It shows only items whose paths contain
+// "text". Every page groups all items anew, and skips the rows up to the cursor "after", which is a row's ID.
 func listTrash(c *request) (any, error) {
-	top, text, after := path.Join("/", c.path()), strings.ToLower(c.query.Get("text")), c.query.Get("after")
+	top := path.Join("/", c.path())
+	text := strings.ToLower(c.query.Get("text"))
+	after := c.query.Get("after")
 	hasText := func(name string) bool { return strings.Contains(strings.ToLower(name), text) }
 	items, cut, err := c.newestInTrash(top, func(item client.Trashed) bool { return hasText(item.Path) })
 	if err != nil {
@@ -164,18 +174,19 @@ func listTrash(c *request) (any, error) {
 	rows := trashRows{
 		isFolder: func(dir string) bool { return len(dir) > len(top) && hasText(dir) },
 		hasFiles: func(dir string) (bool, error) {
-			if listed.Next != "" { // the page is full, and later rows are not returned
+			if listed.Next != "" { // the page is full, so save the calls for rows that will not be returned
 				return true, nil
 			}
 			return c.hasFiles(dir)
 		},
-		open: make(map[keyedPath]*trashRow), known: make(map[string]bool),
+		open: make(map[keyedPath]*trashRow), excluded: make(map[string]bool),
 	}
 	for _, item := range slices.Backward(items) {
 		switch row, err := rows.add(item); {
 		case err != nil:
 			return nil, err
-		case row == nil || after != "" && row.ID >= after: // it has joined a row, or was on an earlier page
+		case row == nil: // the item has joined an existing row
+		case after != "" && row.ID >= after: // the row was on an earlier page
 		case len(listed.Rows) < pageSize:
 			listed.Rows = append(listed.Rows, row)
 		default: // the page is full; go on, since older items may join its rows
@@ -186,17 +197,17 @@ func listTrash(c *request) (any, error) {
 		page[*trashRow]
 		Cut bool `json:"cut,omitempty"` // the oldest items were left out
 	}{listed, cut}
-	return response, eachRow(listed.Rows, func(row **trashRow) error { return c.findBucket(*row) })
+	return response, eachRow(listed.Rows, func(row **trashRow) error { return c.setBucket(*row) })
 }
 
 // hasFiles tells whether a directory exists and has files. It assumes so if the viewer may not count them.
 func (c *request) hasFiles(dir string) (bool, error) {
 	ctx := client.WithoutLinks(c.ctx)
 	e, err := c.client.Lstat(ctx, dir)
-	if isAbsent(err) || err == nil && !e.IsDir() {
+	if isAbsent(err) {
 		return false, nil
 	}
-	if err != nil {
+	if err != nil || !e.IsDir() {
 		return false, err
 	}
 	used, err := c.client.Usage(ctx, dir)
@@ -211,9 +222,9 @@ func isAbsent(err error) bool {
 	return refused(err) || client.CodeOf(err) == client.ErrNotDirectory || client.CodeOf(err) == client.ErrIsSymlink
 }
 
-// findBucket sets row.Bucket if the row has only empty directories and lies in a bucket. In a versioned bucket,
-// the deleted files are not in the trash, but have delete markers.
-func (c *request) findBucket(row *trashRow) error {
+// setBucket sets row.Bucket if the row has only empty directories and lies inside a versioned bucket. The files of
+// such a row are not in the trash, but have delete markers in that bucket.
+func (c *request) setBucket(row *trashRow) error {
 	if !undelete.IsEmptyDirectory(row.Trashed) {
 		return nil
 	}
@@ -221,7 +232,7 @@ func (c *request) findBucket(row *trashRow) error {
 	if isAbsent(err) {
 		return nil
 	}
-	if config.Path != row.Path {
+	if config.Path != row.Path { // config.Path is the versioned directory at or above the row, or ""
 		row.Bucket = config.Path
 	}
 	return err
@@ -239,11 +250,15 @@ type trashSpan struct {
 }
 
 func (s *trashSpan) has(item client.Trashed) bool {
-	return s.FirstID <= item.ID && item.ID <= s.ID && (s.Key == nil || *s.Key == item.Key) && within(item.Path, s.Path)
+	if item.ID < s.FirstID || item.ID > s.ID {
+		return false
+	}
+	keyMatches := s.Key == nil || *s.Key == item.Key
+	return keyMatches && within(item.Path, s.Path)
 }
 
-// selectedTrash reads spans from the body, and finds the items that are left of them. It also counts
-// the other items below their paths.
+// selectedTrash reads spans from the body, and fills in the items of each span that are still in the trash. It also
+// returns how many other items, which no span selects, lie below the paths of the spans.
 func (c *request) selectedTrash() (spans []trashSpan, others int, _ error) {
 	body, err := c.body(pageSize * 2 * dfs.MaxPathLength) // room for two paths in each row
 	if err != nil {
@@ -260,9 +275,12 @@ func (c *request) selectedTrash() (spans []trashSpan, others int, _ error) {
 	spanOf := func(item client.Trashed) int {
 		return slices.IndexFunc(spans, func(s trashSpan) bool { return s.has(item) })
 	}
+	isBelowSpan := func(item client.Trashed) bool {
+		return slices.ContainsFunc(spans, func(s trashSpan) bool { return within(path.Dir(item.Path), s.Path) })
+	}
 	items, cut, err := c.newestInTrash("/", func(item client.Trashed) bool {
 		selected := spanOf(item) >= 0
-		if !selected && slices.ContainsFunc(spans, func(s trashSpan) bool { return within(path.Dir(item.Path), s.Path) }) {
+		if !selected && isBelowSpan(item) {
 			others++
 		}
 		return selected
@@ -296,7 +314,8 @@ func (r *restored) add(name string, err error) {
 		r.Restored++
 		return
 	}
-	if r.Refused++; len(r.Failed) < pageSize {
+	r.Refused++
+	if len(r.Failed) < pageSize {
 		r.Failed = append(r.Failed, rejection{name, dfs.MessageOf(err)})
 	}
 }
@@ -321,23 +340,27 @@ func (d *Dashboard) detachFromViewer(c *request) (release func()) {
 	}
 }
 
-// restoreTrashRows restores rows in their order, so that of two with one path the newer gets it. A
-// single row may go "to" another path.
+// restoreTrashRows restores the rows in the body, in their order. The page sends the newest first, so the newer of
+// two rows with the same path gets that path. If there is only one row, "to" may name another destination.
 func (d *Dashboard) restoreTrashRows(c *request) (any, error) {
 	spans, others, err := c.selectedTrash()
 	if err != nil {
 		return nil, err
 	}
-	defer d.detachFromViewer(c)()
+	release := d.detachFromViewer(c)
+	defer release()
 	result := restored{Failed: []rejection{}, Others: others}
 	for _, s := range spans {
 		folder := undelete.Folder{From: s.Path, To: s.Path, Items: undelete.Newest(s.items)}
 		folder.Report = func(item client.Trashed, _ string, err error) {
-			if result.add(item.Path, err); err == nil {
+			result.add(item.Path, err)
+			if err == nil {
 				result.Files += item.Files
 			}
 		}
-		if to := c.query.Get("to"); len(spans) == 1 && to != "" && to != s.Path {
+		to := c.query.Get("to")
+		elsewhere := to != "" && to != s.Path
+		if elsewhere && len(spans) == 1 {
 			if folder.To, err = c.client.RealPath(c.ctx, to); err != nil {
 				return nil, err
 			}
@@ -373,11 +396,13 @@ func emptyTrash(c *request) (any, error) { return nil, c.client.EmptyTrash(c.ctx
 func listHistory(c *request) (any, error) {
 	const shown = 10
 	history, err := c.client.History(c.ctx, c.path())
-	if isAbsent(err) || client.CodeOf(err) == client.ErrConflict { // the latter until an upgrade is finalized
+	if isAbsent(err) || client.CodeOf(err) == client.ErrConflict { // ErrConflict until an upgrade is finalized
 		err = nil
 	}
-	history.More = history.More || len(history.Records) > shown
-	slices.Reverse(history.Records)
-	history.Records = history.Records[:min(shown, len(history.Records))]
+	slices.Reverse(history.Records) // the newest first
+	if len(history.Records) > shown {
+		history.Records = history.Records[:shown]
+		history.More = true
+	}
 	return history, err
 }

@@ -21,23 +21,30 @@ func (c *request) versionsAt() iter.Seq2[client.Object, error] {
 	return func(yield func(client.Object, error) bool) {
 		seen := 0
 		for o, err := range c.bucket().List(c.ctx, client.ListObjectsOptions{Prefix: key, Versions: true}) {
-			if seen++; seen > maxCountedVersions {
+			seen++
+			if seen > maxCountedVersions {
 				err = dfs.Errorf(dfs.TooLarge, "there are more than %d versions here, too many for the dashboard; use 'dfs versions undelete'", maxCountedVersions)
 			}
-			if err == nil && !isPrefix && o.Key != key || !yield(o, err) || err != nil { // stop at a longer key
+			if err != nil {
+				yield(o, err)
+				return
+			}
+			pastKey := !isPrefix && o.Key != key // the key's own versions come first, and longer keys follow
+			if pastKey || !yield(o, nil) {
 				return
 			}
 		}
 	}
 }
 
-// deletedObjects are those that were deleted since a time.
+// deletedObjects is the number and the size of the objects that were deleted at or after Since.
 type deletedObjects struct {
 	Since   time.Time `json:"since"`
 	Objects int       `json:"objects"`
 	Bytes   int64     `json:"bytes"`
 }
 
+// add counts an object. Objects must be added from the newest deletion to the oldest.
 func (d *deletedObjects) add(o undelete.Object) {
 	d.Since = o.Deleted
 	d.Objects++
@@ -71,15 +78,17 @@ func (d *Dashboard) undeleteObjects(c *request) (any, error) {
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "since must be a time like 2030-01-31T12:00:00Z, not %.40q", c.query.Get("since"))
 	}
-	defer d.detachFromViewer(c)() // it goes on if the viewer leaves
+	release := d.detachFromViewer(c)
+	defer release()
 	result := restored{Failed: []rejection{}}
 	report := func(o undelete.Object, err error) { result.add(o.Key, err) }
 	err = undelete.Unmark(c.ctx, c.bucket(), undelete.Objects(c.versionsAt(), since), report) // removes the delete markers
 	return result, result.stopped(err)
 }
 
-// offerUndelete checks whether the viewer may undelete a row that has no current object. The row is a delete
-// marker or a prefix; a prefix is checked by the first version below it.
+// offerUndelete completes a row that has no current object: a delete marker or a prefix. If the first version at or
+// below the row is a delete marker, it marks the row as deleted, and sets May.Restore if the viewer may remove that
+// marker.
 func (c *request) offerUndelete(row *object, checks *checks) error {
 	for o, err := range c.bucket().List(c.ctx, client.ListObjectsOptions{Prefix: row.Key, Versions: true, Page: 1}) {
 		if refused(err) {

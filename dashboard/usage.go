@@ -24,9 +24,8 @@ type space struct {
 	MayLimit      bool  `json:"may_limit,omitempty"` // the viewer may set its quota
 }
 
-// together returns the total bytes, by which rows are sorted. It returns -1 for an unknown usage, which sorts
-// last.
-func (s space) together() int64 {
+// totalBytes returns the value by which rows are sorted: -1 for an unknown usage, so that it sorts last.
+func (s space) totalBytes() int64 {
 	if s.Usage == nil {
 		return -1
 	}
@@ -36,13 +35,18 @@ func (s space) together() int64 {
 // measure fills in the usage of s.Path, as far as the viewer may see it.
 func (c *request) measure(s *space) error {
 	used, err := c.client.Usage(c.ctx, s.Path)
-	if err == nil {
-		s.Usage, s.Trashed = &used, used.Trash.Bytes
-		if !slices.Contains(strings.Split(s.Path, "/"), dfs.SnapshotDir) {
-			s.SnapshotBytes, _, err = c.client.SnapshotBytes(c.ctx, s.Path)
-		}
+	if refused(err) {
+		return nil
 	}
-	if refused(err) || s.Usage != nil && dfs.Hidden(err) { // what is public does not include snapshots
+	if err != nil {
+		return err
+	}
+	s.Usage, s.Trashed = &used, used.Trash.Bytes
+	if slices.Contains(strings.Split(s.Path, "/"), dfs.SnapshotDir) { // the path lies inside a snapshot
+		return nil
+	}
+	s.SnapshotBytes, _, err = c.client.SnapshotBytes(c.ctx, s.Path)
+	if refused(err) || dfs.Hidden(err) { // public access shows the usage of a directory, but not its snapshots
 		return nil
 	}
 	return err
@@ -60,7 +64,8 @@ type usagePage struct {
 // therefore "ROW/NAME": "100/m" means from row 100 of the batch that follows the name m. Without a path it begins
 // at /, and descends while the viewer may not see the usage and there is only one subdirectory.
 func usage(c *request) (any, error) {
-	row, after, _ := strings.Cut(cmp.Or(c.query.Get("after"), "0"), "/")
+	cursor := cmp.Or(c.query.Get("after"), "0")
+	row, after, _ := strings.Cut(cursor, "/")
 	first, err := strconv.ParseUint(row, 10, 16) // 16 bits suffice for the rows of a batch
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "%.40q is not the cursor of a page", row)
@@ -79,27 +84,29 @@ func usage(c *request) (any, error) {
 		}
 		response.Total = below[0]
 	}
-	all, more, err := c.directoriesIn(response.Total.Path, after) // more: the cursor of the next batch, or ""
+	all, nextBatch, err := c.directoriesIn(response.Total.Path, after)
 	if err != nil {
 		return nil, err
 	}
 	if err := c.addTrash(&response, all); err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(all, func(a, b space) int { return cmp.Compare(b.together(), a.together()) })
+	slices.SortStableFunc(all, func(a, b space) int { return cmp.Compare(b.totalBytes(), a.totalBytes()) })
 	start := min(int(first), len(all))
 	end := min(start+pageSize, len(all))
-	response.Rows, response.Seen, response.Grouped = all[start:end], len(all), after != "" || more != ""
+	response.Rows = all[start:end]
+	response.Seen = len(all)
+	response.Grouped = after != "" || nextBatch != ""
 	checks := c.checks()
 	response.Total.MayLimit = checks.pass(checks.Limit(response.Total.Path))
-	owns := checks.owns(response.Total.Path) // a quota needs the grant own above its directory
+	owns := checks.owns(response.Total.Path) // the owner of a directory may set the quotas of its subdirectories
 	for i := range response.Rows {
 		response.Rows[i].MayLimit = owns
 	}
 	if end < len(all) {
 		response.Next = strconv.Itoa(end) + "/" + after
-	} else if more != "" {
-		response.Next = "0/" + more
+	} else if nextBatch != "" {
+		response.Next = "0/" + nextBatch
 	}
 	return response, checks.failure()
 }
@@ -109,25 +116,28 @@ func usage(c *request) (any, error) {
 // only for the root and for directories with a quota. The larger sum is used.
 func (c *request) addTrash(response *usagePage, rows []space) error {
 	top := path.Join("/", response.Total.Path)
-	byName, items := make(map[string]int64), 0
-	for item, err := range c.client.Trash(c.ctx, top, true) {
+	byName := make(map[string]int64) // the trashed bytes of each child of top, also of those that are no row
+	items := 0
+	for item, err := range c.client.Trash(c.ctx, top, ofAllKeys) {
 		if refused(err) {
 			break
 		}
 		if err != nil {
 			return err
 		}
-		if items++; items > searchNames {
+		items++
+		if items > searchNames {
 			response.MoreTrash = true
 			break
 		}
-		name, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(item.Path, top), "/"), "/")
+		relative := strings.TrimPrefix(strings.TrimPrefix(item.Path, top), "/")
+		name, _, _ := strings.Cut(relative, "/")
 		byName[name] += item.Bytes
 	}
 	for i, row := range rows {
 		name := path.Base(row.Path)
 		rows[i].Trashed = max(row.Trashed, byName[name])
-		byName[name] = rows[i].Trashed
+		byName[name] = rows[i].Trashed // so that the total includes the larger sum
 	}
 	var sum int64
 	for _, bytes := range byName {
@@ -138,23 +148,25 @@ func (c *request) addTrash(response *usagePage, rows []space) error {
 }
 
 // directoriesIn measures the subdirectories among the next maxScannedNames names of dir. If the directory has more
-// names, more is the last name that was scanned.
-func (c *request) directoriesIn(dir, after string) (_ []space, more string, _ error) {
-	found, seen, last := []space{}, 0, ""
+// names, nextBatch is the last name that was scanned, and otherwise "".
+func (c *request) directoriesIn(dir, after string) (_ []space, nextBatch string, _ error) {
+	found := []space{}
+	seen, last := 0, ""
 	for e, err := range c.client.Walk(c.ctx, dir, client.WalkOptions{Shallow: true, After: after, GrantedOnly: true}) {
 		if err != nil {
 			return nil, "", err
 		}
 		if seen == maxScannedNames {
-			more = last
+			nextBatch = last
 			break
 		}
 		if e.IsDir() {
 			found = append(found, space{Path: path.Join(dir, e.Name)})
 		}
-		seen, last = seen+1, e.Name
+		seen++
+		last = e.Name
 	}
-	return found, more, eachRow(found, c.measure)
+	return found, nextBatch, eachRow(found, c.measure)
 }
 
 func setQuota(c *request) (any, error) {
@@ -172,12 +184,18 @@ func setQuota(c *request) (any, error) {
 func withFullQuotaError(upload func(*request) (any, error)) func(*request) (any, error) {
 	return func(c *request) (any, error) {
 		result, err := upload(c)
-		if part := dfs.QuotaExcessOf(err); part != nil && c.r.ContentLength > 0 {
-			size := client.Amount{Bytes: c.r.ContentLength, Files: 1}
-			whole := dfs.QuotaExcessOf(c.client.Preflight(c.ctx).Put(path.Join(c.path(), c.query.Get("key")), size, true))
-			if whole != nil && whole.Dir == part.Dir && whole.Unit == part.Unit && whole.Needed > part.Needed {
-				err = whole.Errorf(dfs.ReasonOf(err), "the quota of %s is %d %s, and this needs %d", whole.Dir, whole.Limit, whole.Unit, whole.Needed)
-			}
+		part := dfs.QuotaExcessOf(err)
+		if part == nil || c.r.ContentLength <= 0 {
+			return result, err
+		}
+		// Ask what the whole file would need. An upload of a file has no "key".
+		const permanent = true // a file that is replaced does not count as trash
+		target := path.Join(c.path(), c.query.Get("key"))
+		size := client.Amount{Bytes: c.r.ContentLength, Files: 1}
+		whole := dfs.QuotaExcessOf(c.client.Preflight(c.ctx).Put(target, size, permanent))
+		sameQuota := whole != nil && whole.Dir == part.Dir && whole.Unit == part.Unit
+		if sameQuota && whole.Needed > part.Needed {
+			err = whole.Errorf(dfs.ReasonOf(err), "the quota of %s is %d %s, and this needs %d", whole.Dir, whole.Limit, whole.Unit, whole.Needed)
 		}
 		return result, err
 	}

@@ -22,12 +22,13 @@ import (
 // served that page. For another member's page, it sets the CORS headers.
 func (d *Dashboard) checkOrigin(c *request) error {
 	origin, site := c.r.Header.Get("Origin"), c.r.Header.Get("Sec-Fetch-Site")
+	notCrossSite := site == "" || site == "none" || site == "same-origin" // "" is a program, "none" a typed URL
 	switch {
-	// This NameNode's own page, or no web page at all.
-	case origin == ownOrigin(c.r), origin == "" && (site == "" || site == "none" || site == "same-origin"):
+	case origin == ownOrigin(c.r): // this NameNode's own page
 		return nil
-	// The page of another member.
-	case origin != "" && slices.ContainsFunc(d.host.Members(), func(member string) bool { return samePort(origin, member) }):
+	case origin == "" && notCrossSite: // likewise, since a same-origin GET has no Origin; or no web page at all
+		return nil
+	case origin != "" && isMember(origin, d.host.Members()): // the page of another member
 		c.w.Header().Set("Access-Control-Allow-Origin", origin)
 		c.w.Header().Set("Vary", "Origin")
 		return nil
@@ -43,15 +44,17 @@ func ownOrigin(r *http.Request) string {
 	return "http://" + r.Host
 }
 
-// samePort tells whether two base URLs have the same host and port. It ignores the scheme, because a NameNode
-// serves http and https on one port, and it treats "localhost" as 127.0.0.1.
-func samePort(a, b string) bool {
-	return portOf(a) != "" && portOf(a) == portOf(b)
+// isMember tells whether an origin has the host and port of one of the members' base URLs. It ignores the scheme,
+// because a NameNode serves http and https on one port.
+func isMember(origin string, members []string) bool {
+	hostPort := hostPortOf(origin)
+	return hostPort != "" && slices.ContainsFunc(members, func(m string) bool { return hostPortOf(m) == hostPort })
 }
 
-func portOf(baseURL string) string {
+// hostPortOf returns the host:port of an http or https URL, with 127.0.0.1 for localhost, and "" for any other text.
+func hostPortOf(baseURL string) string {
 	u, err := url.Parse(baseURL)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") {
 		return ""
 	}
 	host, port := strings.ToLower(u.Hostname()), u.Port()
@@ -79,12 +82,13 @@ func preflight(c *request) error {
 // as a proxy's, because the members would refuse that origin.
 func (d *Dashboard) origins(r *http.Request) []string {
 	origins := d.host.Members()
-	if !slices.ContainsFunc(origins, func(member string) bool { return samePort(ownOrigin(r), member) }) {
+	if !isMember(ownOrigin(r), origins) {
 		return []string{}
 	}
 	for i, member := range origins {
 		_, address, _ := strings.Cut(member, "://")
-		if r.TLS != nil || d.host.Mode() == dfs.ModeSecured && !dfs.IsLoopback(member) {
+		keyLeavesMachine := d.host.Mode() == dfs.ModeSecured && !dfs.IsLoopback(member)
+		if r.TLS != nil || keyLeavesMachine {
 			origins[i] = "https://" + address
 		} else {
 			origins[i] = "http://" + address
@@ -93,10 +97,10 @@ func (d *Dashboard) origins(r *http.Request) []string {
 	return origins
 }
 
-// policy returns the Content-Security-Policy of a static file. The page may run only its own scripts, may not turn
-// strings into HTML, and may connect only to the members. Only members.html may be embedded: it is the frame
-// through which the page calls members that have joined later; see api.js.
-func policy(file string, members []string) string {
+// securityPolicy returns the Content-Security-Policy of a static file. The page may run only its own scripts, may
+// not turn strings into HTML, and may connect only to the members. Only members.html may be embedded: it is the
+// frame through which the page calls members that have joined later; see api.js.
+func securityPolicy(file string, members []string) string {
 	ancestors := "'none'"
 	if file == "members.html" {
 		ancestors = "'self'"
@@ -112,8 +116,8 @@ func policy(file string, members []string) string {
 		"; frame-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors " + ancestors + "; require-trusted-types-for 'script'; trusted-types 'none'"
 }
 
-// without returns a copy of a request that lacks some headers.
-func without(r *http.Request, headers ...string) *http.Request {
+// withoutHeaders returns a copy of a request that lacks some headers.
+func withoutHeaders(r *http.Request, headers ...string) *http.Request {
 	r = r.Clone(r.Context())
 	for _, name := range headers {
 		r.Header.Del(name)
@@ -131,13 +135,16 @@ func (d *Dashboard) admit(c *request) error {
 	if d.lacksKey(c.r) {
 		return dfs.Errorf(dfs.Unauthenticated, "this cluster is secured: log in with a key")
 	}
-	err := d.host.Admit(without(c.r, "Origin", "Sec-Fetch-Site"))
+	err := d.host.Admit(withoutHeaders(c.r, "Origin", "Sec-Fetch-Site"))
 	if dfs.CodeOf(err) == dfs.NotLeader {
 		return dfs.Errorf(dfs.Unavailable, "this NameNode is behind the others, and does not know the key yet; try again")
 	}
-	authorization := c.r.Header.Get(protocol.HeaderAuthorization)
-	if err != nil || authorization == "" || !d.host.Mode().HasSecret() { // refused, or there is no key to use
+	if err != nil {
 		return err
+	}
+	authorization := c.r.Header.Get(protocol.HeaderAuthorization)
+	if authorization == "" || !d.host.Mode().HasSecret() { // admitted, and there is no key to use
+		return nil
 	}
 	_, text, _ := strings.Cut(authorization, " ")
 	key, err := credential.ParseKey(text) // only keys: client.New would also accept the cluster's secret
@@ -154,22 +161,22 @@ func (d *Dashboard) connect(c *request) error {
 		return dfs.Errorf(dfs.Unavailable, "this NameNode is stopping; use another one")
 	}
 	hash := sha256.Sum256([]byte(c.key))
-	own, known := d.clients.Get(hash)
+	keyClient, known := d.clients.Get(hash)
 	if !known {
 		var err error
-		own, err = client.New(client.Config{
+		keyClient, err = client.New(client.Config{
 			NameNodes: d.host.Members(), Credential: c.key, Relayed: true, Parallelism: transferChunks, Timeout: retryTimeout,
 			Network: network.FromContext(d.ctx), LocalDataNode: d.LocalDataNode, LocalReplicas: clientcore.NewHandle(d.LocalReplicas),
 		})
 		if err != nil {
 			return err
 		}
-		if earlier, there, _ := d.clients.PeekOrAdd(hash, own); there { // another request has made one meanwhile
-			own.Close()
-			own = earlier
+		if earlier, found, _ := d.clients.PeekOrAdd(hash, keyClient); found { // another request was faster
+			keyClient.Close()
+			keyClient = earlier
 		}
 	}
-	c.client, c.admin = own, admin.New(own)
+	c.client, c.admin = keyClient, admin.New(keyClient)
 	return nil
 }
 
