@@ -25,14 +25,15 @@ import (
 // in the directory of a server for its other disks.
 const copiesDir = "dfs-keys"
 
-// keyCopy is what one place has of a directory's wrapped key.
+// keyCopy is one copy of a directory's wrapped key: the extended attribute, or one of the files.
 type keyCopy struct {
 	file    string // "" for the attribute
 	wrapped []byte // nil if it is missing or cannot be read
-	label          // what it says in the clear; zero unless it claims to be the key of this directory
+	label          // zero if the copy has no label, or has that of another directory's key
 }
 
-// copyFiles returns where the key of a directory belongs, besides its attribute.
+// copyFiles returns the files that should hold a copy of a directory's key: one beside the directory, and one in
+// the server's directory. The second is left out if it would lie inside d, where it is unreadable while d is locked.
 func (k *Keyring) copyFiles(d *directory) []string {
 	files := []string{filepath.Join(filepath.Dir(d.Name()), copiesDir, d.keyID)}
 	if shared := k.serverCopies(); shared != "" && !strings.HasPrefix(shared, d.Name()+"/") {
@@ -50,8 +51,8 @@ func (k *Keyring) serverCopies() string {
 	return filepath.Join(resolve(k.serverDir), copiesDir)
 }
 
-// readCopies returns the attribute of a directory, and then the files. A place that cannot be read
-// counts as empty: mend says what is wrong with it.
+// readCopies returns the copies of a directory's key: first the attribute, then the files. A copy that cannot be
+// read counts as missing; mend then tries to write it, and reports any error.
 func (d *directory) readCopies(files []string) []keyCopy {
 	attribute, _ := getAttribute(d.File)
 	copies := []keyCopy{{wrapped: attribute}}
@@ -60,8 +61,8 @@ func (d *directory) readCopies(files []string) []keyCopy {
 		copies = append(copies, keyCopy{file: file, wrapped: wrapped})
 	}
 	for i := range copies {
-		if said, _ := labelOf(copies[i].wrapped); said.keyID == d.keyID {
-			copies[i].label = said
+		if found, _ := labelOf(copies[i].wrapped); found.keyID == d.keyID {
+			copies[i].label = found
 		}
 	}
 	return copies
@@ -77,25 +78,26 @@ func (c keyCopy) isCurrent(master *agekey.Key, key []byte) bool {
 	return err == nil && bytes.Equal(found, key)
 }
 
-// mend writes the key of a directory to each place that lacks it, or has it under a previous master key. Each place
-// is replaced atomically. One file besides the attribute is enough, so a failure to create a missing file is an
-// error only if it happens to all files. A failure to replace a file is always an error, because a previous master
-// key may still open that file.
+// mend rewrites each copy of a directory's key that is missing, damaged, or encrypted to a previous master key. Each
+// write is atomic. One file besides the attribute is enough, so a failure to create a missing file is an error only
+// if it happens to all files. A failure to replace a file is always an error, because a previous master key may still
+// open that file.
 func (d *directory) mend(master *agekey.Key, key []byte, copies []keyCopy) error {
-	var failures, unmade []error
+	var failures, notCreated []error
 	for _, c := range copies {
 		if c.isCurrent(master, key) {
 			continue
 		}
 		err := d.writeCopy(master, key, c.file)
-		if err != nil && c.file != "" && c.wrapped == nil {
-			unmade = append(unmade, err)
+		isMissingFile := c.file != "" && c.wrapped == nil
+		if err != nil && isMissingFile {
+			notCreated = append(notCreated, err)
 		} else if err != nil {
 			failures = append(failures, err)
 		}
 	}
-	if len(unmade) == len(copies)-1 { // all files; copies[0] is the attribute
-		failures = append(failures, unmade[0])
+	if len(notCreated) == len(copies)-1 { // all files; copies[0] is the attribute
+		failures = append(failures, notCreated[0])
 	}
 	return errors.Join(failures...)
 }
@@ -107,7 +109,7 @@ func (d *directory) writeCopy(master *agekey.Key, key []byte, file string) error
 		return err
 	}
 	if file == "" {
-		if err := setAttribute(d.File, wrapped, true); err != nil {
+		if err := setAttribute(d.File, wrapped, replaceAttribute); err != nil {
 			return fmt.Errorf("its attribute %s cannot be written: %w", attribute, err)
 		}
 		return d.Sync()
@@ -116,8 +118,8 @@ func (d *directory) writeCopy(master *agekey.Key, key []byte, file string) error
 	if err == nil {
 		err = replaceCopy(file, wrapped)
 	}
-	if path, ok := errors.AsType[*fs.PathError](err); ok {
-		err = path.Err // the name of a temporary file would differ at each attempt
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+		err = pathErr.Err // drop the random name of the temporary file, or Watch would log each attempt anew
 	}
 	if err != nil {
 		return fmt.Errorf("%s cannot be written: %w", filepath.Dir(file), err)
@@ -125,8 +127,8 @@ func (d *directory) writeCopy(master *agekey.Key, key []byte, file string) error
 	return nil
 }
 
-// makeCopiesDir makes a missing copiesDir. Root makes it for the owner of the encrypted directory,
-// who has to replace the files in a rotation.
+// makeCopiesDir makes a copiesDir if it is missing. If this process is root, it gives the new directory to the owner
+// of d, who has to replace the files in a rotation.
 func (d *directory) makeCopiesDir(path string) error {
 	if err := os.Mkdir(path, 0o755); errors.Is(err, fs.ErrExist) {
 		return nil
@@ -137,7 +139,7 @@ func (d *directory) makeCopiesDir(path string) error {
 	if err != nil {
 		return err
 	}
-	defer made.Close() // the parent is synced
+	defer made.Close() // nothing is written through it
 	info, err := d.Stat()
 	if err != nil {
 		return err
@@ -150,8 +152,9 @@ func (d *directory) makeCopiesDir(path string) error {
 	return errors.Join(made.Chmod(0o755), durable.SyncDir(filepath.Dir(path)))
 }
 
-// replaceCopy is durable.Replace for a file that several processes may write at once. Everybody may
-// read it, since root may write it for a server, and it is of no use without the master key.
+// replaceCopy replaces a file atomically and durably. The temporary name is random, because several processes may
+// write the file at once. Everybody may read the file, since root may write it for a server that runs as another
+// user, and it is of no use without the master key.
 func replaceCopy(file string, wrapped []byte) error {
 	temporary := filepath.Join(filepath.Dir(file), ".tmp-"+dfs.RandomHex())
 	return durable.ReplaceVia(temporary, file, wrapped, func(f *os.File) error { return f.Chmod(0o644) })
@@ -170,11 +173,12 @@ func rewrapCopies(dir string, master *agekey.Key) error {
 	return err
 }
 
-// rewrapCopy leaves a file alone that master cannot open.
+// rewrapCopy encrypts the key in one file to the first identity of master. It skips a file that master cannot open.
 func rewrapCopy(file string, master *agekey.Key) error {
-	wrapped, _ := owner.ReadFile(file, maxAttribute) // one that cannot be read has no label
-	said, _ := labelOf(wrapped)
-	if said.keyID != filepath.Base(file) || said.fingerprint == master.Fingerprints[0] { // not a key's file, or up to date
+	wrapped, _ := owner.ReadFile(file, maxAttribute) // an unreadable file has no label, and is skipped
+	found, _ := labelOf(wrapped)
+	isKeyCopy := found.keyID == filepath.Base(file)
+	if !isKeyCopy || found.fingerprint == master.Fingerprints[0] {
 		return nil
 	}
 	key, err := unwrapKey(master, wrapped)
@@ -182,7 +186,7 @@ func rewrapCopy(file string, master *agekey.Key) error {
 	if err != nil {
 		return nil
 	}
-	if wrapped, err = wrapKey(master, key, said.keyID); err != nil {
+	if wrapped, err = wrapKey(master, key, found.keyID); err != nil {
 		return err
 	}
 	return replaceCopy(file, wrapped)

@@ -28,10 +28,11 @@ type Sysfs struct {
 	ReadDir  func(name string) ([]os.DirEntry, error)
 }
 
-// DMCrypt follows devices, given as their directories in sysfs, down to those that they are made
-// of. All of them must be encrypted.
+// DMCrypt tells whether all the devices, given as their directories in sysfs, are encrypted. A device is encrypted
+// if it is a dm-crypt device, or if all the devices that it is made of are encrypted.
 func (s Sysfs) DMCrypt(devices ...string) Verdict { return s.all(devices, maxStacking) }
 
+// all combines the verdicts for several devices: NotEncrypted outweighs CannotTell, which outweighs Encrypted.
 func (s Sysfs) all(devices []string, depth int) Verdict {
 	if len(devices) == 0 {
 		return CannotTell
@@ -56,7 +57,7 @@ func (s Sysfs) one(device string, depth int) Verdict {
 	content, _ := s.ReadFile(device + "/dm/uuid") // only device-mapper has one
 	switch uuid := string(content); {
 	case strings.HasPrefix(uuid, "CRYPT-VERITY-"), strings.HasPrefix(uuid, "CRYPT-INTEGRITY-"):
-		// cryptsetup makes these, too, and they hide nothing.
+		// cryptsetup makes these too, but they do not encrypt, so look at the devices below.
 	case strings.HasPrefix(uuid, "CRYPT-"):
 		return Encrypted
 	case s.has(device + "/loop/backing_file"): // a loop device: its file may lie on any disk
@@ -77,7 +78,7 @@ func (s Sysfs) has(file string) bool {
 	return err == nil
 }
 
-// below returns the disk of a partition, or the devices that another one is made of.
+// below returns the next lower layer of a device: the disk of a partition, or the members of a stacked device.
 func (s Sysfs) below(device string) (devices []string, err error) {
 	if s.has(device + "/partition") {
 		return []string{device + "/.."}, nil
@@ -104,7 +105,8 @@ func (s Sysfs) disks(devices []string, depth int) (numbers []string) {
 	return numbers
 }
 
-// exposes tells whether someone who gets a disk of a directory can read a key file there.
+// exposes tells whether the thief of a disk that holds a directory also gets the key file. That is so if the key
+// file's devices are not known to be encrypted, and share a disk with the directory's devices.
 func (s Sysfs) exposes(keyDevices, dirDevices []string) bool {
 	if s.DMCrypt(keyDevices...) == Encrypted {
 		return false

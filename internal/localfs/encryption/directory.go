@@ -30,14 +30,15 @@ type policy struct {
 	locked    bool   // the kernel does not have its key
 }
 
-// directory is the open directory that decides how a path is encrypted: the outermost one that has
-// the path's policy. For a path that is missing, it is found from the nearest parent that exists.
+// directory is an open directory and its encryption policy.
 type directory struct {
 	*os.File
 	policy
-	unsupported error // why its file system cannot encrypt
+	unsupported error // why its file system cannot encrypt; nil if it can
 }
 
+// openDirectory opens the directory that decides how path is encrypted: the outermost one that has the same policy
+// as path. If path is missing, its nearest ancestor that exists takes its place.
 func openDirectory(path string) (*directory, error) {
 	path = resolve(path)
 	d, err := openExactly(path)
@@ -64,6 +65,7 @@ func openDirectory(path string) (*directory, error) {
 	return d, nil
 }
 
+// openExactly opens the directory at path itself, and reads its policy.
 func openExactly(path string) (*directory, error) {
 	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_DIRECTORY, 0)
 	if err != nil {
@@ -98,7 +100,7 @@ func (d *directory) unlock(master *agekey.Key, copies []keyCopy) (key []byte, fi
 		fingerprint, err = d.checkUnlocked(copies)
 		return nil, fingerprint, err
 	}
-	wanted := "" // a master key that the key file lacks
+	lacking := "" // the fingerprint of a master key that a copy needs, and that the key file lacks
 	for _, c := range copies {
 		if c.fingerprint == "" { // missing, damaged, or of another directory
 			continue
@@ -106,7 +108,7 @@ func (d *directory) unlock(master *agekey.Key, copies []keyCopy) (key []byte, fi
 		key, err := unwrapKey(master, c.wrapped)
 		if err != nil {
 			if !slices.Contains(master.Fingerprints, c.fingerprint) {
-				wanted = c.fingerprint
+				lacking = c.fingerprint
 			}
 			continue
 		}
@@ -114,22 +116,23 @@ func (d *directory) unlock(master *agekey.Key, copies []keyCopy) (key []byte, fi
 		if err == nil && keyID == d.keyID {
 			return key, c.fingerprint, nil
 		}
-		clear(key)
+		clear(key) // without an error, the copy holds another key than its label says; try the next copy
 		if err != nil {
 			return nil, c.fingerprint, dfs.Errorf(dfs.Invalid, "%s cannot be unlocked: %w", d.Name(), err)
 		}
 	}
 	switch {
-	case wanted != "":
-		return nil, wanted, d.wrongKey(master, wanted)
+	case lacking != "":
+		return nil, lacking, d.wrongKey(master, lacking)
 	case d.locked:
 		return nil, "", dfs.Errorf(dfs.Corrupt, "%s is encrypted and cannot be unlocked: %w, and there is no good copy of it in %s; nothing was changed",
 			d.Name(), errDamaged, filepath.Dir(copies[1].file)) // copies[0] is the attribute
 	}
-	return nil, "", nil
+	return nil, "", nil // no copy is good, but the kernel has the key already
 }
 
-// checkUnlocked is unlock without a master key, which can only read the labels of the copies.
+// checkUnlocked is unlock without a master key. It refuses a locked directory, and returns the fingerprint from
+// the first label. It also refuses a directory whose only copy is an attribute without the right label.
 func (d *directory) checkUnlocked(copies []keyCopy) (fingerprint string, err error) {
 	if d.locked {
 		return "", dfs.Errorf(dfs.Invalid, "%s is encrypted and locked; nothing was changed; give its key with --master-key FILE, or run 'dfs encryption unlock' first", d.Name())
@@ -146,17 +149,17 @@ func (d *directory) checkUnlocked(copies []keyCopy) (fingerprint string, err err
 		d.Name(), attribute)
 }
 
-func (d *directory) wrongKey(master *agekey.Key, wanted string) error {
+func (d *directory) wrongKey(master *agekey.Key, lacking string) error {
 	advice := "give the right file with --master-key"
 	if _, err := d.Readdirnames(1); errors.Is(err, io.EOF) {
 		advice = "it is empty, so remove it with rmdir and make it anew, or " + advice
 	}
 	return wrongKeyError{dfs.Errorf(dfs.Invalid, "%s is encrypted with the master key %s, and the key file has %s; nothing was changed; %s",
-		d.Name(), wanted, strings.Join(master.Fingerprints, " and "), advice)}
+		d.Name(), lacking, strings.Join(master.Fingerprints, " and "), advice)}
 }
 
-// hasExternalKey tells whether another tool is known to keep the directory's key. Only others set a
-// policy of version 1, and the program fscrypt keeps a file for each policy at the mount point.
+// hasExternalKey tells whether another tool is known to keep the directory's key. That is so for a policy of
+// version 1, which this package never sets, and for a policy that the program fscrypt has recorded at the mount point.
 func (d *directory) hasExternalKey() bool {
 	if d.keyID == "" {
 		return true
@@ -188,8 +191,8 @@ func (d *directory) checkEncryptable() error {
 	return nil
 }
 
-// encrypt gives a plain, empty directory its policy. The attribute is durable first, so no policy
-// is ever without its key.
+// encrypt gives a plain, empty directory its policy. It syncs the attribute before it sets the policy, so that a
+// crash cannot leave an encrypted directory without its key.
 func (d *directory) encrypt(master *agekey.Key) error {
 	if err := d.checkEncryptable(); err != nil {
 		return err
@@ -212,9 +215,9 @@ func (d *directory) encrypt(master *agekey.Key) error {
 	return d.Sync()
 }
 
-// installKey puts a key into the kernel and into the attribute. It never replaces an attribute,
-// which another process may be about to use, but takes its key. Errors: fs.ErrExist if another
-// process has just set one.
+// installKey gives the kernel a key for the directory. If the directory has an attribute, it uses the key in there,
+// because another process may be about to use that key. Otherwise it makes a random key, and stores it in a new
+// attribute. Errors: fs.ErrExist if another process has set the attribute meanwhile.
 func (d *directory) installKey(master *agekey.Key) (keyID string, err error) {
 	wrapped, err := getAttribute(d.File)
 	if err != nil {
@@ -237,7 +240,7 @@ func (d *directory) installKey(master *agekey.Key) (keyID string, err error) {
 	if wrapped, err = wrapKey(master, key, keyID); err != nil {
 		return "", err
 	}
-	return keyID, setAttribute(d.File, wrapped, false)
+	return keyID, setAttribute(d.File, wrapped, createAttribute)
 }
 
 // encryptPath encrypts a directory, which it makes if it is missing. One that is encrypted, or

@@ -67,7 +67,7 @@ func addKey(dir *os.File, key []byte) (keyID string, err error) {
 	return hex.EncodeToString(arg.Key_spec.U[:unix.FSCRYPT_KEY_IDENTIFIER_SIZE]), err
 }
 
-// setPolicy has an empty directory encrypted with a key that was added.
+// setPolicy makes the kernel encrypt an empty directory, with a key that addKey has added.
 func setPolicy(dir *os.File, keyID string) error {
 	arg := unix.FscryptPolicyV2{
 		Version:                   unix.FSCRYPT_POLICY_V2,
@@ -81,7 +81,7 @@ func setPolicy(dir *os.File, keyID string) error {
 	return ioctl(dir, unix.FS_IOC_SET_ENCRYPTION_POLICY, unsafe.Pointer(&arg))
 }
 
-// getAttribute returns nil if the directory has none. Errors: errDamaged for one that is too large.
+// getAttribute returns the wrapped key in a directory's attribute, or nil. Errors: errDamaged if it is too large.
 func getAttribute(dir *os.File) ([]byte, error) {
 	value := make([]byte, maxAttribute)
 	switch n, err := unix.Fgetxattr(int(dir.Fd()), attribute, value); {
@@ -96,7 +96,7 @@ func getAttribute(dir *os.File) ([]byte, error) {
 	}
 }
 
-// setAttribute is atomic. Unless replace is set, it fails with fs.ErrExist if there is one.
+// setAttribute writes the attribute atomically. Unless replace is set, it fails with fs.ErrExist if that exists.
 func setAttribute(dir *os.File, value []byte, replace bool) error {
 	flags := unix.XATTR_CREATE
 	if replace {
@@ -117,7 +117,7 @@ func fileSystemType(dir *os.File) uint32 {
 	return uint32(stat.Type)
 }
 
-// isInMemory tells whether a directory is on a file system that no reboot keeps.
+// isInMemory tells whether a directory is on tmpfs or ramfs, which a reboot empties.
 func isInMemory(dir *os.File) bool {
 	kind := fileSystemType(dir)
 	return kind == unix.TMPFS_MAGIC || kind == unix.RAMFS_MAGIC

@@ -33,7 +33,7 @@ type Keyring struct {
 	required  atomic.Bool // the cluster admits no plain directory
 
 	mending iolock.Mutex // one Mend at a time
-	busy    sync.Map     // the directories on which Mend is at work, or hangs
+	busy    sync.Map     // the directories on which work by Mend has begun and not ended, perhaps because it hangs
 
 	mu           sync.Mutex
 	reports      map[string]health.Encryption // by the path that the caller gave
@@ -90,7 +90,8 @@ func (k *Keyring) updateReport(dir string, report health.Encryption) {
 	}
 }
 
-// Forget is for a directory that is no longer in use: a rotation neither waits for it nor changes it.
+// Forget drops what the keyring knows of a directory that is no longer in use. A rotation of the master key then
+// neither waits for that directory nor changes it.
 func (k *Keyring) Forget(dir string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -109,7 +110,7 @@ func (k *Keyring) Unlock(dir string) error {
 	}
 	defer d.close()
 	report, err := k.describe(d)
-	if err != nil && d.locked {
+	if err != nil && d.locked { // a directory that was unlocked already gets its report despite the error
 		return err
 	}
 	k.setReport(dir, report)
@@ -146,32 +147,34 @@ func (k *Keyring) describe(d *directory) (report health.Encryption, err error) {
 
 func systemSysfs() Sysfs { return Sysfs{ReadFile: os.ReadFile, ReadDir: os.ReadDir} }
 
-// checkKeyFile tells whether the key file shares a disk with an encrypted directory, and refuses
-// one that lies in it.
+// checkKeyFile tells whether the key file lies unencrypted on a disk of the encrypted directory d. It returns an
+// error if the key file lies inside d.
 func (k *Keyring) checkKeyFile(d *directory) (exposed bool, err error) {
 	if k.file == "" {
 		return false, nil
 	}
-	home, err := openDirectory(filepath.Dir(resolve(k.file)))
+	keyDir, err := openDirectory(filepath.Dir(resolve(k.file)))
 	if err != nil {
 		return false, nil // the key was read, and where it lies is unknown
 	}
-	defer home.close()
-	if home.encrypted && home.keyID == d.keyID {
+	defer keyDir.close()
+	if keyDir.encrypted && keyDir.keyID == d.keyID {
 		return false, dfs.Errorf(dfs.Invalid, "the master key %s lies in %s, which cannot be unlocked without it; move the key elsewhere", k.file, d.Name())
 	}
-	return !home.encrypted && systemSysfs().exposes(devicesOf(home.File), devicesOf(d.File)), nil
+	return !keyDir.encrypted && systemSysfs().exposes(devicesOf(keyDir.File), devicesOf(d.File)), nil
 }
 
-// UnlockDisks is Unlock for the data directories of a node. One that hangs, or that no key in the
-// key file can unlock, is a failed disk: it is logged, and the node may go on with the others.
+// UnlockDisks calls Unlock for the data directories of a node. A directory that hangs, or that no key in the key
+// file can unlock, counts as a failed disk: it is logged, and the node may go on with the others. UnlockDisks fails
+// if the key file can unlock none of the directories, and for any other error.
 func (k *Keyring) UnlockDisks(dirs []string, logger hclog.Logger) error {
 	k.mu.Lock()
-	dirs = slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return k.unresponsive[dir] }) // one wait is enough
+	// Do not wait a second time for a directory that has timed out before.
+	dirs = slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return k.unresponsive[dir] })
 	k.mu.Unlock()
-	faults := eachWithin(diskTimeout, dirs, k.Unlock)
-	lost := 0
-	for i, err := range faults {
+	errs := eachWithin(diskTimeout, dirs, k.Unlock)
+	lost := 0 // directories that the key file cannot unlock
+	for i, err := range errs {
 		switch {
 		case errors.Is(err, errTimeout):
 			k.recordUnresponsive(dirs[i])
@@ -182,9 +185,9 @@ func (k *Keyring) UnlockDisks(dirs []string, logger hclog.Logger) error {
 		}
 	}
 	if lost == len(dirs) { // no directory is left to go on with
-		return faults.join()
+		return errs.join()
 	}
-	if err := faults.join(); err != nil {
+	if err := errs.join(); err != nil {
 		logger.Error("a data directory has failed", "error", err)
 	}
 	return nil
@@ -213,8 +216,8 @@ func (k *Keyring) Encrypt(dir string) error {
 	return nil
 }
 
-// Prepare comes before the first file is made in a new directory. With a master key it encrypts
-// the directory, unless that is on dm-crypt. Without one it only refuses what CheckRequired does.
+// Prepare unlocks a new directory and, with a master key, encrypts it unless it is on dm-crypt. Without a master
+// key it calls CheckRequired instead. It must be called before the first file is made in the directory.
 func (k *Keyring) Prepare(dir string) error {
 	if err := k.Unlock(dir); err != nil {
 		return err
@@ -238,10 +241,15 @@ func (k *Keyring) Reload() error {
 	for _, dir := range k.encryptedDirs() {
 		// Refuse the new file only if it drops a master key that this process has and that the directory still needs.
 		needed := k.Report(dir).Key
-		if needed == "" || slices.Contains(master.Fingerprints, needed) || !slices.Contains(k.Master().Fingerprints, needed) {
+		if needed == "" || slices.Contains(master.Fingerprints, needed) {
 			continue
 		}
-		if k.Unlock(dir) != nil || k.Report(dir).Key != "" { // else its disk is gone
+		if !slices.Contains(k.Master().Fingerprints, needed) {
+			continue // the previous file lacked that key too
+		}
+		// Unlock renews the report. If it succeeds and the report names no key, the directory's disk is gone.
+		diskGone := k.Unlock(dir) == nil && k.Report(dir).Key == ""
+		if !diskGone {
 			return dfs.Errorf(dfs.Invalid, "%s, which %s needs; put that key back, below the new one", lacksKey(k.file, needed), dir)
 		}
 	}
@@ -254,7 +262,8 @@ type faults []error
 
 func (f faults) join() error { return errors.Join(f...) }
 
-// eachWithin works on all directories at once, and gives up on those whose disk hangs.
+// eachWithin calls work for all directories concurrently, and returns their errors in order. A directory whose work
+// has not ended within timeout gets errTimeout.
 func eachWithin(timeout time.Duration, dirs []string, work func(dir string) error) faults {
 	results := make([]chan error, len(dirs))
 	for i, dir := range dirs {

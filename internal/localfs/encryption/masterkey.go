@@ -27,6 +27,12 @@ const (
 	labelType    = "dfs-key"
 )
 
+// The values of the argument replace of setAttribute.
+const (
+	createAttribute  = false
+	replaceAttribute = true
+)
+
 // CreateMasterKey writes a new key file, and returns the fingerprint of its key. The identity is
 // X25519: every version of age reads that, and the attribute fits into a block of any size.
 func CreateMasterKey(file string) (fingerprint string, err error) {
@@ -43,13 +49,13 @@ func CreateMasterKey(file string) (fingerprint string, err error) {
 	return fingerprint, agekey.Create(file, fmt.Sprintf("# DFS-Go master key %s\n%s\n", fingerprint, identity))
 }
 
-// readMasterKey reads a key file that is about to be used.
+// readMasterKey parses a key file that is about to be used, and syncs it to its disk.
 func readMasterKey(file string) (*agekey.Key, error) {
 	key, err := parseMasterKey(file)
 	if err != nil {
 		return nil, err
 	}
-	// A directory must not come to depend on a key that a power cut takes back.
+	// The file may be new. No directory may be encrypted to a key that a power cut could still destroy.
 	if err := errors.Join(syncIfPossible(file), syncIfPossible(filepath.Dir(file))); err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "--master-key: %w", err)
 	}
@@ -77,7 +83,7 @@ func parseMasterKey(file string) (*agekey.Key, error) {
 	return key, nil
 }
 
-// syncIfPossible passes over a file system that cannot sync, and a directory that cannot be opened.
+// syncIfPossible syncs a file or directory. It is no error if the file system cannot sync, or access is denied.
 func syncIfPossible(path string) error {
 	file, err := os.Open(path)
 	if err == nil {
@@ -91,9 +97,9 @@ func syncIfPossible(path string) error {
 	return err
 }
 
-// label is what an attribute says in the clear, in a stanza of its age header that other readers
-// ignore. It tells a wrong master key from a damaged attribute, and shows without any key that an
-// attribute was copied from another directory.
+// label is the unencrypted part of a wrapped key: a stanza of its age header that other readers ignore. With it, a
+// wrong master key can be told from a damaged attribute. It also shows, without any key, that an attribute was
+// copied from another directory.
 type label struct {
 	fingerprint string // of the master key
 	keyID       string // the kernel's identifier of the directory's key, in hexadecimal
@@ -111,7 +117,7 @@ func (l labelled) Wrap(fileKey []byte) ([]*age.Stanza, error) {
 	return append(stanzas, &age.Stanza{Type: labelType, Args: []string{l.fingerprint, l.keyID}}), err
 }
 
-// wrapKey returns the attribute for a directory's key.
+// wrapKey encrypts a directory's key to the first identity of master, and labels the result.
 func wrapKey(master *agekey.Key, key []byte, keyID string) ([]byte, error) {
 	var wrapped bytes.Buffer
 	w, err := age.Encrypt(&wrapped, labelled{master.Recipient, label{master.Fingerprints[0], keyID}})
@@ -127,12 +133,13 @@ func wrapKey(master *agekey.Key, key []byte, keyID string) ([]byte, error) {
 	return wrapped.Bytes(), nil
 }
 
-// labelOf returns the label of an attribute, and false if it has none.
+// labelOf returns the label of a wrapped key, and false if it has none.
 func labelOf(wrapped []byte) (label, bool) {
 	for line := range bytes.Lines(wrapped) {
 		words := strings.Fields(string(line))
 		// The stanza is the line "-> dfs-key FINGERPRINT KEYID", with 16 and 32 digits.
-		if len(words) == 4 && words[0] == "->" && words[1] == labelType && isHex(words[2], 16) && isHex(words[3], 32) {
+		isLabel := len(words) == 4 && words[0] == "->" && words[1] == labelType
+		if isLabel && isHex(words[2], 16) && isHex(words[3], 32) {
 			return label{words[2], words[3]}, true
 		}
 	}
@@ -143,7 +150,7 @@ func isHex(text string, digits int) bool {
 	return len(text) == digits && strings.Trim(text, "0123456789abcdef") == ""
 }
 
-// unwrapKey returns the directory's key in an attribute.
+// unwrapKey reverses wrapKey, with any identity of master.
 func unwrapKey(master *agekey.Key, wrapped []byte) ([]byte, error) {
 	r, err := age.Decrypt(bytes.NewReader(wrapped), master.Identities...)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 // So each directory records that the cluster requires encryption. The record is a plain file, so that a copy of the
 // directory has it too.
 
-// RequiredFile is the name of that file.
+// RequiredFile is the file in a directory that records that the cluster requires encryption.
 const RequiredFile = "encryption-required"
 
 func isMarked(dir string) bool {

@@ -36,9 +36,9 @@ func (k *Keyring) Watch(ctx context.Context, logger hclog.Logger) {
 	}
 }
 
-// Mend checks that each encrypted directory could be unlocked again, and notes the result for
-// Report. It restores the copies of a directory's key from each other, and encrypts them to the
-// first master key, which is all that a rotation does. Without a master key it does nothing.
+// Mend checks that each encrypted directory could be unlocked again, and records the result for Report. It restores
+// missing or damaged copies of a directory's key from a good one, and encrypts all copies to the first master key.
+// That is also how a master key is rotated. Without a master key, Mend does nothing.
 func (k *Keyring) Mend() error {
 	master := k.Master()
 	if master == nil {
@@ -47,7 +47,8 @@ func (k *Keyring) Mend() error {
 	k.mending.Lock()
 	defer k.mending.Unlock()
 	var err error
-	if shared := k.serverCopies(); shared != "" { // first, because the old master key is deleted once all directories report the new one
+	// Rewrap the server's copies first: the old master key may be deleted once all directories report the new one.
+	if shared := k.serverCopies(); shared != "" {
 		err = k.eachResponsive([]string{shared}, func(dir string) error { return rewrapCopies(dir, master) })
 	}
 	return errors.Join(err, k.eachResponsive(k.encryptedDirs(), k.mendDirectory))
@@ -72,7 +73,7 @@ func (k *Keyring) eachResponsive(dirs []string, work func(dir string) error) err
 	}).join()
 }
 
-// mendDirectory is Mend for one directory. It keeps the report of one whose disk is gone.
+// mendDirectory is Mend for one directory. If the directory's disk is gone, its last report stays as it is.
 func (k *Keyring) mendDirectory(dir string) error {
 	d, err := openDirectory(dir)
 	if err != nil {
@@ -86,15 +87,16 @@ func (k *Keyring) mendDirectory(dir string) error {
 	copies := d.readCopies(k.copyFiles(d))
 	key, _, err := d.unlock(master, copies)
 	defer clear(key)
-	var unmended error
+	var copyErr error
 	if key != nil {
-		unmended = d.mend(master, key, copies)
+		copyErr = d.mend(master, key, copies)
 	} else if err != nil && d.locked {
 		return err
 	}
+	// describe reads the copies again, so the report shows them as mended. It also repeats any error of unlock.
 	report, err := k.describe(d)
-	if unmended != nil {
-		report.CopyProblem = strings.ReplaceAll(unmended.Error(), "\n", "; ")
+	if copyErr != nil {
+		report.CopyProblem = strings.ReplaceAll(copyErr.Error(), "\n", "; ")
 		err = errors.Join(err, fmt.Errorf("the copies of the key of %s are not complete: %s", dir, report.CopyProblem))
 	}
 	if report.Key != "" && report.KeyFileProblem == "" {
@@ -104,7 +106,8 @@ func (k *Keyring) mendDirectory(dir string) error {
 	return err
 }
 
-// keyFileProblem says why the next start would not find a master key in the key file, or returns "".
+// keyFileProblem reads the key file again, and says why the next start would not find the master key with this
+// fingerprint there. It returns "" if there is no problem.
 func (k *Keyring) keyFileProblem(fingerprint string) string {
 	master, err := parseMasterKey(k.file)
 	switch {
@@ -122,8 +125,8 @@ func lacksKey(file, fingerprint string) string {
 	return fmt.Sprintf("%s lacks the master key %s", file, fingerprint)
 }
 
-// isFetchedAtBoot tells whether a key file is missing from a file system in memory, where no
-// reboot would have left it anyway.
+// isFetchedAtBoot tells whether a key file is missing from a file system in memory. Such a file has to be fetched
+// at each boot, so its absence now does not endanger the next start.
 func isFetchedAtBoot(file string) bool {
 	if _, err := os.Lstat(file); err == nil {
 		return false
