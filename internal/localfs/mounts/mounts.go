@@ -19,16 +19,20 @@ type Mount struct {
 // Tables reads the files of the system: os.ReadFile, outside tests.
 type Tables func(name string) ([]byte, error)
 
-// Existing resolves the symbolic links of a directory that may not exist yet. It returns there, which is dir or its
-// nearest ancestor that exists, and wanted, which is the full resolved path of dir.
-func Existing(dir string) (there, wanted string, err error) {
+// Existing resolves the symbolic links of a directory that may not exist yet. It returns the resolved path of the
+// nearest ancestor that exists, which may be dir itself, and the resolved path that dir has or would have.
+func Existing(dir string) (existing, full string, err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return "", "", err
 	}
-	for rest := ""; ; dir, rest = filepath.Dir(dir), filepath.Join(filepath.Base(dir), rest) {
-		if there, err = filepath.EvalSymlinks(dir); !errors.Is(err, fs.ErrNotExist) {
-			return there, filepath.Join(there, rest), err
+	missing := "" // the names below dir that do not exist
+	for {
+		existing, err = filepath.EvalSymlinks(dir)
+		if !errors.Is(err, fs.ErrNotExist) {
+			return existing, filepath.Join(existing, missing), err
 		}
+		missing = filepath.Join(filepath.Base(dir), missing)
+		dir = filepath.Dir(dir)
 	}
 }
 
@@ -39,6 +43,7 @@ func within(path, dir string) bool {
 // Of returns the mount that a path without links lies on; the zero Mount if that is not known.
 func (t Tables) Of(path string) (m Mount) {
 	for _, row := range t.mounts() {
+		// The deepest mount point wins, and of several mounts on one point the last.
 		if within(path, row.Mountpoint) && len(row.Mountpoint) >= len(m.Point) {
 			options := strings.Split(row.Options+","+row.VFSOptions, ",")
 			m = Mount{Device: fmt.Sprintf("%d:%d", row.Major, row.Minor), Point: row.Mountpoint, Kind: row.FSType, Options: options}
@@ -57,7 +62,9 @@ func (t Tables) Unmounted(path, mounted string) string {
 			continue
 		}
 		point := strings.ReplaceAll(fields[1], `\040`, " ")
-		if mounted != "" && filepath.IsAbs(point) && within(path, point) && len(filepath.Clean(point)) > len(mounted) {
+		holdsPath := filepath.IsAbs(point) && within(path, point)
+		isDeeper := mounted != "" && len(filepath.Clean(point)) > len(mounted) // "" means that the mounts are unknown
+		if holdsPath && isDeeper {
 			return point
 		}
 	}
@@ -67,11 +74,11 @@ func (t Tables) Unmounted(path, mounted string) string {
 // Check refuses a directory below a mount point of /etc/fstab that is not mounted. What is written
 // there would fill the system disk, and be hidden once the disk is mounted.
 func (t Tables) Check(dir string) error {
-	there, wanted, err := Existing(dir)
+	existing, full, err := Existing(dir)
 	if err != nil {
 		return err
 	}
-	point := t.Unmounted(wanted, t.Of(there).Point)
+	point := t.Unmounted(full, t.Of(existing).Point)
 	if point == "" {
 		return nil
 	}

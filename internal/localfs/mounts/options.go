@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// ignored are meant for mount(8), or say what cannot be chosen.
+// ignored are the options that are meant for mount(8) itself, or that name a behaviour which cannot be changed.
 var ignored = strings.Fields("defaults auto noauto nofail _netdev user users nouser owner group comment " +
 	"dev nodev suid nosuid async atime noatime nodiratime relatime default_permissions acl user_xattr user_id group_id max_read")
 
