@@ -41,7 +41,7 @@ func (o *Opened) AddFile(f *os.File) error {
 func (o *Opened) Check() error {
 	for i, path := range o.paths {
 		switch now, err := os.Stat(path); {
-		case err != nil && Untold(err):
+		case err != nil && Untold(err): // skip the path
 		case err != nil:
 			return err
 		case !os.SameFile(now, o.infos[i]):

@@ -14,18 +14,17 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// What lies in the directories of the daemons, and tells whose they are.
+// The entries that show which kind of daemon a directory belongs to.
 const (
 	raftDir       = "raft"       // of a NameNode
 	chunksDir     = "chunks"     // of a DataNode
 	segmentsDir   = "segments"   // likewise
-	filesDocument = "files.json" // of a NameNode's snapshot; also what somebody has copied away and back
+	filesDocument = "files.json" // of a NameNode's snapshot; somebody may also have copied it here
 	nodesDocument = "nodes.json" // likewise
 	backupSuffix  = ".dfsbackup"
 )
 
-// maxNames is how many entries of a directory are looked through for a backup:
-// those of a daemon have a few.
+// maxNames is how many entries of a directory backupIn reads. The directory of a daemon has only a few.
 const maxNames = 10_000
 
 // Directory describes the entries of a directory that show which daemon it belongs to.
@@ -38,7 +37,7 @@ type Directory struct {
 	raft   bool       // raft/ is there
 	chunks bool       // chunks/ or segments/ is there
 	files  bool       // files.json is there
-	copied string     // a copy of a namespace: files.json, nodes.json or a backup
+	copied string     // the name of a copy of a namespace that is there: files.json, nodes.json or a backup; or ""
 }
 
 // fields is the part of identity.json that shows the role. Earlier versions wrote no role, so it includes Term,
@@ -51,8 +50,7 @@ type fields struct {
 	Volumes json.RawMessage `json:"volumes"`
 }
 
-// Look finds out what lies in dir, which may be missing. It fails as the
-// operating system says.
+// Look finds out what lies in dir, which may be missing. Its errors are those of the operating system.
 func Look(dir string) (*Directory, error) {
 	d := &Directory{path: dir}
 	names := make(map[string]bool)
@@ -64,7 +62,9 @@ func Look(dir string) (*Directory, error) {
 		names[name] = err == nil
 	}
 	d.Identified = names[IdentityFile]
-	d.raft, d.chunks, d.files = names[raftDir], names[chunksDir] || names[segmentsDir], names[filesDocument]
+	d.raft = names[raftDir]
+	d.chunks = names[chunksDir] || names[segmentsDir]
+	d.files = names[filesDocument]
 	switch {
 	case names[filesDocument]:
 		d.copied = filesDocument
@@ -80,20 +80,20 @@ func Look(dir string) (*Directory, error) {
 // identify sets the role: the one that identity.json names, or else the one that its fields imply, or else the one
 // that the subdirectories imply.
 func (d *Directory) identify() {
-	var said fields
+	var identity fields
 	if d.Identified {
 		content, err := ReadIdentity(d.path)
-		if err != nil || json.Unmarshal(content, &said) != nil {
-			said = fields{} // damaged; the daemon that reads its identity reports that
+		if err != nil || json.Unmarshal(content, &identity) != nil {
+			identity = fields{} // damaged; the daemon that reads its identity reports that
 		}
 	}
-	if _, err := dfs.ParseNodeID(string(said.NodeID)); err == nil {
-		d.id = said.NodeID
+	if _, err := dfs.ParseNodeID(string(identity.NodeID)); err == nil {
+		d.id = identity.NodeID
 	}
 	switch {
-	case said.Role != "":
-		d.Role = said.Role
-	case said.Term != nil || said.Volume != nil || said.Volumes != nil:
+	case identity.Role != "":
+		d.Role = identity.Role
+	case identity.Term != nil || identity.Volume != nil || identity.Volumes != nil:
 		d.Role = dfs.RoleDataNode
 	case d.chunks && !d.raft:
 		d.Role = dfs.RoleDataNode
@@ -122,7 +122,7 @@ func backupIn(dir string) string {
 // itself checks that the identity is its own.
 func (d *Directory) ForNameNode() error {
 	switch {
-	case d.Role == dfs.RoleDataNode, d.strange(), d.Role == "" && d.chunks: // it is, or may be, another daemon's
+	case d.Role == dfs.RoleDataNode, d.hasUnknownRole(), d.Role == "" && d.chunks: // it is, or may be, another daemon's
 		return dfs.Errorf(dfs.Conflict, "%s; nothing was changed; use another meta-dir", d)
 	case d.Identified: // a NameNode's, as far as can be told
 		return nil
@@ -137,16 +137,18 @@ func (d *Directory) ForNameNode() error {
 // ForDataNode returns nil if a DataNode may use the directory, like ForNameNode. Entries that belong to no daemon,
 // such as lost+found, are ignored.
 func (d *Directory) ForDataNode() error {
-	alien := d.raft || d.copied == filesDocument || d.copied == nodesDocument // a NameNode's things; a mere backup file may lie here
-	if d.Role == dfs.RoleNameNode || d.strange() || d.Role == "" && d.raft || !d.Identified && alien {
+	otherRole := d.Role == dfs.RoleNameNode || d.hasUnknownRole()
+	mayBeNameNode := d.Role == "" && d.raft
+	// Unless an identity explains them, a Raft log or the documents of a snapshot show a NameNode. A backup does not.
+	hasNamespace := d.raft || d.copied == filesDocument || d.copied == nodesDocument
+	if otherRole || mayBeNameNode || (hasNamespace && !d.Identified) {
 		return dfs.Errorf(dfs.Conflict, "%s; nothing was changed; choose another -data-dir (on a server, give it up with --drop-data-dir)", d)
 	}
 	return nil
 }
 
-// strange tells whether the directory is of a kind of daemon that this version
-// does not know.
-func (d *Directory) strange() bool {
+// hasUnknownRole tells whether the directory belongs to a kind of daemon that this version does not know.
+func (d *Directory) hasUnknownRole() bool {
 	return d.Role != "" && d.Role != dfs.RoleNameNode && d.Role != dfs.RoleDataNode
 }
 
@@ -158,7 +160,7 @@ func (d *Directory) String() string {
 		what = "is the meta-dir of " + named("NameNode", d.id)
 	case d.Role == dfs.RoleDataNode:
 		what = "is the data directory of " + named("DataNode", d.id)
-	case d.strange():
+	case d.hasUnknownRole():
 		what = fmt.Sprintf("is the directory of a %.40q, which this version does not know", string(d.Role))
 	case d.raft && d.chunks:
 		what = "is a directory that could be either a NameNode's or a DataNode's"
@@ -194,6 +196,7 @@ func (d *Directory) contents() []string {
 	return held
 }
 
+// copyText describes the copy of a namespace in d.copied, for a message.
 func (d *Directory) copyText() string {
 	if strings.HasSuffix(d.copied, backupSuffix) {
 		return "a backup of a namespace (" + d.copied + ")"

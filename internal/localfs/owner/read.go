@@ -26,15 +26,12 @@ const maxHead = 64 << 10
 // maxDocument is as large as a document of a snapshot can be, in bytes.
 const maxDocument = 1 << 40
 
-// ReadIdentity returns what the identity file of a directory says. It fails
-// with Corrupt when that is no file of a sensible size, and else as the
-// operating system says. A FIFO or a device in its place is not waited for.
+// ReadIdentity returns the content of a directory's identity file. It fails like OpenFile.
 func ReadIdentity(dir string) ([]byte, error) {
 	return ReadFile(filepath.Join(dir, IdentityFile), maxIdentity)
 }
 
-// ReadFile returns the content of a file of at most most bytes, on the same terms
-// as OpenFile.
+// ReadFile returns the content of a file that is no larger than most bytes. It fails like OpenFile.
 func ReadFile(path string, most int64) ([]byte, error) {
 	f, err := OpenFile(path, most)
 	if err != nil {
@@ -45,7 +42,7 @@ func ReadFile(path string, most int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// In one piece: to grow a buffer to the size of a journal takes longer than to read it.
+	// Allocate the whole buffer at once: for a large journal, growing it would take longer than the reading.
 	content := bytes.NewBuffer(make([]byte, 0, min(info.Size(), most)+bytes.MinRead))
 	if _, err := content.ReadFrom(io.LimitReader(f, most+1)); err != nil {
 		return nil, err
@@ -126,8 +123,8 @@ func allocated(info os.FileInfo) int64 {
 	return info.Size()
 }
 
-// copyOf returns the cluster and the log index that the first fields of a snapshot's document name. What it cannot
-// find is zero.
+// copyOf reads the cluster ID and the log index from the first fields of a snapshot's JSON document. It stops at
+// the first array or nested object. A value that it has not found by then is zero.
 func copyOf(path string) (cluster dfs.ClusterID, index uint64) {
 	f, err := OpenFile(path, maxDocument)
 	if err != nil {
