@@ -35,8 +35,9 @@ func EscapeName(name string) string {
 // EscapePath is EscapeName for each name of a path.
 func EscapePath(path string) string { return eachName(path, EscapeName) }
 
+// encodeName returns "~xHASH~TEXT" for a name. If that is too long, it cuts TEXT and appends cutMark.
 func encodeName(name string) string {
-	stored := escapeMarker + nameHash(name) + "~" + percent(name)
+	stored := escapeMarker + nameHash(name) + "~" + percentEncode(name)
 	if len(stored) <= dfs.MaxNameLength {
 		return stored
 	}
@@ -45,7 +46,7 @@ func encodeName(name string) string {
 
 func nameHash(name string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(name))) }
 
-func percent(name string) string {
+func percentEncode(name string) string {
 	var text strings.Builder
 	for name != "" {
 		r, size := utf8.DecodeRuneInString(name)
@@ -69,11 +70,12 @@ func Unescape(stored string) string {
 	if !hasHeader(stored) {
 		return stored
 	}
-	return verified(stored, stored[headerLength:])
+	return decodeVerified(stored, stored[headerLength:])
 }
 
-// verified returns the name that text spells if stored is its stored form, and else stored.
-func verified(stored, text string) string {
+// decodeVerified percent-decodes text, and returns the result if it is a name that EscapeName turns into stored.
+// Otherwise stored only looks escaped, and is returned as it is.
+func decodeVerified(stored, text string) string {
 	name, err := url.PathUnescape(text)
 	possible := err == nil && len(name) <= dfs.MaxNameLength && !strings.ContainsAny(name, "/\x00")
 	if possible && EscapeName(name) == stored {
@@ -82,12 +84,13 @@ func verified(stored, text string) string {
 	return stored
 }
 
-// LongName returns the attribute that a file needs if its stored name is cut; else attribute is "".
+// LongName returns the attribute that keeps the full name of a file whose stored name is cut. For any other name,
+// both results are "".
 func LongName(name string) (attribute, value string) {
 	if Unescape(EscapeName(name)) == name {
 		return "", ""
 	}
-	return dfs.AttrLongNamePrefix + nameHash(name), percent(name)
+	return dfs.AttrLongNamePrefix + nameHash(name), percentEncode(name)
 }
 
 // AttributeReader looks up the attributes of a file.
@@ -96,32 +99,35 @@ type AttributeReader interface {
 }
 
 // UnescapeName is Unescape that also restores a name that was cut, from the file's attribute of LongName.
-func UnescapeName(stored string, of AttributeReader) string {
+func UnescapeName(stored string, attributes AttributeReader) string {
 	if !hasHeader(stored) || !strings.HasSuffix(stored, cutMark) {
 		return Unescape(stored)
 	}
-	text, _ := of.Get(dfs.AttrLongNamePrefix + stored[len(escapeMarker):headerLength-1])
-	return verified(stored, text)
+	hash := stored[len(escapeMarker) : headerLength-1]
+	text, _ := attributes.Get(dfs.AttrLongNamePrefix + hash)
+	return decodeVerified(stored, text)
 }
 
 // EscapeTarget returns the stored form of the target of a symbolic link. Its names are mapped one by one, so
-// that other clients can follow the link. Unless long is "", the link needs it as dfs.AttrLongTarget.
+// that other clients can follow the link. If Unescape cannot recover the target from that form, long encodes the
+// full target, and the caller must store it in the attribute dfs.AttrLongTarget. Otherwise long is "".
 func EscapeTarget(target string) (stored, long string) {
 	stored = EscapePath(target)
 	if len(stored) > dfs.MaxPathLength {
 		stored = encodeName(target)
 	}
 	if eachName(stored, Unescape) != target {
-		long = percent(target)
+		long = percentEncode(target)
 	}
 	return stored, long
 }
 
 // UnescapeTarget reverses EscapeTarget.
-func UnescapeTarget(stored string, of AttributeReader) string {
-	if long, ok := of.Get(dfs.AttrLongTarget); ok {
+func UnescapeTarget(stored string, attributes AttributeReader) string {
+	if long, ok := attributes.Get(dfs.AttrLongTarget); ok {
 		target, err := url.PathUnescape(long)
-		if again, _ := EscapeTarget(target); err == nil && again == stored {
+		escaped, _ := EscapeTarget(target)
+		if err == nil && escaped == stored { // ignore an attribute that does not belong to this target
 			return target
 		}
 	}

@@ -58,37 +58,39 @@ func (m Metadata) GiveLink(name string, s Scope) error {
 // give closes the file to all but its owner, then sets the owner, the extended attributes and the ACLs, and the
 // mode last.
 func (m Metadata) give(f file, info fs.FileInfo, s Scope) error {
-	now, err := f.read(info, s)
+	current, err := f.read(info, s)
 	if err != nil {
 		return err
 	}
-	want := m.OverLocal(now, s)
-	differs := want.Compare(now)
-	if differs&^InMode != 0 && !m.isLink() { // only the owner has access meanwhile, and may write extended attributes
-		if err := f.open.Chmod(now.Mode&0o700 | 0o600); err != nil {
+	want := m.OverLocal(current, s)
+	differs := want.Compare(current)
+	if differs&^InMode != 0 && !m.isLink() {
+		// Let only the owner in while the rest changes. Setting xattrs needs the owner's write bit.
+		if err := f.open.Chmod(current.Mode&0o700 | 0o600); err != nil {
 			return err
 		}
 	}
-	var lost []string
+	var lost []string // what could not be applied
 	if differs&InOwner != 0 {
 		if err := f.chown(want.UID, want.GID); err != nil {
 			lost = append(lost, fmt.Sprintf("its owner %d:%d (%v; --no-owner leaves owners out)", want.UID, want.GID, errors.Unwrap(err)))
-			s.Unprivileged, s.groups = true, nil // compute the mode again, for the owner and group that it keeps
-			limited := m.OverLocal(now, s)
+			// The file keeps its owner and group. So limit its mode and ACL as for a user who can change neither.
+			s.Unprivileged, s.groups = true, nil
+			limited := m.OverLocal(current, s)
 			want.Mode, want.ACL = limited.Mode, limited.ACL
 		}
 	}
-	if differs&(InOwner|InXattrs) != 0 { // chown(2) removes capabilities
-		if xattr, err := f.setXattrs(want.Xattrs, now.Xattrs); err != nil {
+	if differs&(InOwner|InXattrs) != 0 { // also after chown(2), which removes the xattr of file capabilities
+		if xattr, err := f.setXattrs(want.Xattrs, current.Xattrs); err != nil {
 			lost = append(lost, fmt.Sprintf("its extended attribute %.80q (%v; --no-xattrs leaves them out)", xattr, err))
 		}
 	}
-	if err := f.setACL(DefaultACL, want.DefaultACL, now.DefaultACL); err != nil {
+	if err := f.setACL(DefaultACL, want.DefaultACL, current.DefaultACL); err != nil {
 		lost = append(lost, fmt.Sprintf("its default ACL (%v)", err))
 	}
-	if err := f.setACL(AccessACL, want.ACL, now.ACL); err != nil {
+	if err := f.setACL(AccessACL, want.ACL, current.ACL); err != nil {
 		lost = append(lost, fmt.Sprintf("its ACL (%v)", err))
-		want.Mode = want.Mode&^fs.ModePerm | want.PlainPerm()
+		want.Mode = want.Mode&^fs.ModePerm | want.PlainPerm() // the mode must not allow what the ACL denied
 	}
 	if differs != 0 && !m.isLink() {
 		if err := f.open.Chmod(want.Mode); err != nil {
@@ -121,7 +123,7 @@ type file struct {
 func (f file) read(info fs.FileInfo, s Scope) (Metadata, error) {
 	stat := info.Sys().(*syscall.Stat_t)
 	m := Metadata{Mode: info.Mode() & (fs.ModeType | dfs.ModeBits), UID: int(stat.Uid), GID: int(stat.Gid), Xattrs: make(map[string]string)}
-	names, err := sized(f.list)
+	names, err := readGrowing(f.list)
 	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		return m, &fs.PathError{Op: "list the extended attributes of", Path: f.name, Err: err}
 	}
@@ -129,11 +131,11 @@ func (f file) read(info fs.FileInfo, s Scope) (Metadata, error) {
 		if !s.Covers(xattr) && !IsACL(xattr) {
 			continue
 		}
-		value, err := sized(func(into []byte) (int, error) { return f.get(xattr, into) })
-		acl, isACL := DecodeACL(value)
+		value, err := readGrowing(func(into []byte) (int, error) { return f.get(xattr, into) })
+		acl, validACL := DecodeACL(value)
 		switch {
 		case errors.Is(err, unix.ENODATA): // it has just been removed
-		case err != nil || IsACL(xattr) && !isACL:
+		case err != nil, IsACL(xattr) && !validACL:
 			return m, &fs.PathError{Op: fmt.Sprintf("read %.80q of", xattr), Path: f.name, Err: cmp.Or[error](err, unix.EINVAL)}
 		case xattr == DefaultACL:
 			m.DefaultACL = acl
@@ -146,8 +148,8 @@ func (f file) read(info fs.FileInfo, s Scope) (Metadata, error) {
 	return m, nil
 }
 
-// sized runs a system call that fills a buffer, and repeats it with the largest buffer if the first was too small.
-func sized(call func(into []byte) (int, error)) ([]byte, error) {
+// readGrowing runs a system call that fills a buffer. If the buffer was too small, it retries with the largest size.
+func readGrowing(call func(into []byte) (int, error)) ([]byte, error) {
 	const usual, most = 512, 64 << 10 // Linux has no longer list or value
 	buffer := make([]byte, usual)
 	n, err := call(buffer)
@@ -161,9 +163,10 @@ func sized(call func(into []byte) (int, error)) ([]byte, error) {
 	return buffer[:n], nil
 }
 
-// setXattrs goes on after a failure, and returns the first.
-func (f file) setXattrs(want, now map[string]string) (failed string, failure error) {
-	all := maps.Clone(now)
+// setXattrs sets the extended attributes in want, and removes those that only current has. It goes on after a
+// failure, and returns the first error with the name of its attribute.
+func (f file) setXattrs(want, current map[string]string) (failed string, failure error) {
+	all := maps.Clone(current)
 	maps.Copy(all, want)
 	for _, xattr := range slices.Sorted(maps.Keys(all)) {
 		var err error
@@ -179,9 +182,9 @@ func (f file) setXattrs(want, now map[string]string) (failed string, failure err
 	return failed, failure
 }
 
-func (f file) setACL(xattr string, want, now dfs.PosixACL) error {
+func (f file) setACL(xattr string, want, current dfs.PosixACL) error {
 	switch {
-	case slices.Equal(want, now):
+	case slices.Equal(want, current):
 		return nil
 	case runtime.GOOS != "linux": // it would be stored, and mean nothing
 		return unix.ENOTSUP

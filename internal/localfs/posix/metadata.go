@@ -3,6 +3,7 @@ package posix
 import (
 	"io/fs"
 	"maps"
+	"math"
 	"os"
 	"slices"
 	"strconv"
@@ -25,11 +26,12 @@ type Metadata struct {
 	Xattrs          map[string]string // by the names and with the values of Linux
 }
 
-// Scope says what a copy keeps. The zero value is all but the label of SELinux, which belongs to a machine.
+// Scope says which metadata a copy of a file keeps. The zero value keeps everything except the SELinux label, which
+// belongs to one machine.
 type Scope struct {
 	NoOwner      bool // user and group IDs mean nothing on the other side
-	NoXattrs     bool // ACLs are kept all the same
-	Unprivileged bool // as for all but root: no owner, and only the extended attributes in user.*
+	NoXattrs     bool // keep no extended attributes, except for ACLs
+	Unprivileged bool // the user is not root: keep no owner, and only the extended attributes in user.*
 	Exact        bool // a copy loses the extended attributes that its source lacks
 
 	groups  []int // the groups that an unprivileged user may give a local file
@@ -51,17 +53,25 @@ var ownGroups = sync.OnceValue(func() []int {
 
 func (s Scope) keepsOwner() bool { return !s.NoOwner && !s.Unprivileged }
 
+// givesGroup tells whether a local copy can be given the group gid.
 func (s Scope) givesGroup(gid int) bool {
-	return gid != NoID && !s.NoOwner && (!s.Unprivileged || slices.Contains(s.groups, gid))
+	if gid == NoID || s.NoOwner {
+		return false
+	}
+	return !s.Unprivileged || slices.Contains(s.groups, gid)
 }
 
 // Covers tells whether an extended attribute other than an ACL is kept.
 func (s Scope) Covers(xattr string) bool {
 	class, _, kept := splitXattr(xattr)
-	return kept && !s.NoXattrs && xattr != "security.selinux" && (class == "user" || !s.Unprivileged)
+	if !kept || s.NoXattrs || xattr == "security.selinux" {
+		return false
+	}
+	return class == "user" || !s.Unprivileged
 }
 
-// ShownMode returns the type of kind, with the bits that stat shows of a stored file.
+// ShownMode returns the mode that stat shows for a stored file: the type bits of kind, and the permissions from the
+// file's attributes, or the default for that type if none are stored.
 func ShownMode(kind fs.FileMode, a Attributes) fs.FileMode {
 	mode := fs.FileMode(0o644)
 	if kind.IsDir() {
@@ -91,17 +101,20 @@ func FromStored(kind fs.FileMode, a Attributes) Metadata {
 		if xattr, extended := XattrOf(name); extended {
 			m.Xattrs[xattr] = string(DecodeValue(value))
 		}
-		m.Bare = m.Bare && !dfs.IsPermission(name)
+		if dfs.IsPermission(name) {
+			m.Bare = false
+		}
 	}
 	return m
 }
 
 func idOf(a Attributes, name string) int {
 	text, _ := a.Get(name)
-	if id, err := strconv.ParseUint(text, 10, 32); err == nil && uint32(id)+1 != 0 { // the highest number is Linux's "no ID"
-		return int(id)
+	id, err := strconv.ParseUint(text, 10, 32)
+	if err != nil || id == math.MaxUint32 { // the highest number is Linux's "no ID"
+		return NoID
 	}
-	return NoID
+	return int(id)
 }
 
 // Stored reverses FromStored. Errors: dfs.TooLarge.
@@ -152,9 +165,10 @@ func (m Metadata) Private() bool {
 // named user or group would fall back to the bits of the group or of others, so both lose what such an entry denies.
 func (m Metadata) PlainPerm() fs.FileMode {
 	perm := m.Mode.Perm()
-	mask := perm >> 3 & 7
+	mask := perm >> 3 & 7 // with an ACL, the group bits of the mode are its mask
 	for _, e := range m.ACL {
-		switch denied := 7 &^ (e.Perm & mask); {
+		denied := 7 &^ (e.Perm & mask) // the bits of rwx that the entry does not allow
+		switch {
 		case e.Tag == dfs.ACLOwningGroup:
 			perm &^= denied << 3
 		case e.Tag.Named():
@@ -169,10 +183,13 @@ func (m Metadata) PlainPerm() fs.FileMode {
 func (m Metadata) LocalPerm() fs.FileMode {
 	perm := m.PlainPerm()
 	if m.GID != NoID && m.GID != os.Getegid() {
-		perm &^= (7 &^ perm) << 3 // the group loses the bits that others lack
+		perm = limitGroup(perm, perm&7)
 	}
 	return perm
 }
+
+// limitGroup takes from the group in mode the rights that are not in allowed, which has the three bits rwx.
+func limitGroup(mode, allowed fs.FileMode) fs.FileMode { return mode &^ ((7 &^ allowed) << 3) }
 
 // groupPerm returns the three bits of the owning group.
 func (m Metadata) groupPerm() fs.FileMode {
@@ -187,15 +204,18 @@ func (m Metadata) groupPerm() fs.FileMode {
 
 // groupMatters tells whether another group would change who may do what.
 func (m Metadata) groupMatters() bool {
-	return !m.isLink() && (m.groupPerm() != m.Mode&7 || m.Mode&fs.ModeSetgid != 0)
+	differsFromOthers := m.groupPerm() != m.Mode&7
+	return !m.isLink() && (differsFromOthers || m.Mode&fs.ModeSetgid != 0)
 }
 
 // Within returns the part of m that a stored copy keeps in a scope. A scope that keeps no owner drops the UID. It
 // drops the GID too, with NoOwner or if the group makes no difference to access. A regular file with a set-ID bit
 // keeps both IDs in any scope, because the bit refers to them.
 func (m Metadata) Within(s Scope) Metadata {
-	if (!m.Mode.IsRegular() || m.Mode&setID == 0) && !s.keepsOwner() {
-		if m.UID = NoID; s.NoOwner || !m.groupMatters() {
+	isSetIDFile := m.Mode.IsRegular() && m.Mode&setID != 0
+	if !isSetIDFile && !s.keepsOwner() {
+		m.UID = NoID
+		if s.NoOwner || !m.groupMatters() {
 			m.GID = NoID
 		}
 	}
@@ -204,15 +224,17 @@ func (m Metadata) Within(s Scope) Metadata {
 	return m
 }
 
-// Over returns the metadata that a stored copy gets when m is applied to it; now is what the copy has so far. The
-// copy keeps its permissions if m has none, and the extended attributes that m lacks, unless the scope is Exact.
-func (m Metadata) Over(now Metadata, s Scope) Metadata {
+// Over returns the metadata that a stored copy gets when m is applied over its current metadata. The copy keeps its
+// permissions if m has none. It also keeps the extended attributes that m lacks, unless the scope is Exact.
+func (m Metadata) Over(current Metadata, s Scope) Metadata {
 	want := m.Within(s)
 	if m.Bare || m.isLink() {
-		want.Mode, want.ACL, want.DefaultACL = now.Mode, now.ACL, now.DefaultACL
+		want.Mode, want.ACL, want.DefaultACL = current.Mode, current.ACL, current.DefaultACL
 	}
-	for xattr, value := range now.Xattrs {
-		if _, has := want.Xattrs[xattr]; !has && !(s.Exact && s.Covers(xattr)) {
+	for xattr, value := range current.Xattrs {
+		_, replaced := want.Xattrs[xattr]
+		removed := s.Exact && s.Covers(xattr)
+		if !replaced && !removed {
 			want.Xattrs[xattr] = value
 		}
 	}
@@ -222,12 +244,13 @@ func (m Metadata) Over(now Metadata, s Scope) Metadata {
 // OverLocal is Over for a copy on this machine, where the user may be unable to set the owner or the group. A file
 // with another owner or group than m loses the matching set-ID bit, as with cp -p. Another group also gets no more
 // rights than others have.
-func (m Metadata) OverLocal(now Metadata, s Scope) Metadata {
-	want := m.Over(now, s)
+func (m Metadata) OverLocal(current Metadata, s Scope) Metadata {
+	want := m.Over(current, s)
 	if want.UID == NoID || !s.keepsOwner() {
-		want.UID = now.UID
+		want.UID = current.UID
 	}
-	if want.GID = now.GID; s.givesGroup(m.GID) {
+	want.GID = current.GID
+	if s.givesGroup(m.GID) {
 		want.GID = m.GID
 	}
 	if m.Bare || m.isLink() {
@@ -242,10 +265,11 @@ func (m Metadata) OverLocal(now Metadata, s Scope) Metadata {
 	switch others := m.Mode & 7; {
 	case want.GID == m.GID || m.GID == NoID || s.NoOwner: // the group is kept, or means nothing
 	case m.ACL == nil:
-		want.Mode &^= (7 &^ others) << 3 // the group loses the bits that others lack
-	default:
+		want.Mode = limitGroup(want.Mode, others)
+	default: // the group bits of the mode are the ACL's mask, so limit the group's entry instead
+		group := slices.IndexFunc(m.ACL, func(e dfs.ACLEntry) bool { return e.Tag == dfs.ACLOwningGroup })
 		want.ACL = slices.Clone(m.ACL)
-		want.ACL[slices.IndexFunc(m.ACL, func(e dfs.ACLEntry) bool { return e.Tag == dfs.ACLOwningGroup })].Perm &= others
+		want.ACL[group].Perm &= others
 	}
 	return want
 }
@@ -273,7 +297,9 @@ func (d Difference) String() string {
 
 // Compare returns in what a copy differs from m. An owner that m lacks does not count.
 func (m Metadata) Compare(copied Metadata) (d Difference) {
-	if m.UID != NoID && m.UID != copied.UID || m.GID != NoID && m.GID != copied.GID {
+	otherOwner := m.UID != NoID && m.UID != copied.UID
+	otherGroup := m.GID != NoID && m.GID != copied.GID
+	if otherOwner || otherGroup {
 		d |= InOwner
 	}
 	if m.Mode != copied.Mode && !m.isLink() {

@@ -11,7 +11,12 @@ import (
 // downloads a shared file, edits it, and uploads it again. The download could not keep the owner or the group, so to
 // store the local metadata as it is would change who has access. Metadata.At has the rule.
 
-const setID = fs.ModeSetuid | fs.ModeSetgid
+// Bits of a mode.
+const (
+	setID                              = fs.ModeSetuid | fs.ModeSetgid
+	ownerBits, groupBits, otherBits    = 0o700, 0o070, 0o007
+	ownerExecute, groupRead, otherRead = 0o100, 0o040, 0o004
+)
 
 // Location describes the destination of an upload in the cluster.
 type Location struct {
@@ -27,27 +32,32 @@ func (m Metadata) SharesGroup(local Metadata, s Scope) bool {
 	return m.Mode&fs.ModeSetgid != 0 && !local.decidesGroup(m, s)
 }
 
-// decidesGroup tells whether the group of m, a local file, counts as a choice that may replace the stored group. It
-// always does for root, with NoOwner, and if no group is stored. For another user it does if it equals the stored
-// group, or if the user is a member of the stored group and has given the file a group other than the default one.
+// decidesGroup tells whether the group of m, a local file, counts as a choice that may replace the stored group.
 func (m Metadata) decidesGroup(stored Metadata, s Scope) bool {
-	return !s.Unprivileged || s.NoOwner || stored.GID == NoID || m.GID == stored.GID || m.GID != s.primary && s.givesGroup(stored.GID)
+	switch {
+	case !s.Unprivileged: // root's copies have their true groups
+		return true
+	case s.NoOwner, stored.GID == NoID, m.GID == stored.GID: // no stored group is at stake
+		return true
+	}
+	// It is a choice if the user could have given the file the stored group, and picked another than the default.
+	return m.GID != s.primary && s.givesGroup(stored.GID)
 }
 
 // At returns the metadata that an upload of the local file m gets in a cluster. An upload by root is exact, and so
 // is one by a user who has the stored owner and group. Otherwise the IDs on the local disk mean nothing, and the
 // rules of a file server apply: an existing file keeps its permissions, and a new one takes the group of a
 // set-group-ID directory.
-func (m Metadata) At(p Location, s Scope) Metadata {
+func (m Metadata) At(dest Location, s Scope) Metadata {
 	want := m.Within(s)
-	if p.Old == nil {
-		return want.createdIn(p.Shared, m, s)
+	if dest.Old == nil {
+		return want.createdIn(dest.Shared, m, s)
 	}
-	old := *p.Old
+	old := *dest.Old
 	if s.Unprivileged && !m.isLink() {
-		want = want.edited(m, p, s)
+		want = want.edited(m, dest, s)
 	}
-	if want.UID == NoID {
+	if want.UID == NoID { // the upload brings no owner, so the stored one stays
 		want.UID = old.UID
 		if want.GID == NoID {
 			want.GID = old.GID
@@ -57,17 +67,19 @@ func (m Metadata) At(p Location, s Scope) Metadata {
 }
 
 // createdIn returns m with what a new file inherits from the set-group-ID directory dir: the group and the default
-// ACL. A nil dir passes on nothing. m is local.Within(s).
+// ACL. Nothing is inherited if dir is nil, or if the local file's group is a choice. m is local.Within(s).
 func (m Metadata) createdIn(dir *Metadata, local Metadata, s Scope) Metadata {
 	if dir == nil || local.decidesGroup(*dir, s) {
 		return m
 	}
 	m.GID = dir.GID
-	if m.Mode &^= fs.ModeSetgid; m.Mode.IsDir() {
+	if m.Mode.IsDir() {
 		m.Mode |= fs.ModeSetgid
 		if m.DefaultACL == nil {
 			m.DefaultACL = dir.DefaultACL
 		}
+	} else {
+		m.Mode &^= fs.ModeSetgid // the bit referred to the local group
 	}
 	if m.ACL == nil && !m.isLink() {
 		m.ACL = withMode(dir.DefaultACL, m.Mode)
@@ -75,69 +87,93 @@ func (m Metadata) createdIn(dir *Metadata, local Metadata, s Scope) Metadata {
 	return m
 }
 
-// edited returns the metadata for an unprivileged upload over the existing file p.Old: the stored permissions, with
-// the changes that the user has made on purpose. m is local.Within(s).
-func (m Metadata) edited(local Metadata, p Location, s Scope) Metadata {
-	old, decides := *p.Old, local.decidesGroup(*p.Old, s)
-	owner := p.OwnsOld || s.NoOwner || old.UID == local.UID || old.UID == NoID && decides
+// edited returns the metadata for an unprivileged upload over the existing file dest.Old: the stored permissions,
+// with the changes that the user has made on purpose. m is local.Within(s). If the UID of the result is NoID, At
+// fills in the stored owner.
+func (m Metadata) edited(local Metadata, dest Location, s Scope) Metadata {
+	old := *dest.Old
+	decidesGroup := local.decidesGroup(old, s)
+	// The user counts as the owner by their key or by their UID. If no UID is stored, the group decides.
+	ownsByUID := old.UID == local.UID || (old.UID == NoID && decidesGroup)
+	isOwner := dest.OwnsOld || s.NoOwner || ownsByUID
 	// download is the metadata that a download of the stored file has. Where local differs, the user has changed it.
 	download := old.OverLocal(local, Scope{Unprivileged: true, NoOwner: s.NoOwner})
-	// Many editors keep the mode and drop the ACL, which gives its mask to the group.
-	lostACL := old.ACL != nil && local.ACL == nil && local.Mode&0o077&^old.PlainPerm() != 0 && old.UID != local.UID
 
-	if !owner || !decides || lostACL {
+	switch {
+	case !isOwner || !decidesGroup || local.lostACL(old):
 		// The local metadata cannot be taken as it is. Keep the stored group and ACLs, and apply only the changed bits.
-		m.Mode = old.Mode&^fs.ModePerm | local.changedPerm(old, download, owner)
-		if m.Mode.IsRegular() {
+		m.Mode = old.Mode&^fs.ModePerm | local.changedPerm(old, download, isOwner)
+		if m.Mode.IsRegular() { // the set-ID bits are those of the local file; set-group-ID only for the same group
 			m.Mode &^= setID
 			m.Mode |= local.Mode & fs.ModeSetuid
 			if local.GID == old.GID {
 				m.Mode |= local.Mode & fs.ModeSetgid
 			}
 		}
-		m.GID, m.ACL, m.DefaultACL = old.GID, withMode(old.ACL, m.Mode), old.DefaultACL
-	} else if old.GID == NoID && m.GID == s.primary && m.Mode == old.Mode && slices.Equal(m.ACL, old.ACL) {
-		m.GID = NoID // nothing has changed, so the user's default group is not stored
-	} else if old.GID == NoID && m.GID != NoID { // it gets its first group, as a new file would
-		m = m.createdIn(p.Shared, local, s)
+		m.GID = old.GID
+		m.ACL = withMode(old.ACL, m.Mode)
+		m.DefaultACL = old.DefaultACL
+	case old.GID != NoID: // the local metadata is taken as it is
+	case m.GID == s.primary && m.Mode == old.Mode && slices.Equal(m.ACL, old.ACL):
+		m.GID = NoID // no group is stored and nothing has changed, so the user's default group is not stored either
+	case m.GID != NoID: // the file gets its first group, as a new file would
+		m = m.createdIn(dest.Shared, local, s)
 	}
-	if m.Mode&fs.ModeSetuid == 0 && old.UID != NoID { // At then keeps the stored owner
+	// The stored owner stays, unless the file is set-user-ID: it must run as its uploader, not as the stored owner.
+	if m.Mode&fs.ModeSetuid == 0 && old.UID != NoID {
 		m.UID = NoID
 	}
-	if !p.Rewritten && m.Mode.Perm() == old.Mode.Perm() && m.UID == NoID && (m.GID == NoID || m.GID == old.GID) {
-		m.Mode |= old.Mode &^ download.Mode & setID // keep the set-ID bits that the download had to drop
+	// If nothing of importance has changed, keep the set-ID bits that the download had to drop.
+	keepsIDs := m.UID == NoID && (m.GID == NoID || m.GID == old.GID)
+	keepsPerm := m.Mode.Perm() == old.Mode.Perm()
+	if !dest.Rewritten && keepsPerm && keepsIDs {
+		dropped := old.Mode &^ download.Mode
+		m.Mode |= dropped & setID
 	}
 	return m
+}
+
+// lostACL tells whether m, a local copy of another user's stored file old, has lost its ACL and thereby gives the
+// group or others more rights. Many editors keep the mode and drop the ACL, which gives the ACL's mask to the group.
+func (m Metadata) lostACL(old Metadata) bool {
+	if old.ACL == nil || m.ACL != nil || old.UID == m.UID {
+		return false
+	}
+	gained := m.Mode &^ old.PlainPerm()
+	return gained&(groupBits|otherBits) != 0
 }
 
 // changedPerm returns the nine permission bits of the stored file old, with the changes by which the local file m
 // differs from download. Only the owner can add rights for the group or for others. Anybody can remove rights, or
 // make the file executable. For example, if a file of mode 660 was downloaded as 600 and is still 600, it stays 660.
-func (m Metadata) changedPerm(old, download Metadata, owner bool) fs.FileMode {
-	removed, added := download.Mode.Perm()&^m.Mode, m.PlainPerm()&^download.Mode
-	if m.ACL != nil {
+func (m Metadata) changedPerm(old, download Metadata, isOwner bool) fs.FileMode {
+	added := m.PlainPerm() &^ download.Mode
+	removed := download.Mode.Perm() &^ m.Mode
+	if m.ACL != nil { // the user may also have removed rights in an entry of the ACL, which the mode does not show
 		removed |= download.PlainPerm() &^ m.PlainPerm()
-	} else if m.Mode.Perm() == download.PlainPerm() { // a disk without ACLs
-		removed &^= 0o070
+	} else if m.Mode.Perm() == download.PlainPerm() { // not the user but a disk without ACLs has narrowed the group
+		removed &^= groupBits
 	}
-	perm := old.Mode&0o077&^removed | m.Mode&0o700
-	if removed&0o040 != 0 { // the group loses reading, so it also loses the rights that the download did not show
-		perm &^= 0o070 &^ m.PlainPerm()
+	perm := old.Mode & (groupBits | otherBits) &^ removed
+	perm |= m.Mode & ownerBits
+	if removed&groupRead != 0 { // the group loses reading, so it also loses the rights that the download did not show
+		perm &^= groupBits &^ m.PlainPerm()
 	}
-	if owner {
+	if isOwner {
 		perm |= added
 	}
 	switch {
 	case !m.Mode.IsRegular(): // only files have the rule for execute bits
-	case added&0o100 != 0:
-		perm |= perm & 0o044 >> 2 // whoever may read may also execute
-	case removed&0o100 != 0: // the owner may no longer execute it, so nobody may
+	case added&ownerExecute != 0: // whoever may read may also execute
+		readers := perm & (groupRead | otherRead)
+		perm |= readers >> 2 // from r to x
+	case removed&ownerExecute != 0: // the owner may no longer execute it, so nobody may
 		perm &^= 0o111
 	}
 	return perm
 }
 
-// withMode returns an ACL, or nil, as chmod(2) leaves it.
+// withMode returns acl as chmod(2) to mode would leave it. It returns nil if acl is nil, or only repeats a mode.
 func withMode(acl dfs.PosixACL, mode fs.FileMode) dfs.PosixACL {
 	return dfs.ParsePosixACL(dfs.PosixPermissions(mode, acl)[dfs.AttrAccessACL])
 }
@@ -145,6 +181,6 @@ func withMode(acl dfs.PosixACL, mode fs.FileMode) dfs.PosixACL {
 // Withheld tells whether a stored copy lacks a right or an ACL entry of m, a user's local file.
 func (m Metadata) Withheld(copied Metadata) bool {
 	lacks := func(e dfs.ACLEntry) bool { return e.Tag.Named() && !slices.Contains(copied.ACL, e) }
-	// 0o066 is reading and writing by the group and by others.
-	return !m.isLink() && m.Mode&0o066&^copied.Mode != 0 || slices.ContainsFunc(m.ACL, lacks)
+	lacksRight := m.Mode&0o066&^copied.Mode != 0 // reading or writing, by the group or by others
+	return (lacksRight && !m.isLink()) || slices.ContainsFunc(m.ACL, lacks)
 }

@@ -48,7 +48,7 @@ func ACLOf(a Attributes, xattr string) dfs.PosixACL {
 	return dfs.ParsePosixACL(text)
 }
 
-// EncodeACL returns the value of its extended attribute.
+// EncodeACL returns an ACL in the binary form that Linux keeps in AccessACL and DefaultACL.
 func EncodeACL(acl dfs.PosixACL) []byte {
 	data := binary.LittleEndian.AppendUint32(nil, aclVersion)
 	for _, e := range acl {
@@ -110,7 +110,9 @@ func XattrOf(attribute string) (string, bool) {
 
 // EncodeValue returns the stored form of the value of an extended attribute.
 func EncodeValue(data []byte) string {
-	if text := string(data); utf8.Valid(data) && !strings.Contains(text, "\x00") && !strings.HasPrefix(text, encodedPrefix) {
+	text := string(data)
+	isText := utf8.Valid(data) && !strings.Contains(text, "\x00")
+	if isText && !strings.HasPrefix(text, encodedPrefix) {
 		return text
 	}
 	return encodedPrefix + base64.StdEncoding.EncodeToString(data)
