@@ -7,15 +7,15 @@ import (
 	"sync"
 )
 
-// ListenAlso is Listen that also opens the same port on further IP addresses, whether or not the
-// machine has them now. It adds none to an address without a host, which covers them all. One that
-// cannot be opened is told to warn, and left out.
+// ListenAlso is Listen that also opens the same port on the IP addresses ips, whether or not the machine has them
+// now. If address has no host, its listener covers all IP addresses, and ips is ignored. An IP address that cannot be
+// opened is left out, and its error is passed to warn.
 func ListenAlso(ctx context.Context, n Network, address string, ips []string, warn func(error)) (net.Listener, error) {
 	first, err := Listen(ctx, n, address)
 	if err != nil {
 		return nil, err
 	}
-	host, port, _ := net.SplitHostPort(first.Addr().String()) // it is that of a listener
+	host, port, _ := net.SplitHostPort(first.Addr().String()) // the address of a listener is well-formed
 	if len(ips) == 0 || net.ParseIP(host).IsUnspecified() {
 		return first, nil
 	}
@@ -60,7 +60,7 @@ func (m *merged) acceptFrom(l net.Listener) {
 	for {
 		conn, err := l.Accept()
 		select {
-		case m.accepted <- accepted{conn, err}: // after an error, the server pauses before it asks again
+		case m.accepted <- accepted{conn, err}: // errors too; the loop cannot spin, as the send waits for Accept
 		case <-m.closed:
 			if err == nil {
 				_ = conn.Close() // nobody has used it
@@ -80,7 +80,7 @@ func (m *merged) Accept() (net.Conn, error) {
 	}
 }
 
-// Addr implements net.Listener. It is that of the first.
+// Addr implements net.Listener. It returns the address of the first listener.
 func (m *merged) Addr() net.Addr { return m.all[0].Addr() }
 
 // Close implements net.Listener.

@@ -22,7 +22,7 @@ type Gatherer struct {
 	// to write to TLS without a pause. A sender that stops early sets it to 0, so that the next write flushes the
 	// buffer.
 	Due  atomic.Int64
-	held []byte // of heldBuffers; nil while nothing is kept back
+	held []byte // the buffered records, in a buffer from heldBuffers; nil while there are none
 }
 
 // Write implements net.Conn. It buffers a record while more bytes are due. A TLS record is longer than its
@@ -44,5 +44,5 @@ func (g *Gatherer) Write(record []byte) (int, error) {
 	n, err := both.WriteTo(g.TCPConn)
 	g.held = nil
 	heldBuffers.Put((*[heldBytes]byte)(held[:heldBytes]))
-	return max(0, int(n)-len(held)), err
+	return max(0, int(n)-len(held)), err // count only the bytes of record
 }

@@ -36,7 +36,7 @@ type name struct {
 	fails     bool      // its last lookup has failed
 }
 
-// Restore takes in what Addresses has returned in an earlier process.
+// Restore loads what Addresses has returned in an earlier process. It drops whatever is not an IP address.
 func (n *Names) Restore(addresses map[string][]string) {
 	for host, list := range addresses {
 		list = slices.DeleteFunc(slices.Clone(list), func(ip string) bool { return net.ParseIP(ip) == nil })
@@ -64,13 +64,13 @@ func (n *Names) get(host string) name {
 // Refresh looks up those of the hosts that are new, have failed, or were not looked up for a while.
 func (n *Names) Refresh(ctx context.Context, hosts []string) {
 	var lookups sync.WaitGroup
-	places := make(chan struct{}, lookupsAtOnce) // a semaphore
+	semaphore := make(chan struct{}, lookupsAtOnce)
 	for _, host := range hosts {
 		if time.Since(n.get(host).resolved) >= nameLife {
-			places <- struct{}{}
+			semaphore <- struct{}{}
 			lookups.Go(func() {
 				n.resolve(ctx, host)
-				<-places
+				<-semaphore
 			})
 		}
 	}
@@ -78,12 +78,12 @@ func (n *Names) Refresh(ctx context.Context, hosts []string) {
 }
 
 func (n *Names) resolve(ctx context.Context, host string) {
-	lookup, cancel := context.WithTimeout(ctx, lookupTimeout)
+	lookupCtx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	addresses, err := n.Lookup(lookup, host)
+	addresses, err := n.Lookup(lookupCtx, host)
 	switch {
 	case err == nil && len(addresses) > 0:
-		slices.Sort(addresses) // so that a rotating answer is no change
+		slices.Sort(addresses) // so that round-robin DNS does not change the remembered list
 		n.update(host, func(known *name) {
 			*known = name{addresses: addresses[:min(len(addresses), maxAddresses)], resolved: time.Now()}
 		})
@@ -133,7 +133,8 @@ func (n *Names) dial(ctx context.Context, dialer *net.Dialer, address string) (n
 	}
 	if !known.fails {
 		conn, err := dialer.DialContext(ctx, "tcp", address)
-		unresolved := errors.As(err, new(*net.DNSError)) || errors.As(err, new(*net.AddrError)) // the second is for an empty answer
+		// The dialer returns an AddrError if the answer of DNS is empty.
+		unresolved := errors.As(err, new(*net.DNSError)) || errors.As(err, new(*net.AddrError))
 		if !unresolved || errors.Is(ctx.Err(), context.Canceled) {
 			return conn, err
 		}
