@@ -82,7 +82,7 @@ func (m *Machine) ApplyGroup(index uint64, data []byte) ([]ApplyResult, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.state.applied = index
-	events := m.state.events.Last()
+	lastEventBefore := m.state.events.Last()
 	m.history.Advance(index)
 	results := make([]ApplyResult, len(entries))
 	for i := range entries {
@@ -90,9 +90,10 @@ func (m *Machine) ApplyGroup(index uint64, data []byte) ([]ApplyResult, error) {
 	}
 	m.policy.Store(m.state.policy)
 	m.invalidations.publish(index)
-	notified := m.history.End().Count > 0 // this entry has made events for listeners
-	m.history.Advance(index + 1)
-	if m.state.events.Last() != events || notified {
+	hasWatcherEvents := m.state.events.Last() != lastEventBefore
+	hasListenerEvents := m.history.End().Count > 0 // Count is the number of events of this entry
+	m.history.Advance(index + 1)                   // this entry's events are complete
+	if hasWatcherEvents || hasListenerEvents {
 		close(m.news)
 		m.news = make(chan struct{})
 	}
@@ -141,12 +142,11 @@ func (m *Machine) execute(index uint64, e entry) (Result, error) {
 	if e.Request != "" {
 		s.remember(&e, index, result, err)
 	}
-	result.Parent = 0 // the first response has the whole path
+	result.Parent = 0 // only a stored response needs it, to rebuild its path; see repeat
 	return result, err
 }
 
-// apply carries out a command, unless it belongs to a level that the state has
-// not reached.
+// apply makes the checks that all commands must pass, and then carries the command out in a transaction.
 func (m *Machine) apply(e *entry) (Result, error) {
 	s := m.state
 	if level := levelOf(e.Number, e.command); level > s.level {
@@ -177,7 +177,7 @@ func (m *Machine) apply(e *entry) (Result, error) {
 			return Result{}, err
 		}
 	}
-	// Only at level 12, a write may purge its key's trash to get under a quota.
+	// At level 12 and no other, a write may purge its key's trash to get under a quota.
 	if e.Caller.PurgesTrash && s.level == dfs.Level011 && mayPurgeFor(e.command) {
 		return m.tx.applyPurging(e.command)
 	}
@@ -186,10 +186,10 @@ func (m *Machine) apply(e *entry) (Result, error) {
 
 func (m *Machine) endTransaction() {
 	if m.tx.unlocked {
-		announce(&m.unlocks)
+		wakeWaiters(&m.unlocks)
 	}
 	m.state.tree.At(tree.Moment{}) // undo stampInodesWith
-	m.tx = transaction{}           // or it would keep a replaced state in memory
+	m.tx = transaction{}           // otherwise it would keep the old state in memory after Replace
 }
 
 // remember stores the response to a request, for retries. From level 2 on, the response is shortened to a bounded
@@ -198,7 +198,7 @@ func (s *tables) remember(e *entry, index uint64, result Result, err error) {
 	r := &request.Response{ID: e.Request, Index: index, Command: e.Number, Result: result}
 	if err != nil {
 		r.Err = dfs.ErrorOf(err)
-		if s.level < dfs.Level012 {
+		if s.level < dfs.Level012 { // these details are stored only from level 13 on
 			r.Err.Reason, r.Err.Quota = "", nil
 		}
 	}

@@ -19,7 +19,7 @@ import (
 // sends them later with ApplyOperations.
 
 const (
-	// maxDelegations is few enough for each command to look at all. A key has a quarter of them.
+	// maxDelegations is low enough that each command can be checked against all of them. One key may hold a quarter.
 	maxDelegations = 1024
 	// maxReservedInodes bounds the numbers that one delegation reserves.
 	maxReservedInodes = 1 << 16
@@ -27,7 +27,7 @@ const (
 	maxOperations = 128
 )
 
-// Delegation is what never changes of a lease that is one.
+// Delegation describes a live delegation. It has the fields of the delegation's lease that never change.
 type Delegation struct {
 	Token   uint64
 	Key     dfs.KeyID
@@ -46,7 +46,7 @@ func (d *Delegation) Overlaps(path dfs.Path) bool {
 	return !path.IsZero() && (path.Within(d.Dir) || d.Dir.Within(path))
 }
 
-// Delegations returns all, by token. The result never changes, and must not be changed.
+// Delegations returns the live delegations, sorted by token. The slice never changes, and must not be changed.
 func (s *State) Delegations() []Delegation { return s.delegations }
 
 // indexDelegation adds a delegation to tables.delegations. It is called after the delegation's lease was added.
@@ -62,16 +62,19 @@ func (s *tables) unindexDelegation(token uint64) {
 // OperationsApplied returns how many operations of one of the caller's delegations were applied.
 // Errors: dfs.Conflict when it has ended.
 func (v View) OperationsApplied(token uint64) (uint64, error) {
-	l, err := v.ownDelegation(token, false)
+	const evenRevoked = false
+	l, err := v.ownDelegation(token, evenRevoked)
 	if err != nil {
 		return 0, err
 	}
 	return l.Delegation.Applied, nil
 }
 
+// ownDelegation returns the lease of a delegation that the caller's key holds.
 func (v View) ownDelegation(token uint64, evenRevoked bool) (*lease.Lease, error) {
 	l, ok := v.state.leases.Get(token)
-	if !ok || l.Key != v.Key() || !l.IsDelegation() || l.Delegation.Revoked && !evenRevoked {
+	held := ok && l.Key == v.Key() && l.IsDelegation()
+	if !held || (l.Delegation.Revoked && !evenRevoked) {
 		return nil, dfs.Errorf(dfs.Conflict, "delegation %d was returned or revoked", token)
 	}
 	return l, nil
@@ -91,7 +94,8 @@ func (c *Delegate) code(x *codec.Coder) {
 	codec.UpTo(x, &c.Inodes, maxReservedInodes)
 }
 
-// permit wants the same rights in the whole subtree, because the holder does not ask for each file.
+// permit requires that the caller's rights are the same in the whole subtree, because the holder will not ask the
+// cluster about each file. So it refuses wherever a policy or a public access block might deny something.
 func (c *Delegate) permit(v View) error {
 	if err := cmp.Or(v.Rights.Authorize(dfs.RightRead, c.Dir), v.authorizeOpen(c.Dir)); err != nil {
 		return err
@@ -119,7 +123,7 @@ func notDelegated(dir dfs.Path, why string) error {
 	return dfs.Errorf(dfs.Locked, "%s is not delegated: %s", dir, why)
 }
 
-// pathOfDirectory returns the zero Path for one that is deleted.
+// pathOfDirectory returns the present path of a directory, or the zero Path if the directory is deleted.
 func (s *tables) pathOfDirectory(id uint64) dfs.Path {
 	text, there := s.tree.PathOf(id)
 	if !there {
@@ -143,21 +147,24 @@ func (v View) MayDelegate(c *Delegate) error {
 	if err != nil {
 		return err
 	}
-	ofKey := 0
+	heldByKey := 0
 	for _, d := range s.delegations {
 		if d.Key == v.Key() {
-			ofKey++
+			heldByKey++
 		}
-		if d.Session != session && (d.Write || c.Write) && d.Overlaps(c.Dir) {
+		eitherWrites := d.Write || c.Write // read delegations may overlap
+		if d.Session != session && eitherWrites && d.Overlaps(c.Dir) {
 			return notDelegated(c.Dir, "another mount holds it")
 		}
 	}
-	if len(s.delegations) >= maxDelegations || v.Key() != "" && ofKey >= maxDelegations/4 {
+	keyAtLimit := v.Key() != "" && heldByKey >= maxDelegations/4 // the operator has no limit of its own
+	if len(s.delegations) >= maxDelegations || keyAtLimit {
 		return notDelegated(c.Dir, "there are too many delegations")
 	}
 	if !c.Write {
 		return nil
 	}
+	// A queued change is acknowledged before the cluster sees it, so refuse subtrees in which it might well fail.
 	for above, ok := dir, true; ok; above, ok = s.tree.DirectoryByID(above.Parent) {
 		if s.tree.QuotaOf(above).Files != 0 {
 			return notDelegated(c.Dir, "a quota on files applies")
@@ -197,8 +204,8 @@ func (c *Delegate) apply(tx *transaction) (Result, error) {
 
 // DelegationConditions is what can still make a change fail in a subtree that is delegated.
 type DelegationConditions struct {
-	Quota     bool // one on bytes applies
-	Snapshots bool // some directory has one, and cannot be removed
+	Quota     bool // a quota on bytes applies
+	Snapshots bool // some directory has a snapshot, and so cannot be removed
 	Replay    bool // operations may have conditions, and so outlast a revocation
 }
 
@@ -210,7 +217,9 @@ func (v View) DelegationConditions(path dfs.Path) DelegationConditions {
 	}
 	conditions := DelegationConditions{Snapshots: v.state.tree.CheckDiscard(dir, path) != nil, Replay: v.state.level >= dfs.ReplayLevel}
 	for ok := true; ok; dir, ok = v.state.tree.DirectoryByID(dir.Parent) {
-		conditions.Quota = conditions.Quota || v.state.tree.QuotaOf(dir) != dfs.Quota{}
+		if v.state.tree.QuotaOf(dir) != (dfs.Quota{}) {
+			conditions.Quota = true
+		}
 	}
 	return conditions
 }
@@ -242,14 +251,15 @@ func (o *Operation) code(x *codec.Coder) {
 	x.Uint(&o.Session)
 }
 
+// makes tells whether the operation makes a new inode.
 func (o *Operation) makes() bool { return o.Kind == OperationCreate || o.Kind == OperationMkdir }
 
 // ApplyOperations applies operations in their order, up to the first that fails. It skips those that were
 // applied before, so the cluster always holds a prefix of the holder's queue. It is refused only if it changes
 // nothing. The ID of the result is how many operations of the delegation were applied in all.
 //
-// With Conditions it also works after a revocation. It is then refused only if the first of its operations fails, and
-// the holder can give that one up by counting it in After.
+// With Conditions it also works after a revocation. It is then refused only if the first of its Operations fails.
+// The holder can skip that operation: it sends the rest again, with After raised by one.
 type ApplyOperations struct {
 	Delegation uint64
 	After      uint64 // how many operations come before these
@@ -301,7 +311,7 @@ func (c *ApplyOperations) apply(tx *transaction) (Result, error) {
 	l := *old
 	d := &l.Delegation
 	conditions := make([]OperationConditions, len(c.Operations))
-	refusedAt := d.Applied // the count at which a failure refuses the command
+	refusedAt := d.Applied // a failure refuses the whole command only while d.Applied still has this value
 	if c.Conditions != nil {
 		conditions = *c.Conditions
 		refusedAt = c.After
@@ -326,6 +336,8 @@ func (c *ApplyOperations) apply(tx *transaction) (Result, error) {
 	return Result{ID: d.Applied}, nil
 }
 
+// applyOperation authorizes and applies one queued operation. If the operation makes an inode, it also marks the
+// reserved number as used in d.
 func (tx *transaction) applyOperation(d *lease.Delegation, operation Operation, conditions OperationConditions) error {
 	o := &operation
 	if err := tx.checkOperation(d, o); err != nil {
@@ -333,7 +345,8 @@ func (tx *transaction) applyOperation(d *lease.Delegation, operation Operation, 
 	}
 	// Under a live delegation nobody else can have changed anything, and the operation gets its original time.
 	if !d.Revoked {
-		defer tx.backdate(o, conditions.Time)()
+		restoreTime := tx.backdate(o, conditions.Time)
+		defer restoreTime()
 	} else if err := tx.checkUnchanged(o, conditions); err != nil {
 		return err
 	}
@@ -346,7 +359,7 @@ func (tx *transaction) applyOperation(d *lease.Delegation, operation Operation, 
 		return err
 	}
 	tx.tree.UseReservedID(o.At.Inode)
-	defer tx.tree.UseReservedID(0)
+	defer tx.tree.UseReservedID(0) // later inodes get fresh numbers again
 	if _, err := command.apply(tx); err != nil {
 		return err
 	}
@@ -354,9 +367,12 @@ func (tx *transaction) applyOperation(d *lease.Delegation, operation Operation, 
 	return nil
 }
 
-// checkOperation keeps an operation within its delegation. After a revocation, others may have moved its directory.
+// checkOperation refuses an operation that lies outside its delegation, uses an inode number that is not reserved,
+// or names an entry that has been replaced. After a revocation the directory may lie anywhere, because others may
+// have moved it.
 func (tx *transaction) checkOperation(d *lease.Delegation, o *Operation) error {
-	if o.At.Name != "" || o.Kind != OperationSetattr {
+	nameless := o.Kind == OperationSetattr && o.At.Name == "" // only a setattr may lack a name
+	if !nameless {
 		if err := dfs.CheckName(o.At.Name); err != nil {
 			return err
 		}
@@ -365,11 +381,11 @@ func (tx *transaction) checkOperation(d *lease.Delegation, o *Operation) error {
 	switch {
 	case err != nil:
 		return err
-	case !dir.Within(d.Dir) && !d.Revoked || tx.tree.Versioned(o.At.Dir):
+	case !dir.Within(d.Dir) && !d.Revoked, tx.tree.Versioned(o.At.Dir): // versioned buckets take no queued changes
 		return dfs.Errorf(dfs.Invalid, "directory %d is outside the delegation", o.At.Dir)
 	case o.makes() && (o.At.Inode < d.NextInode || o.At.Inode >= d.EndInode):
 		return dfs.Errorf(dfs.Invalid, "the number %d is used up, or was not reserved for an inode", o.At.Inode)
-	case o.makes() || o.At.Name == "" && o.At.Inode == o.At.Dir: // something new, or the directory itself: no name to compare
+	case o.makes(), nameless && o.At.Inode == o.At.Dir: // something new, or the directory itself: no entry to compare
 		return nil
 	}
 	if n := tx.tree.Child(o.At.Dir, o.At.Name); n == nil || n.ID != o.At.Inode {
@@ -394,7 +410,7 @@ func (tx *transaction) commandFor(o *Operation) Command {
 	if policy, _ := tx.policyIn(o.At.Dir); policy != nil {
 		c.Replication = policy.Redundancy().Replication()
 	}
-	if tx.admitOpen(o.Session, 1) == nil {
+	if tx.admitOpen(o.Session, 1) == nil { // if the session is over or full, the file is made without a pin
 		c.Session = o.Session
 	}
 	return c

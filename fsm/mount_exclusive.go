@@ -30,7 +30,7 @@ func (c *OpenExclusiveSession) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	for _, other := range tx.leases.Scan {
-		if other.Root != 0 && tx.holds(other, c.Path) {
+		if other.Root != 0 && tx.sessionOverlaps(other, c.Path) {
 			return Result{}, dfs.Errorf(dfs.Locked, "%s is mounted exclusively by %.300q (lease %d); unmount it there, or wait until that mount has been silent for %d seconds",
 				c.Path, other.Owner, other.Token, other.Seconds)
 		}
@@ -44,9 +44,9 @@ func (c *OpenExclusiveSession) apply(tx *transaction) (Result, error) {
 	return Result{ID: l.Token}, nil
 }
 
-// holds tells whether an exclusive session has a directory, or one above or below it. A mount follows its
-// root through renames, which a lock does not.
-func (s *tables) holds(session *lease.Lease, dir dfs.Path) bool {
+// sessionOverlaps tells whether an exclusive session holds dir, or a directory above or below it. It checks two
+// paths, which differ after a rename: the path that the session has locked, and the present path of its root.
+func (s *tables) sessionOverlaps(session *lease.Lease, dir dfs.Path) bool {
 	if session.Overlaps(dir, true) {
 		return true
 	}
@@ -61,7 +61,7 @@ func (s *tables) holds(session *lease.Lease, dir dfs.Path) bool {
 // ExclusiveHolders returns the exclusive sessions that keep another one from locking a directory.
 func (s *State) ExclusiveHolders(dir dfs.Path) (tokens []uint64) {
 	for _, l := range s.leases.Scan {
-		if l.Root != 0 && s.holds(l, dir) {
+		if l.Root != 0 && s.sessionOverlaps(l, dir) {
 			tokens = append(tokens, l.Token)
 		}
 	}

@@ -51,17 +51,26 @@ func (s *State) checkDelegations(command Command, by access.Caller) error {
 	return nil
 }
 
-// conflicts tells whether a command with a footprint must wait for the recall of a delegation. It must if it may
-// lessen the holder's rights, which also depend on those of dfs.Anonymous and of the key's maker; if it changes the
-// subtree; or if it reads a subtree in which the holder may have queued changes.
+// conflicts tells whether a command with a footprint must wait for the recall of a delegation.
 func (s *tables) conflicts(f *footprint, d *Delegation) bool {
-	if f.key != "" && d.Key != "" && (f.key == d.Key || f.key == dfs.Anonymous || f.key == orZero(s.keys.Get(d.Key)).Maker) {
+	if s.rightsDependOn(d.Key, f.key) || f.everything || slices.ContainsFunc(f.changes, d.Overlaps) {
 		return true
 	}
-	return f.everything || slices.ContainsFunc(f.changes, d.Overlaps) || d.Write && slices.ContainsFunc(f.reads, d.Overlaps)
+	// A read conflicts only with a write delegation, whose holder may have queued changes.
+	return d.Write && slices.ContainsFunc(f.reads, d.Overlaps)
 }
 
-// footprintOf lists every command. One that it does not know conflicts with all delegations.
+// rightsDependOn tells whether a change of the key changed may lessen the rights of holder. Those rights depend on
+// the key itself, on dfs.Anonymous and on the key that has made it. The operator's rights depend on no key.
+func (s *tables) rightsDependOn(holder, changed dfs.KeyID) bool {
+	if changed == "" || holder == "" {
+		return false
+	}
+	return changed == holder || changed == dfs.Anonymous || changed == orZero(s.keys.Get(holder)).Maker
+}
+
+// footprintOf returns the footprint of a command. Every command must be listed here, in footprintOfS3 or in
+// leavesNamespace. For any other, known is false, and the footprint conflicts with all delegations.
 func (s *tables) footprintOf(command Command) (_ footprint, known bool) {
 	switch c := command.(type) {
 	case *Mkdir:
@@ -94,7 +103,7 @@ func (s *tables) footprintOf(command Command) (_ footprint, known bool) {
 	case *putFileOwn:
 		return s.footprintOf(&c.PutFile)
 	case *BeginUpload:
-		if c.Conditions != nil { // it makes no parents
+		if c.Conditions != nil { // a late upload changes nothing before its commit
 			return reading(s.pathsOfUpload(c.Path, c.Conditions)...), true
 		}
 		return changing(c.Path), true
@@ -114,7 +123,7 @@ func (s *tables) footprintOf(command Command) (_ footprint, known bool) {
 		return changing(s.pathNow(c.Target)), true
 
 	case *MakeNode:
-		if c.At.Name == "" { // it appears nowhere
+		if c.At.Name == "" { // a file without a name appears in no directory
 			return footprint{}, true
 		}
 		return changing(s.pathsOfRefs(c.At)...), true
@@ -144,7 +153,8 @@ func (s *tables) footprintOf(command Command) (_ footprint, known bool) {
 	case *OpenExclusiveSession:
 		return reading(c.Path), true
 	case *TakeSnapshot:
-		if c.isUndo(s.level) { // nobody has asked for it, so it does not end write-back; it has a prefix of each queue
+		// No user has asked for an undo snapshot, so it recalls no delegation, and may lack what mounts have queued.
+		if c.isUndo(s.level) {
 			return footprint{}, true
 		}
 		return reading(c.Path), true
@@ -223,7 +233,7 @@ func leavesNamespace(command Command) bool {
 	return true
 }
 
-// madeFor returns the directories that makeWritable would make or change.
+// madeFor returns the directories that giving these grants would create or make explicit (see makeWritable).
 func (s *tables) madeFor(grants []dfs.Grant) (paths []dfs.Path) {
 	for _, g := range grants {
 		if g.Right == dfs.RightRead || g.Path.IsZero() {
@@ -246,7 +256,8 @@ func (s *tables) preparedBy(c *LogIn) []dfs.Grant {
 	if err != nil {
 		return nil
 	}
-	return s.grantsToPrepare(key, s.keys.Get(c.Key) == nil)
+	firstLogin := s.keys.Get(c.Key) == nil
+	return s.grantsToPrepare(key, firstLogin)
 }
 
 // pathNow returns where a Target is; the zero Path if it is deleted or missing.
@@ -255,7 +266,8 @@ func (s *tables) pathNow(t Target) dfs.Path {
 	return path
 }
 
-// pathsOfRefs returns the paths that refs name, and those of the inodes that they mean.
+// pathsOfRefs returns the path that each Ref names. For a Ref with an Inode, it also returns the present path of
+// that inode, which may have moved.
 func (s *tables) pathsOfRefs(refs ...dfs.Ref) (paths []dfs.Path) {
 	for _, ref := range refs {
 		named := s.pathOfDirectory(ref.Dir)
@@ -270,7 +282,7 @@ func (s *tables) pathsOfRefs(refs ...dfs.Ref) (paths []dfs.Path) {
 	return paths
 }
 
-// below returns the zero Path unless a relative path leads from dir to something.
+// below joins dir and a relative path. It returns the zero Path if dir is zero, or the result is no valid path.
 func below(dir dfs.Path, relative string) dfs.Path {
 	if dir.IsZero() {
 		return dir
@@ -292,12 +304,13 @@ func (s *tables) pathsOfUpload(path dfs.Path, conditions *dfs.Conditions) []dfs.
 	return []dfs.Path{path, s.pathNow(Target{path, t.Inode}), t.Consume}
 }
 
+// pathsOfCommit returns the paths that a Commit may change. Only the final commit of an open upload changes any.
 func (s *tables) pathsOfCommit(c *Commit) []dfs.Path {
 	u, err := s.store.Open.Get(c.Upload)
 	switch {
 	case err != nil || !c.Final:
 		return nil
-	case u.Late.IsZero():
+	case u.Late.IsZero(): // no late upload: its directory was resolved at the beginning
 		return s.pathsOfRefs(dfs.Ref{Dir: u.Parent, Name: u.Name})
 	}
 	return s.pathsOfUpload(u.Late, conditionsOf(u, c.Conditions))

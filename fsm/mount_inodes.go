@@ -22,7 +22,8 @@ func codeRef(r *dfs.Ref, x *codec.Coder) {
 	x.Uint(&r.Inode)
 }
 
-// staleRef names no path: the caller may not be allowed to know where the inode is now.
+// staleRef is the rejection of a Ref that no longer leads to its inode. It names no path, because the caller may not
+// be allowed to know where the inode is now.
 func staleRef(inode uint64) error {
 	return dfs.Errorf(dfs.Conflict, "inode %d was replaced, moved or deleted meanwhile; look its name up again", inode)
 }
@@ -34,9 +35,7 @@ func (s *tables) locate(by View, ref dfs.Ref) (dfs.Path, error) {
 	if !there || err != nil {
 		return dfs.Path{}, staleRef(ref.Dir)
 	}
-	// The caller must be allowed to know of the directory: it may read or add there, or it leads to a grant.
-	granted := by.upTo(ignoresPrivacy)
-	if ref.Dir != tree.Root && !by.Rights.May(dfs.RightRead, dir) && !granted.May(dfs.RightRead, dir) && !granted.May(dfs.RightAdd, dir) && !by.shown(dir) {
+	if ref.Dir != tree.Root && !by.mayKnowOf(dir) {
 		return dfs.Path{}, staleRef(ref.Dir)
 	}
 	if err := by.upTo(onlyWay).authorizeOpen(dir); err != nil {
@@ -48,7 +47,17 @@ func (s *tables) locate(by View, ref dfs.Ref) (dfs.Path, error) {
 	return dfs.ParsePath(text + "/" + ref.Name)
 }
 
-// locateName is locate for a name that is to change.
+// mayKnowOf tells whether the caller may learn that a directory exists: it may read or add there, or the directory
+// leads to a grant. locate checks privacy separately.
+func (v View) mayKnowOf(dir dfs.Path) bool {
+	if v.Rights.May(dfs.RightRead, dir) { // by grants alone, even if a policy denies it
+		return true
+	}
+	granted := v.upTo(ignoresPrivacy) // by grants and policies
+	return granted.May(dfs.RightRead, dir) || granted.May(dfs.RightAdd, dir) || v.shown(dir)
+}
+
+// locateName is locate for a Ref whose Name must be one valid name, because a command is to change that entry.
 func (s *tables) locateName(by View, ref dfs.Ref) (dfs.Path, error) {
 	if err := dfs.CheckName(ref.Name); err != nil {
 		return dfs.Path{}, err
@@ -66,20 +75,19 @@ type found struct {
 // findRef finds an inode on which the caller has a right: by its name, or else by a pin of the
 // caller's key.
 func (s *tables) findRef(by View, right dfs.Right, ref dfs.Ref) (f found, err error) {
-	if f.path, err = s.locate(by, ref); err == nil {
-		if err = by.Authorize(right, f.path); err == nil {
-			f.Ref, err = s.tree.Resolve(f.path)
-		}
+	f.path, err = s.locate(by, ref)
+	if err == nil {
+		err = by.Authorize(right, f.path)
 	}
-	if ref.Inode == 0 || err == nil && f.ID == ref.Inode {
+	if err == nil {
+		f.Ref, err = s.tree.Resolve(f.path)
+	}
+	if ref.Inode == 0 || (err == nil && f.ID == ref.Inode) {
 		return f, err
 	}
-	// The name does not lead to the inode any more. Try the pin; path is zero if the file is deleted.
-	if opened := s.pinnedAt(by.Key(), ref.Inode); !opened.IsZero() {
-		n, path, missing := s.tree.Find(opened, ref.Inode)
-		if f = (found{n, cmp.Or(path, opened), path.IsZero()}); missing == nil && by.May(dfs.RightRead, f.path) && (!path.IsZero() || by.mayInTrash(right, n.Inode)) {
-			return f, cmp.Or(by.Authorize(right, f.path), by.authorizeInode(n.Inode, f.path))
-		}
+	// The name does not lead to the inode any more.
+	if pinned, ok := s.findPinned(by, right, ref.Inode); ok {
+		return pinned, cmp.Or(by.Authorize(right, pinned.path), by.authorizeInode(pinned.Inode, pinned.path))
 	}
 	if dfs.CodeOf(err) == dfs.Forbidden {
 		return found{}, err
@@ -87,7 +95,22 @@ func (s *tables) findRef(by View, right dfs.Right, ref dfs.Ref) (f found, err er
 	return found{}, staleRef(ref.Inode)
 }
 
-// findLive is findRef for what is in no snapshot.
+// findPinned finds a file that the caller's key has pinned, and may still read. If the file is deleted, the trash
+// must also allow the right.
+func (s *tables) findPinned(by View, right dfs.Right, inode uint64) (f found, ok bool) {
+	opened := s.pinnedAt(by.Key(), inode)
+	if opened.IsZero() {
+		return found{}, false
+	}
+	n, path, err := s.tree.Find(opened, inode)
+	f = found{Ref: n, path: cmp.Or(path, opened), deleted: path.IsZero()}
+	if err != nil || !by.May(dfs.RightRead, f.path) {
+		return found{}, false
+	}
+	return f, !f.deleted || by.mayInTrash(right, n.Inode)
+}
+
+// findLive is like findRef, but refuses what is in a snapshot.
 func (s *tables) findLive(by View, right dfs.Right, ref dfs.Ref) (found, error) {
 	f, err := s.findRef(by, right, ref)
 	if err == nil && f.InSnapshot() {
@@ -130,15 +153,17 @@ func (c *MakeNode) byPath(s *tables, by View) (Command, dfs.Path, error) {
 	if at.Name == "" && c.Session != 0 {
 		at.Name = unnamedFile
 	}
+	isSymlink := c.Target != ""
+	isFile := !c.Directory && !isSymlink
 	path, err := s.locateName(by, at)
 	switch {
 	case err != nil:
 		return nil, path, err
-	case c.Directory && c.Target != "", c.Session != 0 && (c.Directory || c.Target != ""):
+	case c.Directory && isSymlink, c.Session != 0 && !isFile:
 		return nil, path, dfs.Errorf(dfs.Invalid, "only a symbolic link has a target, and only a file can be pinned")
 	case c.Directory:
 		return &Mkdir{Path: path, Conditions: &MkdirConditions{Attributes: c.Attributes}}, path, nil
-	case c.Target != "":
+	case isSymlink:
 		return &Symlink{Path: path, To: c.Target, Attributes: c.Attributes}, path, nil
 	}
 	return &PutFile{Path: path, Replication: cmp.Or(c.Replication, dfs.DefaultReplication), ChunkSize: dfs.DefaultChunkSize, Conditions: &dfs.Conditions{Attributes: c.Attributes}}, path, nil
@@ -149,7 +174,8 @@ func (c *MakeNode) permit(v View) error {
 	if err != nil {
 		return err
 	}
-	if c.At.Name == "" { // only a reader can pin it, and without a pin nothing would ever end it
+	// A file without a name is freed when its pin ends. So it must get a pin, which needs the right to read.
+	if c.At.Name == "" {
 		return cmp.Or(v.Authorize(dfs.RightWrite, path), v.Authorize(dfs.RightRead, path))
 	}
 	if err := v.Permit(command); err != nil {
@@ -219,8 +245,8 @@ func (c *LinkName) code(x *codec.Coder) {
 
 func (c *LinkName) byPath(s *tables, by View) (*Link, error) {
 	source, err := s.findLive(by, dfs.RightWrite, c.Source)
-	to, bad := s.locateName(by, c.To)
-	if err := cmp.Or(err, bad); err != nil {
+	to, toErr := s.locateName(by, c.To)
+	if err := cmp.Or(err, toErr); err != nil {
 		return nil, err
 	}
 	return &Link{Source: Target{source.path, source.ID}, To: to}, nil
@@ -244,8 +270,8 @@ func (c *LinkName) apply(tx *transaction) (Result, error) {
 	return command.apply(tx)
 }
 
-// Keeping has a session pin a file in the step in which it loses its name. Nothing is pinned if
-// another file has the name, or the session is over or full.
+// Keeping asks that a session pins a file in the same step in which the file loses its name, so that an open file
+// survives unlink(2). Nothing is pinned if another file has the name, or the session is over or full.
 type Keeping struct{ Session, Inode uint64 }
 
 func (k *Keeping) code(x *codec.Coder) {
@@ -253,17 +279,18 @@ func (k *Keeping) code(x *codec.Coder) {
 	x.Uint(&k.Inode)
 }
 
-// around calls free, which removes the name path from the file old, or fails and changes nothing. It pins old
-// first if k asks for that, and undoes the pin if free fails. Old may be nil.
-func (k Keeping) around(tx *transaction, old *tree.Inode, path dfs.Path, free func() error) (Result, error) {
+// pinAndRemove calls remove, which must take the name path from old, or fail and change nothing. It pins old first
+// if k asks for that, and undoes the pin if remove fails. Old is nil if the name is free.
+func (k Keeping) pinAndRemove(tx *transaction, old *tree.Inode, path dfs.Path, remove func() error) (Result, error) {
 	if old == nil {
-		return Result{}, free()
+		return Result{}, remove()
 	}
-	pins := old.ID == k.Inode && !old.Directory && !tx.open.Pinned(k.Session, k.Inode) && tx.acting.May(dfs.RightRead, path) && tx.admitOpen(k.Session, 1) == nil
+	needsPin := old.ID == k.Inode && !old.Directory && !tx.open.Pinned(k.Session, k.Inode)
+	pins := needsPin && tx.acting.May(dfs.RightRead, path) && tx.admitOpen(k.Session, 1) == nil
 	if pins {
 		tx.pin(k.Session, old, path)
 	}
-	err := free()
+	err := remove()
 	if err != nil && pins {
 		tx.unpin(k.Session, k.Inode)
 	}
@@ -302,7 +329,7 @@ func (c *RemoveName) apply(tx *transaction) (Result, error) {
 	case !c.Directory && old.Directory:
 		return Result{}, dfs.Errorf(dfs.IsDirectory, "%s is a directory", path)
 	}
-	return c.Keep.around(tx, old, path, func() error {
+	return c.Keep.pinAndRemove(tx, old, path, func() error {
 		_, err := (&Delete{Path: path}).apply(tx)
 		return err
 	})
@@ -337,23 +364,26 @@ func (c *MoveName) code(x *codec.Coder) {
 
 func (c *MoveName) permit(v View) error {
 	from, err := v.state.locateName(v, c.From)
-	to, bad := v.state.locateName(v, c.To)
-	if err := cmp.Or(err, bad); err != nil {
+	to, toErr := v.state.locateName(v, c.To)
+	if err := cmp.Or(err, toErr); err != nil {
 		return err
 	}
 	return v.Permit(&Rename{From: from, To: to})
 }
 
 func (c *MoveName) apply(tx *transaction) (Result, error) {
-	from, _, err := tx.named(c.From)
-	to, old, bad := tx.named(c.To)
-	if err := cmp.Or(err, bad); err != nil {
+	from, moved, err := tx.named(c.From)
+	to, old, toErr := tx.named(c.To)
+	if err := cmp.Or(err, toErr); err != nil {
 		return Result{}, err
 	}
-	if n := tx.tree.Child(c.From.Dir, c.From.Name); c.Replace && n != nil && old != nil && n.ID == old.ID { // nothing loses its name
+	sameInode := moved != nil && old != nil && moved.ID == old.ID
+	if c.Replace && sameInode { // as in rename(2), both names stay
 		return Result{}, nil
 	}
-	return c.Keep.around(tx, old, to, func() error { return tx.rename(from, to, dfs.Placing{Replace: c.Replace}, false) })
+	return c.Keep.pinAndRemove(tx, old, to, func() error {
+		return tx.rename(from, to, dfs.Placing{Replace: c.Replace}, forGood)
+	})
 }
 
 // ChangeNode is SetAttributes by Ref, also of a file that is deleted and pinned. It always
@@ -394,7 +424,8 @@ func (c *ChangeNode) apply(tx *transaction) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if f.deleted && f.Parent != tree.Unlinked { // the trash keeps what was deleted as it was
+	// A deleted file that the tree keeps for more than its pins, as in the trash, must stay as it was.
+	if f.deleted && f.Parent != tree.Unlinked {
 		return Result{}, staleRef(f.ID)
 	}
 	attributes, err := tx.mergeAttributes(f.Inode, f.path, c.Set, c.Remove)
@@ -418,9 +449,11 @@ func (tx *transaction) timeSet(n *tree.Inode, set dfs.Attributes) {
 	}
 }
 
-// inherit returns the attributes of a file that takes the name of old, which may be nil.
+// inherit returns the attributes of a new file that replaces old: its own, and those that it inherits from old.
+// Only a regular file passes attributes on. Old may be nil.
 func (tx *transaction) inherit(own dfs.Attributes, old *tree.Inode) (dfs.Attributes, error) {
-	if tx.level < GrantsLevel || old == nil || old.Directory || old.Symlink || old.Attributes() == "" {
+	replacesFile := old != nil && !old.Directory && !old.Symlink
+	if tx.level < GrantsLevel || !replacesFile || old.Attributes() == "" {
 		return own, nil
 	}
 	if tx.level >= PosixLevel {
@@ -430,18 +463,22 @@ func (tx *transaction) inherit(own dfs.Attributes, old *tree.Inode) (dfs.Attribu
 		}
 	}
 	next, err := own.Inheriting(old.Attributes())
-	// A file that excludes others, and names no owner itself, keeps the old file's owning key.
-	if err != nil || tx.level < dfs.Level012 || own.Private(false) || !next.ExcludesOthers(false) {
+	if err != nil || tx.level < dfs.Level012 {
 		return next, err
 	}
-	return withOwnerKeyOf(old.Attributes(), next)
+	// A file that excludes others, and names no owner itself, keeps the old file's owning key.
+	const isDirectory = false
+	if !own.Private(isDirectory) && next.ExcludesOthers(isDirectory) {
+		return withOwnerKeyOf(old.Attributes(), next)
+	}
+	return next, nil
 }
 
 // Inode is an Entry with what else stat(2) shows.
 type Inode struct {
 	Entry
-	Changed        int64 // clock
-	Modified       int64 // clock; of a directory whose names have changed since the time of its Entry, else 0
+	Changed        int64 // the ctime, in Unix milliseconds
+	Modified       int64 // when the names in a directory last changed, if that is after the Entry's time; else 0
 	Subdirectories int   // -1 when it is not known
 	Deleted        bool
 }
@@ -449,8 +486,9 @@ type Inode struct {
 // Locate returns the path that a Ref stands for.
 func (v View) Locate(ref dfs.Ref) (dfs.Path, error) { return v.state.locate(v, ref) }
 
-// Inode returns what a Ref leads to. As with Stat, a directory on the way to a grant can be seen. So can one in
-// which the caller may add, without its attributes: a mount must find it, and a Mkdir would tell that it exists.
+// Inode returns what a Ref leads to. As with Stat, a directory on the way to a grant can be seen. A directory in
+// which the caller may only add is shown without its attributes: a mount must be able to find it, and a Mkdir would
+// reveal it anyway.
 func (v View) Inode(ref dfs.Ref) (Inode, error) {
 	f, err := v.state.findRef(v.upTo(onlyWay), dfs.RightRead, ref)
 	if err == nil {
@@ -459,21 +497,23 @@ func (v View) Inode(ref dfs.Ref) (Inode, error) {
 		return n, nil
 	}
 	// The caller may not read it. It may still see what Stat shows, or a directory in which it may add.
-	path, bad := v.Locate(ref)
-	if bad != nil {
+	path, locateErr := v.Locate(ref)
+	if locateErr != nil {
 		return Inode{}, err
 	}
 	if ref.Inode == 0 {
-		entry, hidden := v.Stat(path)
-		if hidden == nil {
+		entry, statErr := v.Stat(path)
+		if statErr == nil {
 			return v.state.inodeOf(entry, nil, false), nil
 		}
-		if dfs.CodeOf(hidden) == dfs.NotFound { // as to a key that may only put, whose mount can then create the file
-			err = hidden
+		// Stat tells a key that may only add that nothing is there. Pass that on, so that its mount creates the file.
+		if dfs.CodeOf(statErr) == dfs.NotFound {
+			err = statErr
 		}
 	}
-	dir, missing := v.state.tree.Directory(path)
-	if missing != nil || cmp.Or(ref.Inode, dir.ID) != dir.ID || !v.May(dfs.RightAdd, path) {
+	dir, dirErr := v.state.tree.Directory(path)
+	isWantedDirectory := dirErr == nil && (ref.Inode == 0 || ref.Inode == dir.ID)
+	if !isWantedDirectory || !v.May(dfs.RightAdd, path) {
 		return Inode{}, err
 	}
 	entry := dir.Entry(path.String())
@@ -496,15 +536,17 @@ func (v View) InodesIn(dir dfs.Path, entries []Entry) []Inode {
 	return all
 }
 
-// inodeOf completes an entry by its record n, if that is live: in no snapshot, and the caller's
-// to read.
+// inodeOf makes an Inode of an entry. It adds the details of the record n only if live is set, which means that n
+// is in no snapshot, and the caller may read it. Otherwise n may be nil.
 func (s *tables) inodeOf(entry Entry, n *tree.Inode, live bool) Inode {
 	whole := Inode{Entry: entry, Changed: entry.MTime.UnixMilli(), Subdirectories: -1}
 	switch {
 	case !live: // only what the entry says
 	case n.Directory:
 		times := s.tree.TimesOf(n.ID)
-		whole.Changed, whole.Modified, whole.Subdirectories = max(n.MTime, times.Changed), times.Modified, s.tree.Subdirectories(n.ID)
+		whole.Changed = max(n.MTime, times.Changed)
+		whole.Modified = times.Modified
+		whole.Subdirectories = s.tree.Subdirectories(n.ID)
 	default:
 		whole.Changed = n.CTime()
 	}

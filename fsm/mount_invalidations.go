@@ -27,7 +27,8 @@ type invalidations struct {
 	news      chan struct{}  // closed when there are more
 }
 
-// publish takes over the pending changes.
+// publish stores the pending changes under the index of their log entry, forgets the oldest ones beyond
+// maxInvalidations, and wakes the waiters.
 func (f *invalidations) publish(index uint64) {
 	if len(f.pending) == 0 {
 		return
@@ -36,24 +37,26 @@ func (f *invalidations) publish(index uint64) {
 		f.all = append(f.all, Invalidation{change, index})
 	}
 	if over := len(f.all) - maxInvalidations; over > 0 {
-		f.forgotten, f.all = f.all[over-1].Index, f.all[over:]
+		f.forgotten = f.all[over-1].Index
+		f.all = f.all[over:]
 	}
-	if f.pending = f.pending[:0]; cap(f.pending) > maxInvalidations {
+	f.pending = f.pending[:0]
+	if cap(f.pending) > maxInvalidations { // do not keep the large buffer of one large entry
 		f.pending = nil
 	}
-	announce(&f.news)
+	wakeWaiters(&f.news)
 }
 
-// announce wakes those who wait for news, if anybody does.
-func announce(news *chan struct{}) {
+// wakeWaiters closes and clears a channel that waitChannel has made. The channel is nil while nobody waits.
+func wakeWaiters(news *chan struct{}) {
 	if *news != nil {
 		close(*news)
 		*news = nil
 	}
 }
 
-// await returns a channel that announce closes. The caller holds Machine.mu for writing.
-func await(news *chan struct{}) <-chan struct{} {
+// waitChannel returns a channel that the next wakeWaiters closes. The caller holds Machine.mu for writing.
+func waitChannel(news *chan struct{}) <-chan struct{} {
 	if *news == nil {
 		*news = make(chan struct{})
 	}
@@ -70,14 +73,14 @@ func (m *Machine) Invalidations(since uint64) (all []Invalidation, through uint6
 		return nil, 0, nil, dfs.Errorf(dfs.TooLate, "the changes since log entry %d are not known; drop what is cached, and go on from now", since)
 	}
 	first, _ := slices.BinarySearchFunc(f.all, since+1, func(i Invalidation, index uint64) int { return cmp.Compare(i.Index, index) })
-	return slices.Clip(f.all[first:]), m.state.applied, await(&f.news), nil
+	return slices.Clip(f.all[first:]), m.state.applied, waitChannel(&f.news), nil
 }
 
 // Unlocks returns a channel that is closed when a lock of a file may have been released.
 func (m *Machine) Unlocks() <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return await(&m.unlocks)
+	return waitChannel(&m.unlocks)
 }
 
 // Concerns tells whether a change in the directory dir matters to somebody who has cached what lies below top. A

@@ -59,7 +59,8 @@ func (tx *transaction) renewLease(token uint64, change func(*lease.Lease) error)
 	}
 	l := *old
 	l.Silent = false // it is no longer past its time
-	if l.Renewals++; change != nil {
+	l.Renewals++
+	if change != nil {
 		if err := change(&l); err != nil {
 			return err
 		}
@@ -100,8 +101,8 @@ func (tx *transaction) endLease(token uint64) bool {
 	return ok
 }
 
-// ExpireLease ends a lease whose time has run out, unless it was renewed since the leader looked. With File, a
-// session is kept, and only loses something (mount_unresponsive.go).
+// ExpireLease ends a lease whose time has run out, unless it was renewed since the leader looked. With File, the
+// lease is a session, which stays and loses only single files (mount_unresponsive.go).
 type ExpireLease struct {
 	Token, Renewals uint64 // Renewals is the count that the leader saw
 	// File is nil to end the lease. A pointer to an inode takes that file and its locks from the session. A pointer
@@ -157,7 +158,7 @@ func (c *Pin) apply(tx *transaction) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	return Result{ID: file.ID}, tx.renewLease(c.Session, func(l *lease.Lease) error {
+	err = tx.renewLease(c.Session, func(l *lease.Lease) error {
 		if err := tx.leases.AdmitPin(l, tx.tenant); err != nil {
 			return err
 		}
@@ -165,6 +166,7 @@ func (c *Pin) apply(tx *transaction) (Result, error) {
 		tx.tree.Pin(file)
 		return nil
 	})
+	return Result{ID: file.ID}, err
 }
 
 // Unpin undoes one Pin.
@@ -194,7 +196,7 @@ func (s *tables) tenant(id dfs.KeyID) dfs.KeyID {
 	return cmp.Or(orZero(s.keys.Get(id)).Maker, id)
 }
 
-// endLeasesOfRemovedKeys frees what nobody could release any more.
+// endLeasesOfRemovedKeys ends the leases whose key no longer exists, because nobody could release them any more.
 func (tx *transaction) endLeasesOfRemovedKeys() {
 	for _, l := range tx.leases.Values() {
 		if l.Key != "" && tx.keys.Get(l.Key) == nil {
@@ -204,8 +206,8 @@ func (tx *transaction) endLeasesOfRemovedKeys() {
 }
 
 // pinnedHere tells whether a pin was made at the very path of a change. blindPins leaves such a pin alone, because
-// each read is authorized by that path anyway. Checking the session's key would not do: it does not tell what the
-// credential of a workload may read.
+// every read through the pin is authorized against that path anyway. That is also more exact than asking whether the
+// session's key may read there: a workload's credential can have other rights than its key.
 func (tx *transaction) pinnedHere(pinned, changed dfs.Path) bool {
 	return tx.level >= dfs.WorkloadsLevel && pinned == changed
 }
@@ -217,13 +219,13 @@ func (tx *transaction) blindPins(inode uint64, path dfs.Path) {
 	if tx.tree.Pinned(inode) == nil {
 		return
 	}
-	for _, p := range tx.open.PinsOf(inode) {
+	for _, p := range tx.open.PinsOf(inode) { // the open files of mounts
 		if l, _ := tx.leases.Get(p.Session); !tx.pinnedHere(p.Path, path) && !tx.mayRead(l, path) {
 			p.Path = dfs.Path{}
 			tx.open.SetPin(p)
 		}
 	}
-	for _, l := range tx.leases.Values() {
+	for _, l := range tx.leases.Values() { // the pins of the command Pin, which are stored in their leases
 		if l.PinOf(inode) < 0 || tx.mayRead(l, path) {
 			continue
 		}

@@ -29,8 +29,11 @@ func (c *ExchangeNames) permit(v View) error {
 func (c *ExchangeNames) apply(tx *transaction) (Result, error) {
 	pathA, a, errA := tx.movable(c.A)
 	pathB, b, errB := tx.movable(c.B)
-	if err := cmp.Or(errA, errB); err != nil || a.ID == b.ID {
+	if err := cmp.Or(errA, errB); err != nil {
 		return Result{}, err
+	}
+	if a.ID == b.ID { // two names of one inode: nothing changes
+		return Result{}, nil
 	}
 	if pathA.Within(pathB) || pathB.Within(pathA) {
 		return Result{}, dfs.Errorf(dfs.Invalid, "%s and %s cannot be exchanged: one is inside the other", pathA, pathB)
@@ -47,7 +50,7 @@ func (c *ExchangeNames) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
-// movable is like transaction.named, but the name must exist, and nobody else may have locked it.
+// movable is like transaction.named, but the name must exist.
 func (tx *transaction) movable(ref dfs.Ref) (dfs.Path, *tree.Inode, error) {
 	path, n, err := tx.named(ref)
 	if err != nil {
@@ -56,20 +59,21 @@ func (tx *transaction) movable(ref dfs.Ref) (dfs.Path, *tree.Inode, error) {
 	if n == nil {
 		return path, nil, dfs.Errorf(dfs.NotFound, "there is no %s", path)
 	}
-	return path, n, tx.checkLocks(new(dfs.Condition), path, true)
+	return path, n, nil
 }
 
 // mergeAttributes returns the attributes of n, which is at path, after the caller has set and removed some.
 func (tx *transaction) mergeAttributes(n *tree.Inode, path dfs.Path, set dfs.Attributes, remove []string) (dfs.Attributes, error) {
-	next, err := tx.chmodded(n.Attributes(), set, remove)
+	next, err := tx.changeWithChmod(n.Attributes(), set, remove)
 	if err != nil {
 		return "", err
 	}
 	return tx.ownChanged(n, path.String(), next, set, remove)
 }
 
-// chmodded is dfs.Attributes.Change, in which a mode that comes without an ACL is a chmod(2).
-func (tx *transaction) chmodded(old, set dfs.Attributes, remove []string) (dfs.Attributes, error) {
+// changeWithChmod is like dfs.Attributes.Change. In addition, a mode that is set without an ACL also updates the
+// existing POSIX ACL, as chmod(2) does.
+func (tx *transaction) changeWithChmod(old, set dfs.Attributes, remove []string) (dfs.Attributes, error) {
 	changed, err := old.Change(set, remove)
 	mode, setsMode := set.Mode()
 	_, setsACL := set.Get(dfs.AttrAccessACL)
@@ -89,7 +93,8 @@ func inheritPosix(given, old dfs.Attributes) (dfs.Attributes, error) {
 	_, bringsMode := given.Mode()
 	kept := make(map[string]string)
 	for name, value := range old.All() {
-		if name == dfs.AttrAccessACL && !bringsMode || strings.HasPrefix(name, dfs.AttrLongNamePrefix) {
+		keptACL := name == dfs.AttrAccessACL && !bringsMode
+		if keptACL || strings.HasPrefix(name, dfs.AttrLongNamePrefix) {
 			kept[name] = value
 		}
 	}

@@ -12,8 +12,8 @@ import (
 // nobody else has changed the same inodes. EndLease removes the lease.
 
 const (
-	// Mounts that have died leave revoked delegations behind. Beyond these counts the oldest is ended.
-	// They are those of live delegations, so that an outage that revokes all of them ends none.
+	// Mounts that have died leave revoked delegations behind. Beyond these limits, the oldest is ended. They equal
+	// the limits on live delegations, so that an outage can revoke all live delegations without ending any.
 	maxRevoked, maxRevokedOfKey = maxDelegations, maxDelegations / 4
 	// maxBackdating bounds how long before its log entry an operation may say that it happened, in milliseconds.
 	maxBackdating = 60 * 60 * 1000
@@ -21,9 +21,9 @@ const (
 
 // OperationConditions is what the holder knew when it queued an Operation.
 type OperationConditions struct {
-	Time     int64          // that it has shown as the time of the change, in Unix milliseconds; 0 for none
+	Time     int64          // the time that the mount has shown for the change, in Unix milliseconds; 0 for none
 	Version  uint64         // of the content of the file that is unlinked or gets attributes; 0 for any
-	Previous dfs.Attributes // the earlier values of the attributes that are set; one that is missing had none
+	Previous dfs.Attributes // the earlier values of the attributes that are set; a missing one was unset
 }
 
 func (t *OperationConditions) code(x *codec.Coder) {
@@ -32,7 +32,7 @@ func (t *OperationConditions) code(x *codec.Coder) {
 	x.Attributes(&t.Previous)
 }
 
-// revoke is what the expiry of a write delegation does.
+// revoke marks an expired write delegation as revoked. If there are too many revoked ones, it ends the oldest.
 func (tx *transaction) revoke(old *lease.Lease) {
 	if old.Delegation.Revoked {
 		return
@@ -58,8 +58,8 @@ func (tx *transaction) revoke(old *lease.Lease) {
 	tx.unindexDelegation(l.Token)
 }
 
-// footprintOfOperations is empty under a delegation, which has kept all others out. After a revocation,
-// another mount may hold the subtree.
+// footprintOfOperations returns the paths that queued operations change after a revocation, when another mount may
+// hold the subtree. While their own delegation is live, no other can overlap it, so the footprint is empty.
 func (s *tables) footprintOfOperations(c *ApplyOperations) footprint {
 	var f footprint
 	if l, ok := s.leases.Get(c.Delegation); ok && l.Delegation.Revoked {
@@ -97,15 +97,17 @@ func changedByAnother(path dfs.Path) error {
 	return dfs.Errorf(dfs.Conflict, "another client has changed %s since the delegation of this mount was revoked", path)
 }
 
-// backdate has a queued operation stamp its inodes with the time that the holder has shown for it, until restore
-// is called. The time is ignored unless it lies shortly before that of the state.
+// backdate makes a queued operation stamp its inodes with the time that the mount has shown for it, until restore
+// is called. It ignores a time that is later than the state's clock, or more than maxBackdating earlier.
 func (tx *transaction) backdate(o *Operation, shown int64) (restore func()) {
 	now := tx.clock
 	if shown == 0 || shown < now-maxBackdating || shown > now {
 		return func() {}
 	}
 	tx.stampInodesWith(shown)
-	if o.makes() { // not for a removal: the clock also says since when chunks have been garbage
+	// A new inode takes its mtime from the clock. For other operations the clock must stay, because it also dates
+	// the chunks that a removal turns into garbage.
+	if o.makes() {
 		tx.clock = shown
 	}
 	return func() {
@@ -128,21 +130,24 @@ func (tx *transaction) stampInodesWith(clock int64) {
 // deleted file.
 func (tx *transaction) checkLateClose(c *Write, old *tree.Inode, path dfs.Path) error {
 	l, ok := tx.leases.Get(c.Session)
-	if ok && l.Delegation.Revoked && (path.IsZero() || old.Version() != c.Base) {
+	revoked := ok && l.Delegation.Revoked
+	if revoked && (path.IsZero() || old.Version() != c.Base) {
 		return changedByAnother(c.Path)
 	}
 	return nil
 }
 
-// timeOfWrite returns the clock that a Write stamps its file with. The first content of a file under a write
-// delegation leaves the ctime as the holder has queued it: nobody else has seen the file without that content.
+// timeOfWrite returns the time that a Write stamps its file with, which is normally the state's clock. The exception
+// is the first content of a file under a write delegation. That file keeps the ctime of its queued creation, since
+// nobody else has seen it empty.
 func (tx *transaction) timeOfWrite(c *Write, old *tree.Inode, path dfs.Path) int64 {
 	l, ok := tx.leases.Get(c.Session)
-	if !ok || tx.level < dfs.ReplayLevel || !l.Delegation.Write || l.Delegation.Revoked {
+	underWriteDelegation := ok && l.Delegation.Write && !l.Delegation.Revoked
+	if !underWriteDelegation || tx.level < dfs.ReplayLevel {
 		return tx.clock
 	}
-	// It is not the first content, the file is deleted or outside the delegation, or its ctime is too old.
-	if old.Size > 0 || path.IsZero() || !path.Within(l.Delegation.Dir) || old.CTime() < tx.clock-maxBackdating {
+	inSubtree := !path.IsZero() && path.Within(l.Delegation.Dir) // the path is zero for a deleted file
+	if old.Size > 0 || !inSubtree || old.CTime() < tx.clock-maxBackdating {
 		return tx.clock
 	}
 	return min(old.CTime(), tx.clock)

@@ -27,15 +27,17 @@ func (tx *transaction) admitOpen(session uint64, more int) error {
 	if err := tx.ownSession(session); err != nil || more <= 0 {
 		return err
 	}
+	total := tx.open.Len() + more
 	ofKey := 0 // counted only if the total is high enough for the limit of a key to matter
-	if tenant := tx.tenant(tx.acting.Key()); tenant != "" && tx.open.Len()+more > openfiles.MaxOfKey {
+	if tenant := tx.tenant(tx.acting.Key()); tenant != "" && total > openfiles.MaxOfKey {
 		for _, l := range tx.leases.Scan {
 			if tx.tenant(l.Key) == tenant {
 				ofKey += tx.open.Count(l.Token)
 			}
 		}
 	}
-	if tx.open.Count(session)+more > openfiles.MaxOfSession || ofKey+more > openfiles.MaxOfKey || tx.open.Len()+more > openfiles.Max {
+	ofSession := tx.open.Count(session)
+	if ofSession+more > openfiles.MaxOfSession || ofKey+more > openfiles.MaxOfKey || total > openfiles.Max {
 		return dfs.Errorf(dfs.TooLarge, "a session can have %d open files and locks, a key %d, and all together %d; close some", openfiles.MaxOfSession, openfiles.MaxOfKey, openfiles.Max)
 	}
 	return nil
@@ -45,7 +47,7 @@ func (tx *transaction) admitOpen(session uint64, more int) error {
 func (tx *transaction) pin(session uint64, file *tree.Inode, path dfs.Path) {
 	p, _ := tx.open.PinOf(session, file.ID)
 	p.Inode, p.Session, p.Path = file.ID, session, path
-	if tx.open.SetPin(p) {
+	if isNew := tx.open.SetPin(p); isNew {
 		tx.tree.Pin(file)
 	}
 }
@@ -82,8 +84,9 @@ func (s *tables) pinnedAt(key dfs.KeyID, inode uint64) dfs.Path {
 	return path
 }
 
-// mayInTrash tells whether the trash lets the caller use a right on a file that is deleted and pinned.
-// A restore brings changes back to where the file was deleted, which need not be where it was opened.
+// mayInTrash tells whether the caller may use a right on a deleted, pinned file, as far as the trash is concerned.
+// A restore would bring the caller's changes to the path from which the file was deleted. So to change a file that
+// is in the trash, the caller needs the right at such a path, and not only where it has opened the file.
 func (v View) mayInTrash(right dfs.Right, file *tree.Inode) bool {
 	if right == dfs.RightRead || v.state.level < ExtentsLevel {
 		return true
@@ -91,7 +94,8 @@ func (v View) mayInTrash(right dfs.Right, file *tree.Inode) bool {
 	trashed := false
 	for _, record := range v.state.tree.Records(file) {
 		if from := v.state.tree.TrashedFrom(record); !from.IsZero() {
-			if trashed = true; v.May(right, from) {
+			trashed = true
+			if v.May(right, from) {
 				return true
 			}
 		}
@@ -99,8 +103,9 @@ func (v View) mayInTrash(right dfs.Right, file *tree.Inode) bool {
 	return !trashed
 }
 
-// checkUnlinked keeps a file that is deleted or in the trash, and so counts for no directory, from growing
-// beyond what the quotas leave free where it was opened.
+// checkUnlinked applies quotas to the growth of an open file that is deleted or in the trash, which no quota
+// counts any more. The whole file must fit into the free space of the directory in which it was opened, or of the
+// nearest directory above that still exists. The path is zero for such a file; any other file passes.
 func (tx *transaction) checkUnlinked(old, changed *tree.Inode, path dfs.Path) error {
 	grows := changed.Size > old.Size || changed.Size-changed.Holes() > old.Size-old.Holes()
 	if !grows || !path.IsZero() || !tx.tree.Uncounted(old) {
@@ -172,7 +177,10 @@ func (c *KeepOpen) apply(tx *transaction) (result Result, err error) {
 	}
 	for _, ref := range c.Pin {
 		f, err := tx.findFile(tx.acting, dfs.RightRead, ref)
-		if err == nil && (tx.open.Pinned(c.Session, f.ID) || tx.admitOpen(c.Session, 1) == nil) {
+		if err != nil {
+			continue
+		}
+		if tx.open.Pinned(c.Session, f.ID) || tx.admitOpen(c.Session, 1) == nil {
 			tx.pin(c.Session, f.Inode, f.path)
 			result.Count++
 		}
@@ -212,9 +220,11 @@ func (c *LockFile) apply(tx *transaction) (Result, error) {
 	if err := cmp.Or(c.Lock.Check(), tx.ownSession(session)); err != nil {
 		return Result{}, err
 	}
+	unlocking := c.Lock.Kind == dfs.LockNone
+	inode := c.At.Inode
 	var f found
-	inode, pins := c.At.Inode, 0
-	if c.Lock.Kind != dfs.LockNone || inode == 0 { // to unlock needs no grant
+	// An unlock that gives the inode skips the lookup, so that it needs no right on the file.
+	if !unlocking || inode == 0 {
 		var err error
 		if f, err = tx.findFile(tx.acting, rightFor(c.Lock.Kind), c.At); err != nil {
 			return Result{}, err
@@ -227,26 +237,30 @@ func (c *LockFile) apply(tx *transaction) (Result, error) {
 	if tx.open.Conflict(inode, &c.Lock) != nil {
 		return Result{}, dfs.Errorf(dfs.Locked, "%s is locked; wait, or see who holds it with 'dfs lock ls'", f.path)
 	}
-	if c.Lock.Kind != dfs.LockNone && !tx.open.Pinned(session, inode) {
-		pins = 1
+	newPins := 0
+	if !unlocking && !tx.open.Pinned(session, inode) {
+		newPins = 1
 	}
 	plan := tx.open.PlanLock(inode, c.Lock)
 	if plan.Total > openfiles.MaxLocksOfFile {
 		return Result{}, dfs.Errorf(dfs.TooLarge, "a file can have %d locks; release some", openfiles.MaxLocksOfFile)
 	}
-	if err := tx.admitOpen(session, pins+plan.Growth); err != nil {
+	if err := tx.admitOpen(session, newPins+plan.Growth); err != nil {
 		return Result{}, err
 	}
 	// Validation ends here, and the changes begin.
-	if pins > 0 {
+	if newPins > 0 {
 		tx.pin(session, f.Inode, f.path)
 	}
-	if c.Lock.Kind != dfs.LockNone { // the response brings the file up to date
+	if !unlocking { // the response to a lock brings the mount up to date, so it has missed no edit of the file
 		tx.markPin(session, inode, func(p *openfiles.Pin) { p.Missed = 0 })
 	}
 	tx.open.Apply(plan)
-	tx.open.Forfeit(inode, &c.Lock)                               // conflicting locks of expired sessions can no longer be reclaimed
-	tx.unlocked = tx.unlocked || c.Lock.Kind != dfs.LockExclusive // a shared lock may have replaced an exclusive one
+	tx.open.Forfeit(inode, &c.Lock) // conflicting locks of expired sessions can no longer be reclaimed
+	// Wake those who wait for a lock. Like an unlock, a shared lock may have ended an exclusive one.
+	if c.Lock.Kind != dfs.LockExclusive {
+		tx.unlocked = true
+	}
 	return Result{ID: inode}, nil
 }
 
@@ -261,10 +275,11 @@ func (tx *transaction) rememberLocks(session uint64) {
 	}
 }
 
-// ReclaimLocks is only replayed from stored logs. It gives Session all locks that Expired had on a file, and pins the file.
-// It needs the rights to take them anew, and may be repeated.
-// Errors: dfs.Locked if a conflicting lock was granted since, even one that
-// has ended, or if the file was written although it had been locked exclusively.
+// ReclaimLocks gives Session all locks that the session Expired had on a file, and pins the file. It needs the rights
+// to take those locks anew, and may be repeated. No leader proposes it any more; it is only replayed from stored logs.
+//
+// Errors: dfs.Locked if a conflicting lock was granted since, even one that has ended, or if the file was written
+// although it had been locked exclusively.
 type ReclaimLocks struct {
 	At               dfs.Ref
 	Expired, Session uint64
@@ -295,7 +310,9 @@ func (c *ReclaimLocks) apply(tx *transaction) (Result, error) {
 			return Result{}, err
 		}
 		overwritten := l.Kind == dfs.LockExclusive && version != f.Version()
-		lost = lost || overwritten || tx.open.Conflict(f.ID, l) != nil
+		if overwritten || tx.open.Conflict(f.ID, l) != nil {
+			lost = true
+		}
 	}
 	if lost {
 		return Result{}, dfs.Errorf(dfs.Locked, "the locks of session %d on %s cannot be reclaimed: somebody else may have used the file since; open and lock it again", c.Expired, f.path)
@@ -325,14 +342,15 @@ type HeldFileLock struct {
 
 // FileLocks returns at most limit locks of files that the caller may read, at or below a path.
 func (v View) FileLocks(top dfs.Path, limit int) (all []HeldFileLock) {
-	var last uint64
+	var lastInode uint64 // the locks come sorted by inode, so each path is looked up once
 	var path dfs.Path
 	for inode, l := range v.state.open.Locks {
-		if inode != last {
-			last = inode
-			_, path, _ = v.state.tree.Find(dfs.Root, inode) // it is pinned; zero if it is deleted
+		if inode != lastInode {
+			lastInode = inode
+			_, path, _ = v.state.tree.Find(dfs.Root, inode) // a locked file is pinned, so its inode finds it
 		}
-		if !path.IsZero() && path.Within(top) && v.May(dfs.RightRead, path) && v.Sees(top, path) {
+		inScope := !path.IsZero() && path.Within(top) // the path is zero for a deleted file
+		if inScope && v.May(dfs.RightRead, path) && v.Sees(top, path) {
 			if len(all) >= limit {
 				break
 			}

@@ -26,7 +26,8 @@ func levelOfInodeTail(inode *uint64) uint64 {
 	return dfs.ConvergenceLevel
 }
 
-// checkRevoked fences a session that may still rely on locks which it has lost, or has older writes than the file.
+// checkRevoked refuses a session that has lost a file while it was silent, and has not acknowledged that. Such a
+// session may still rely on its lost locks, or hold writes that are older than the file's content.
 func (tx *transaction) checkRevoked(session, inode uint64) error {
 	if tx.open.IsRevoked(session, inode) {
 		return dfs.Errorf(dfs.Conflict, "session %d was silent, and another has asked for its locks on inode %d; open and lock the file again", session, inode)
@@ -50,27 +51,37 @@ func (s *State) OpenFilesOf(l *lease.Lease) (pins, locks, deleted bool) {
 
 // CrowdingLeases returns the leases that count towards a limit of leases, pins or locks that is nearly reached.
 func (s *State) CrowdingLeases() (tokens []uint64) {
-	nearly := func(used, limit int) bool { return used > limit-limit/8 } // more than seven eighths
-	leases := make(map[dfs.KeyID]int)
-	open := make(map[dfs.KeyID]int)
+	nearLimit := func(used, limit int) bool { return used > limit-limit/8 } // more than seven eighths
+	leasesOfTenant := make(map[dfs.KeyID]int)
+	openOfTenant := make(map[dfs.KeyID]int) // pins and locks
 	for _, l := range s.leases.Scan {
 		if s.leases.Counts(l) {
-			leases[s.tenant(l.Key)]++
+			leasesOfTenant[s.tenant(l.Key)]++
 		}
-		open[s.tenant(l.Key)] += s.open.Count(l.Token)
+		openOfTenant[s.tenant(l.Key)] += s.open.Count(l.Token)
 	}
-	everybody := nearly(s.open.Len(), openfiles.Max)
-	s.leases.Bounds(func(_ string, used, limit int) { everybody = everybody || nearly(used, limit) })
+	clusterCrowded := nearLimit(s.open.Len(), openfiles.Max)
+	s.leases.Bounds(func(_ string, used, limit int) {
+		if nearLimit(used, limit) {
+			clusterCrowded = true
+		}
+	})
+	tenantCrowded := func(tenant dfs.KeyID) bool {
+		if tenant == "" { // the operator has no limits of its own
+			return false
+		}
+		return nearLimit(leasesOfTenant[tenant], lease.MaxOfKey) || nearLimit(openOfTenant[tenant], openfiles.MaxOfKey)
+	}
 	for _, l := range s.leases.Scan {
-		tenant := s.tenant(l.Key)
-		if everybody || tenant != "" && (nearly(leases[tenant], lease.MaxOfKey) || nearly(open[tenant], openfiles.MaxOfKey)) {
+		if clusterCrowded || tenantCrowded(s.tenant(l.Key)) {
 			tokens = append(tokens, l.Token)
 		}
 	}
 	return tokens
 }
 
-// ExclusiveInTheWay returns the exclusive sessions whose leases would refuse a command that the caller may give.
+// ExclusiveInTheWay returns the tokens of the exclusive sessions whose locks would refuse a command. It returns none
+// if the caller is not authorized for the command.
 func (s *State) ExclusiveInTheWay(command Command, by access.Caller) (tokens []uint64) {
 	paths, deep := s.mustBeUnlocked(command)
 	if len(paths) == 0 {
@@ -83,8 +94,8 @@ func (s *State) ExclusiveInTheWay(command Command, by access.Caller) (tokens []u
 		return s.ExclusiveHolders(open.Path)
 	}
 	for _, l := range s.leases.Scan {
-		// Only an exclusive session has a Root.
-		if l.Root != 0 && slices.ContainsFunc(paths, func(path dfs.Path) bool { return !path.IsZero() && l.Overlaps(path, deep) }) {
+		covers := func(path dfs.Path) bool { return !path.IsZero() && l.Overlaps(path, deep) }
+		if l.Root != 0 && slices.ContainsFunc(paths, covers) { // only an exclusive session has a Root
 			tokens = append(tokens, l.Token)
 		}
 	}
@@ -103,7 +114,7 @@ func (s *State) mustBeUnlocked(command Command) (paths []dfs.Path, deep bool) {
 		return s.mustBeUnlocked(&c.PutFile)
 	case *beginUploadOwn:
 		return s.mustBeUnlocked(&c.BeginUpload)
-	case *BeginUpload:
+	case *BeginUpload: // its footprint has the paths as reads, and not as changes
 		if orZero(c.Conditions).If.Unlocked {
 			return s.pathsOfUpload(c.Path, c.Conditions), false
 		}

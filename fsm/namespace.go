@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/fsm/event"
@@ -47,7 +48,7 @@ func (c *Mkdir) tailLevel() uint64 {
 }
 
 func (c *Mkdir) permit(v View) error {
-	if begins, err := v.authorizeMultipart(c); begins || err != nil {
+	if beginsUpload, err := v.authorizeMultipart(c); beginsUpload || err != nil { // that needs no other right
 		return err
 	}
 	attributes := orZero(c.Conditions).Attributes
@@ -56,9 +57,12 @@ func (c *Mkdir) permit(v View) error {
 			return err
 		}
 	}
-	_, expires := attributes.Get(dfs.AttrLifecycle)
-	// Settings such as lifecycle rules can delete files, so the right to add is not enough.
-	if expires && v.state.level >= ProtocolsLevel || attributes.HasSettings() && v.state.level >= GrantsLevel {
+	// Settings such as lifecycle rules can delete files, so the right to add is not enough. That holds for lifecycle
+	// rules from ProtocolsLevel on, and for all settings from GrantsLevel on.
+	_, hasLifecycle := attributes.Get(dfs.AttrLifecycle)
+	setsLifecycle := hasLifecycle && v.state.level >= ProtocolsLevel
+	setsSettings := attributes.HasSettings() && v.state.level >= GrantsLevel
+	if setsLifecycle || setsSettings {
 		return cmp.Or(v.Authorize(dfs.RightWrite, c.Path), v.authorizeSettings(c.Path, attributes))
 	}
 	return v.Authorize(dfs.RightAdd, c.Path)
@@ -66,38 +70,52 @@ func (c *Mkdir) permit(v View) error {
 
 func (c *Mkdir) grows() bool { return true }
 
+// settleACL applies only to the directory of a multipart upload, which carries the ACL of its future object.
 func (c *Mkdir) settleACL(tx *transaction) error {
 	if c.Conditions == nil || !isUploadDir(c.Path) {
 		return nil
 	}
 	key, _ := c.Conditions.Attributes.Get(dfs.AttrUploadKey)
-	if err := tx.settleACL(&c.Conditions.Attributes, c.Path, nil); err != nil || tx.level < dfs.Level012 || dfs.CheckKey(key) != nil {
+	if err := tx.settleACL(&c.Conditions.Attributes, c.Path, nil); err != nil {
 		return err
 	}
-	return tx.authorizeSharing(c.Conditions.Attributes, c.Path.Parent().Parent(), key, nil) // only this step has the headers
+	if tx.level < dfs.Level012 || dfs.CheckKey(key) != nil {
+		return nil
+	}
+	// Authorize the ACL now, because the later steps of the upload lack the headers that a policy may test.
+	bucket := c.Path.Parent().Parent()
+	return tx.authorizeSharing(c.Conditions.Attributes, bucket, key, nil)
 }
 
 func (c *Mkdir) apply(tx *transaction) (Result, error) {
 	conditions := orZero(c.Conditions)
 	at, err := tx.tree.LocationBelow(c.Path, c.Parents)
-	attributes, rejection := dfs.Attributes("").Change(conditions.Attributes, nil)
-	if err := cmp.Or(err, rejection, tx.checkPolicy(attributes), checkAnchor(c.Path, orZero(conditions.Anchor), len(at.Missing)-1), tx.checkCondition(&conditions.If, nil, c.Path, false)); err != nil {
+	attributes, attributesErr := dfs.Attributes("").Change(conditions.Attributes, nil)
+	missingParents := len(at.Missing) - 1 // Missing includes the directory itself
+	err = cmp.Or(err, attributesErr, tx.checkPolicy(attributes),
+		checkAnchor(c.Path, orZero(conditions.Anchor), missingParents),
+		tx.checkCondition(&conditions.If, nil, c.Path, pathOnly))
+	if err != nil {
 		return Result{}, err
 	}
-	bare := !attributes.HasPermissions() // the caller names no owner, mode or ACL
-	if len(at.Missing) > 0 {
+	exists := len(at.Missing) == 0
+	namesPermissions := attributes.HasPermissions() // the caller has given an owner, a mode or an ACL
+	if !exists {
 		if attributes, err = tx.ownDirectory(at, c.Path, attributes); err != nil {
 			return Result{}, err
 		}
 	}
-	// Validation ends here. At.Missing includes the directory itself, so it is empty if that exists.
-	dir, _ := tx.tree.DirectoryByID(tx.makeParents(at, c.Path, conditions.Anchor != nil))
-	if len(at.Missing) == 0 {
+	// Validation ends here. The directory is made along with its parents.
+	implicit := conditions.Anchor != nil
+	dir, _ := tx.tree.DirectoryByID(tx.makeParents(at, c.Path, implicit))
+	switch {
+	case exists: // it keeps its attributes, and only becomes explicit
 		attributes = dir.Attributes()
-		// The directory comes back private, as a versioned bucket remembers it.
-	} else if bare && dir.Private() && !isUploadDir(c.Path) {
+	case !namesPermissions && dir.Private() && !isUploadDir(c.Path):
+		// A versioned bucket has remembered the permissions of a deleted private directory, and makeParents has
+		// restored them. Keep them.
 		attributes, _ = attributes.WithoutPermissions().Change(dir.Attributes(), nil)
-		attributes = cmp.Or(attributes, dir.Attributes()) // together they are too many
+		attributes = cmp.Or(attributes, dir.Attributes()) // if both together exceed the limits, keep the restored ones
 	}
 	tx.setAttributes(dir, attributes)
 	return Result{}, nil
@@ -118,7 +136,9 @@ func (tx *transaction) setAttributes(n *tree.Inode, attributes dfs.Attributes) {
 type DeleteConditions struct {
 	If    dfs.Condition
 	Trash bool // keep it for Restore
-	Prune bool // also delete the implicit directories above it that are empty then; from level 5 on, one that is not empty becomes implicit
+	// Prune also deletes the implicit directories above the path that become empty. From level 5 on, if the path is
+	// itself a directory that is not empty, that directory becomes implicit instead of failing the command.
+	Prune bool
 }
 
 func codeDeleteConditions(x *codec.Coder, t *DeleteConditions) {
@@ -145,9 +165,11 @@ func (c *Delete) tailLevel() uint64 { return levelOfTail(c.Conditions != nil, fa
 
 func (c *Delete) permit(v View) error {
 	conditions := orZero(c.Conditions)
-	err := v.authorizeUploadAction(iam.AbortMultipartUpload, c.Path)
-	if err != nil || !conditions.Trash && v.ownsMultipart(c.Path) {
+	if err := v.authorizeUploadAction(iam.AbortMultipartUpload, c.Path); err != nil {
 		return err
+	}
+	if !conditions.Trash && v.ownsMultipart(c.Path) { // the caller aborts its own multipart upload
+		return nil
 	}
 	if conditions.Prune {
 		return cmp.Or(v.authorizeRemoval(c.Path), v.authorizeImplicit(c.Path))
@@ -159,13 +181,13 @@ func (c *Delete) permit(v View) error {
 func (c *Delete) check(tx *transaction) (*tree.Inode, error) {
 	conditions := orZero(c.Conditions)
 	if dir := tx.emptyFolder(c.Path); dir != nil { // it holds only the hidden file of an S3 folder, so it counts as empty
-		return dir, tx.checkCondition(&conditions.If, dir, c.Path, true)
+		return dir, tx.checkCondition(&conditions.If, dir, c.Path, withSubtree)
 	}
 	n, err := tx.tree.Deletable(c.Path, c.Recursive)
 	if err == nil && !conditions.Trash {
 		err = tx.tree.CheckDiscard(n, c.Path)
 	}
-	return n, cmp.Or(err, tx.checkCondition(&conditions.If, n, c.Path, true))
+	return n, cmp.Or(err, tx.checkCondition(&conditions.If, n, c.Path, withSubtree))
 }
 
 func (c *Delete) apply(tx *transaction) (Result, error) {
@@ -181,17 +203,26 @@ func (c *Delete) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	tx.remove(n, c.Path, conditions.Trash)
-	for path := c.Path.Parent(); conditions.Prune && tx.acting.May(dfs.RightWrite, path); path = path.Parent() {
-		if n, _ = tx.tree.DirectoryByID(n.Parent); !tx.prunable(n, path) || tx.checkLocks(&conditions.If, path, false) != nil {
-			break
-		}
-		tx.remove(n, path, false)
+	if conditions.Prune {
+		tx.pruneParents(n, c.Path, &conditions.If)
 	}
 	return Result{}, nil
 }
 
-// prunable tells whether a directory goes with the last thing in it. A bucket with an owner or access
-// settings does not, nor one that the caller may not delete.
+// pruneParents deletes the implicit directories above n, which has just been removed from a path. It stops at the
+// first directory that is not prunable, that the caller may not write, or that fails the lock conditions.
+func (tx *transaction) pruneParents(n *tree.Inode, removed dfs.Path, condition *dfs.Condition) {
+	for path := removed.Parent(); tx.acting.May(dfs.RightWrite, path); path = path.Parent() {
+		n, _ = tx.tree.DirectoryByID(n.Parent)
+		if !tx.prunable(n, path) || tx.checkLocks(condition, path, pathOnly) != nil {
+			return
+		}
+		tx.remove(n, path, forGood)
+	}
+}
+
+// prunable tells whether a directory is to be deleted now that its last entry is gone. A bucket with an owner or
+// access settings stays, and so does a directory that the caller may not delete.
 func (tx *transaction) prunable(dir *tree.Inode, path dfs.Path) bool {
 	return tx.tree.Prunable(dir) && tx.buckets.Get(dir.ID) == nil && tx.acting.authorizeImplicit(path) == nil
 }
@@ -199,7 +230,7 @@ func (tx *transaction) prunable(dir *tree.Inode, path dfs.Path) bool {
 // pruneLater makes a directory implicit, so that it goes with the last thing in it.
 func (tx *transaction) pruneLater(path dfs.Path, condition *dfs.Condition) error {
 	dir, err := tx.tree.Directory(path)
-	if err := cmp.Or(err, tx.checkCondition(condition, dir, path, false)); err != nil {
+	if err := cmp.Or(err, tx.checkCondition(condition, dir, path, pathOnly)); err != nil {
 		return err
 	}
 	tx.tree.Modify(dir, tx.tree.Implied(dir))
@@ -218,7 +249,8 @@ func (c *Purge) code(x *codec.Coder) {
 }
 
 func (c *Purge) apply(tx *transaction) (Result, error) {
-	if tx.tree.Purge(c.Limit); !tx.tree.Purgeable() {
+	tx.tree.Purge(c.Limit)
+	if !tx.tree.Purgeable() {
 		tx.forgetBuckets()
 	}
 	return Result{More: tx.tree.Purgeable()}, nil
@@ -241,14 +273,15 @@ func (c *Rename) tailLevel() uint64 { return levelOfTail(c.Conditions != nil, fa
 
 func (c *Rename) permit(v View) error {
 	err := cmp.Or(v.authorizeDeparture(c.From, c.To), v.authorizeRemoval(c.To))
-	if dir, missing := v.state.tree.Directory(c.From); missing == nil && v.state.level >= GrantsLevel {
-		err = cmp.Or(err, v.authorizeQuotas(dir, c.To)) // it brings none to where the caller could set none
+	// A directory must not bring quotas to a place where the caller could not set them.
+	if dir, dirErr := v.state.tree.Directory(c.From); dirErr == nil && v.state.level >= GrantsLevel {
+		err = cmp.Or(err, v.authorizeQuotas(dir, c.To))
 	}
 	return cmp.Or(err, v.authorizeTransfer(nil, c.From, c.To, dfs.RightWrite))
 }
 
 func (c *Rename) apply(tx *transaction) (Result, error) {
-	return Result{}, tx.rename(c.From, c.To, orZero(c.Conditions), false)
+	return Result{}, tx.rename(c.From, c.To, orZero(c.Conditions), forGood)
 }
 
 // RenameWithTrash is a Rename that moves what it replaces into the trash.
@@ -266,16 +299,17 @@ func (c *RenameWithTrash) code(x *codec.Coder) {
 func (c *RenameWithTrash) permit(v View) error { return v.Permit(&Rename{From: c.From, To: c.To}) }
 
 func (c *RenameWithTrash) apply(tx *transaction) (Result, error) {
-	return Result{}, tx.rename(c.From, c.To, c.Placing, true)
+	return Result{}, tx.rename(c.From, c.To, c.Placing, intoTrash)
 }
 
-// checkRename finds what is to be moved, nil for nothing, and its place. It changes nothing.
+// checkRename validates a rename, and returns the record to move and its new place. It returns no record and no
+// error if the rename succeeds without changing anything.
 func (tx *transaction) checkRename(from, to dfs.Path, how *dfs.Placing, trash bool) (_ *tree.Inode, at tree.Location, _ error) {
 	if from.IsRoot() || to.IsRoot() {
 		return nil, at, dfs.Errorf(dfs.Invalid, "the root cannot be renamed or replaced")
 	}
 	n, err := tx.tree.Lookup(from)
-	if err := cmp.Or(err, tx.checkCondition(&how.If, n, from, true)); err != nil || to == from {
+	if err := cmp.Or(err, tx.checkCondition(&how.If, n, from, withSubtree)); err != nil || to == from {
 		return nil, at, err
 	}
 	if to.Within(from) {
@@ -307,7 +341,7 @@ func (tx *transaction) rename(from, to dfs.Path, how dfs.Placing, trash bool) er
 		tx.recordDeparture(at.Old, to, dfs.Path{})
 		tx.notifyRemoved(to, at.Old)
 	}
-	if n.IsFolder() && tx.level >= dfs.FoldersLevel { // watchers know no such file
+	if n.IsFolder() && tx.level >= dfs.FoldersLevel { // watchers do not see the hidden file of an S3 folder
 		tx.emitDelete(n, from)
 		tx.emitContent(to, nil)
 	} else {
@@ -329,7 +363,7 @@ func (tx *transaction) locationFor(n *tree.Inode, from, to dfs.Path, how *dfs.Pl
 	if err == nil && from.Within(to) {
 		err = dfs.Errorf(dfs.Invalid, "%s cannot replace %s, in which it lies", from, to)
 	}
-	return at, cmp.Or(err, tx.checkLocks(&how.If, to, true))
+	return at, cmp.Or(err, tx.checkLocks(&how.If, to, withSubtree))
 }
 
 // SetReplication changes how many replicas a file should have.
@@ -393,7 +427,7 @@ func (c *SetAttributes) permit(v View) error {
 	actions := attributeActionsOf(n.Directory, c.Set, c.Remove)
 	for _, action := range actions {
 		q := v.requestAt(action, dfs.RightWrite, path, n)
-		q.Name = strings.TrimSuffix(q.Name, "/")
+		q.Name = strings.TrimSuffix(q.Name, "/") // the actions of a directory are those of a bucket
 		if action != "" && !v.Allows(q) {
 			return cmp.Or(editErr, v.rejection(q))
 		}
@@ -403,7 +437,8 @@ func (c *SetAttributes) permit(v View) error {
 			return cmp.Or(editErr, err)
 		}
 	}
-	if actions == nil || actions[0] == "" || path != c.Path { // "" sorts first, and stands for attributes without an action
+	allHaveActions := actions != nil && !slices.Contains(actions, "") // "" stands for attributes without an action
+	if !allHaveActions || path != c.Path {
 		return editErr
 	}
 	return nil
@@ -419,7 +454,9 @@ func (c *SetAttributes) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	attributes, err := tx.mergeAttributes(n, path, c.Set, c.Remove)
-	if err := cmp.Or(err, tx.checkPolicy(c.Set), tx.checkCondition(&c.If, n, path, false), checkAttributes(n, attributes, path.String())); err != nil {
+	err = cmp.Or(err, tx.checkPolicy(c.Set), tx.checkCondition(&c.If, n, path, pathOnly),
+		checkAttributes(n, attributes, path.String()))
+	if err != nil {
 		return Result{}, err
 	}
 	tx.setAttributes(n, attributes)
@@ -535,7 +572,7 @@ func (c *DeleteSnapshot) code(x *codec.Coder) { (*TakeSnapshot)(c).code(x) }
 
 func (c *DeleteSnapshot) permit(v View) error {
 	err := v.authorizeSnapshot(c.Path, c.Name)
-	if err == nil && c.Path.IsRoot() && v.state.tree.IsUndoSnapshot(c.Name) {
+	if err == nil && c.Path.IsRoot() && v.state.tree.IsUndoSnapshot(c.Name) { // only admins know of undo snapshots
 		err = tree.NoSnapshot(c.Path, c.Name)
 	}
 	return err

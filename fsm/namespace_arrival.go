@@ -12,16 +12,19 @@ import (
 )
 
 // A move, a link, a copy or a restore must not bring anything to a path that the caller could not set there, such
-// as tags, an ACL or lifecycle rules. The files of a tree are not examined for a deny, and a file with several
-// names can be changed under another name. So for a deny, both count as having any tags and any ACL.
+// as tags, an ACL or lifecycle rules. A single file is judged by the attributes that it has. A tree is not, because
+// it may be too large to examine. Nor is a file with hard links, because it can be changed later under another
+// name. So these two are refused wherever a policy denies setting tags or ACLs, whatever attributes they have.
 
-// checkDisplaced keeps a caller who may only add from replacing an object that is not at the path.
+// checkDisplaced authorizes replacing an object that has the same S3 key as the arriving file, although the file's
+// path is free (see tree.Tree.Displaced). That needs the right to write, and not only the right to add.
 func (tx *transaction) checkDisplaced(at tree.Location, file *tree.Inode, path string) error {
 	old, rest := tx.tree.Displaced(at, file)
 	if old == nil {
 		return nil
 	}
-	key := path[1:strings.LastIndexByte(path, '/')+1] + rest
+	dirPrefix := path[1 : strings.LastIndexByte(path, '/')+1] // "a/b/" for "/a/b/c"
+	key := dirPrefix + rest
 	return tx.acting.authorizeObject(iam.PutObject, dfs.RightWrite, dfs.Root, key, old)
 }
 
@@ -52,7 +55,7 @@ func (tx *transaction) checkOwnAttributes(n *tree.Inode, path dfs.Path) error {
 	rejection := tx.acting.authorizeTagsOf(n, path)
 	text, _ := n.Attributes().Get(dfs.AttrACL)
 	switch acl, err := iam.ParseACL(text); {
-	case err != nil: // it allows nothing
+	case err != nil: // a malformed ACL grants nothing
 		return rejection
 	case acl.Public() && access.BlockOf(tx.scopesOf(path)).BlockPublicAcls:
 		return dfs.Errorf(dfs.Forbidden, "the file has a public ACL, which a public access block forbids at %s; copy it, since a copy has no ACL", path)
@@ -62,9 +65,12 @@ func (tx *transaction) checkOwnAttributes(n *tree.Inode, path dfs.Path) error {
 
 // checkAnyAttributes is checkOwnAttributes for a tree, or a file with several names.
 func (tx *transaction) checkAnyAttributes(n *tree.Inode, path dfs.Path) error {
-	// After the tags, ACLs matter only if there are files, and some bucket has object ACLs.
-	if err := tx.acting.authorizeAnyTags(n, path); err != nil || tx.buckets.ObjectACLs == 0 || !tx.holdsFiles(n) {
+	if err := tx.acting.authorizeAnyTags(n, path); err != nil {
 		return err
+	}
+	// ACLs matter only if there are files, and a bucket above the path has object ACLs.
+	if tx.buckets.ObjectACLs == 0 || !tx.holdsFiles(n) {
+		return nil
 	}
 	scopes := tx.scopesOf(path)
 	if !slices.ContainsFunc(scopes, func(s access.Scope) bool { return s.Bucket.ObjectACLs() }) {
@@ -86,8 +92,9 @@ func (s *tables) holdsFiles(n *tree.Inode) bool {
 	return !n.Directory || inside.Files > 0
 }
 
-// authorizeAny authorizes an action for the files of n, as if n were at path. A deny applies whatever attributes
-// they have. A caller who is merely not allowed the action may bring only files for which needs is false.
+// authorizeAny authorizes an action, such as setting tags, for the files of n as if n were at path. If a policy
+// denies the action, n is refused whatever attributes its files have. If the action is neither denied nor allowed,
+// n passes only if none of its files needs the action; the function needs tells that from a file's attributes.
 func (v View) authorizeAny(action string, n *tree.Inode, path dfs.Path, needs func(file dfs.Attributes) bool) error {
 	if !v.state.holdsFiles(n) {
 		return nil
@@ -110,17 +117,19 @@ func (v View) authorizeAnyTags(n *tree.Inode, path dfs.Path) error {
 	})
 }
 
-// mayHold is false only if a search of bounded length shows that no file of a tree matches.
+// mayHold tells whether a tree may hold a file that matches. It also says yes if the tree is too large to search,
+// or has a file with hard links, whose attributes can be changed under another name.
 func (s *tables) mayHold(top *tree.Inode, matches func(file dfs.Attributes) bool) bool {
-	found := []*tree.Inode{top}
-	for i := 0; i < len(found); i++ {
-		n := found[i]
-		if !n.Directory && matches(n.Attributes()) || n.Linked() || len(found) > maxRestoreSearch {
+	queue := []*tree.Inode{top}
+	for i := 0; i < len(queue); i++ {
+		n := queue[i]
+		isMatch := !n.Directory && matches(n.Attributes())
+		if isMatch || n.Linked() || len(queue) > maxRestoreSearch {
 			return true
 		}
 		s.tree.Children(n.ID, "", func(child *tree.Inode) bool {
-			found = append(found, child)
-			return len(found) <= maxRestoreSearch
+			queue = append(queue, child)
+			return len(queue) <= maxRestoreSearch
 		})
 	}
 	return false
@@ -136,7 +145,7 @@ func (v View) authorizeTagsOf(n *tree.Inode, to dfs.Path) error {
 
 // authorizeRulesOf keeps a tree from bringing lifecycle rules to where a policy denies setting any.
 func (v View) authorizeRulesOf(top *tree.Inode, to dfs.Path) error {
-	rejection := v.authorizeSettings(to, "", dfs.AttrLifecycle)
+	rejection := v.authorizeSettings(to, "", dfs.AttrLifecycle) // nil if the caller may change lifecycle rules there
 	hasRules := func(dir *tree.Inode) bool {
 		_, has := dir.Attributes().Get(dfs.AttrLifecycle)
 		return has
@@ -153,13 +162,16 @@ func (v View) authorizeRulesOf(top *tree.Inode, to dfs.Path) error {
 // authorizeBucketsOf keeps a tree from bringing access settings or object lock into a directory that the
 // caller does not own.
 func (v View) authorizeBucketsOf(top *tree.Inode, from, to dfs.Path) error {
-	// It is allowed within one directory, to an owner of the target, and for a tree without such buckets.
-	if from.Parent() == to.Parent() || v.May(dfs.RightOwn, to) || !v.state.holdsAccessSettings(top) && !v.state.tree.HoldsObjectLock(top) {
+	if from.Parent() == to.Parent() || v.May(dfs.RightOwn, to) {
+		return nil
+	}
+	if !v.state.holdsAccessSettings(top) && !v.state.tree.HoldsObjectLock(top) {
 		return nil
 	}
 	return dfs.Errorf(dfs.Forbidden, "key %s may not do this: %s is or holds a bucket with access settings or object lock; copy it, or ask for the grant own:%s", v.Key(), from, to)
 }
 
+// holdsAccessSettings tells whether top, or a directory below it, is a bucket with access settings.
 func (s *tables) holdsAccessSettings(top *tree.Inode) bool {
 	return tree.Holds(&s.tree, top, s.buckets.All, s.buckets.Len(), func(dir uint64) bool {
 		b := s.buckets.Get(dir)

@@ -11,14 +11,16 @@ import (
 )
 
 const (
-	maxCopyStep = 4096 // names
-	copySeconds = 120  // that the copy of a tree waits for its next step
+	maxCopyStep = 4096 // how many names one step copies at most
+	copySeconds = 120  // how long the copy of a tree waits for its next step
 )
 
-// Copy copies without moving a byte, also out of a snapshot, and makes missing parents. A file
-// takes one command. For a directory the response has More and an ID, and the same Copy is
-// proposed with that as its Job until More is gone. The last one shows the whole tree, as it
-// was at the first. A job is a lease, so one that nobody goes on with leaves nothing behind.
+// Copy copies a file or a tree, also out of a snapshot, and makes missing parents. The copy shares the chunks of the
+// source, so no content moves. A file takes one command.
+//
+// A directory takes several. The first response has More set, and the ID of a job. The same Copy is then proposed
+// with that Job until More is false. The last command makes the copy visible, with the tree as it was at the first
+// command. A job is a lease, so an abandoned job expires and leaves nothing behind.
 type Copy struct {
 	From, To dfs.Path
 	dfs.Placing
@@ -38,7 +40,7 @@ func (c *Copy) code(x *codec.Coder) {
 
 func (c *Copy) permit(v View) error {
 	err := cmp.Or(v.Authorize(dfs.RightRead, c.From), v.Authorize(dfs.RightAdd, c.To), v.authorizeTransfer(nil, c.From, c.To, dfs.RightAdd))
-	if _, missing := v.state.tree.Lookup(c.To); missing == nil && c.Replaces() {
+	if _, lookupErr := v.state.tree.Lookup(c.To); lookupErr == nil && c.Replaces() {
 		err = cmp.Or(err, v.authorizeRemoval(c.To))
 	}
 	if c.Job != 0 {
@@ -60,8 +62,10 @@ func (c *Copy) check(tx *transaction) (source tree.Ref, at tree.Location, err er
 	case c.To.Within(c.From):
 		return source, at, dfs.Errorf(dfs.Invalid, "%s cannot be copied into itself", c.From)
 	}
-	at, err = tx.locationFor(source.Inode, c.From, c.To, &c.Placing, false)
-	if err == nil && !(source.Directory && source.InSnapshot()) { // the past has no totals; the last step looks
+	at, err = tx.locationFor(source.Inode, c.From, c.To, &c.Placing, forGood)
+	// A directory in a snapshot has no usage totals, so its copy is checked against the quotas only in the last step.
+	hasTotals := !source.Directory || !source.InSnapshot()
+	if err == nil && hasTotals {
 		err = tx.tree.CheckSpace(at, source.Inode, nil)
 	}
 	return source, at, cmp.Or(err, checkVersion(&c.If, source.Inode, c.From))
@@ -81,7 +85,8 @@ func (c *Copy) apply(tx *transaction) (Result, error) {
 	if err := cmp.Or(tx.checkDisplaced(at, source.Inode, c.To.String()), tx.acting.authorizeTagsOf(source.Inode, c.To)); err != nil {
 		return Result{}, err
 	}
-	original := *tx.copyAdapter(c)(source.Inode) // the source, with the attributes that a copy gets
+	adapt := tx.copyAdapter(c)
+	original := *adapt(source.Inode) // the source, with the attributes that a copy gets
 	if !original.Symlink {
 		attributes, err := tx.inherit(original.Attributes(), at.Old)
 		if err != nil {
@@ -124,7 +129,7 @@ func (c *Copy) step(tx *transaction, job uint64) (Result, error) {
 		tx.tree.AdvanceAdaptedCopy(job, c.Limit, tx.copyAdapter(c))
 		return Result{ID: job, More: true}, nil
 	}
-	at, err := tx.locationFor(top, c.From, c.To, &c.Placing, false)
+	at, err := tx.locationFor(top, c.From, c.To, &c.Placing, forGood)
 	buckets, rejection := tx.revivals(c, job) // buckets that come back from a snapshot get their settings back
 	if err := cmp.Or(err, tx.acting.authorizeTagsOf(top, c.To), rejection); err != nil {
 		return Result{}, err
@@ -135,11 +140,14 @@ func (c *Copy) step(tx *transaction, job uint64) (Result, error) {
 	for _, b := range buckets {
 		tx.revive(b)
 	}
-	if len(buckets) > 0 && tx.level >= dfs.Level012 { // their rules have come after their files
+	// Reveal has announced the files before these buckets had their notification rules back. Make up for that.
+	if len(buckets) > 0 && tx.level >= dfs.Level012 {
 		tx.queueBuckets(maxQueuedAtOnce, iam.ObjectPut, c.To, top)
 	}
+	// Only the top needs to lose its settings. Below it, a copy has no lifecycle rules, and no bucket in which CORS
+	// rules would apply.
 	if tx.mayOnlyAdd(c.To) {
-		tx.dropSettings(top.ID) // below it, a copy has no lifecycle rules, and no bucket for CORS rules
+		tx.dropSettings(top.ID)
 	}
 	tx.endLease(job)
 	return Result{ID: top.Version()}, nil

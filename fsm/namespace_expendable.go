@@ -30,7 +30,7 @@ func (c *TrashExpendable) unmarked() Command {
 func (c *TrashExpendable) permit(v View) error { return v.Permit(c.unmarked()) }
 
 func (c *TrashExpendable) apply(tx *transaction) (Result, error) {
-	first := tx.tree.NextID
+	first := tx.tree.NextID // what the command moves into the trash is numbered from here on
 	result, err := c.unmarked().apply(tx)
 	if err == nil {
 		tx.tree.MarkExpendable(first, c.Path)

@@ -19,7 +19,9 @@ import (
 // Two kinds of internal entries get no record: the files and directories of multipart uploads, and the hidden file
 // that stands for an S3 folder (s3_folders.go).
 func (tx *transaction) recordDeparture(n *tree.Inode, path, to dfs.Path) {
-	if bucket, _ := multipartOn(path); tx.level < dfs.Level012 || !bucket.IsZero() || n.IsFolder() {
+	uploadBucket, _ := multipartOn(path)
+	internal := !uploadBucket.IsZero() || n.IsFolder()
+	if tx.level < dfs.Level012 || internal {
 		return
 	}
 	r := &event.Departure{Parent: n.Parent, Name: n.Name, Time: tx.clock, Key: tx.acting.Key(), To: to}
@@ -39,22 +41,24 @@ type Departure struct {
 }
 
 // occupant is a directory that is or was at a path. If /a was deleted and made again, /a has two occupants.
+// Departures are numbered in their order, by their Serial. A departure from an occupant belongs to the history of the
+// path only if its Serial is below until; afterwards the directory was elsewhere.
 type occupant struct {
 	id          uint64
 	permissions dfs.Attributes // its owner, mode and ACLs, now or when it left the path
-	until       uint64         // the serial at which it left the path, or MaxUint64; later departures were elsewhere
+	until       uint64         // the Serial at which it or a parent left the path; MaxUint64 if it is still there
 	parent      *occupant      // nil for the root
 }
 
 // History is what is known of the deletions and moves at a path.
 type History struct {
 	Departures []Departure // the oldest first
-	More       bool        // older ones of the names in the directory are left out
-	Since      int64       // clock; those before may be forgotten
+	More       bool        // the limit has cut off older departures of the names in the directory
+	Since      int64       // in Unix milliseconds; earlier departures may have been forgotten
 }
 
-// History returns the last departure of a path and of each directory above it, and the departures of the names in
-// it, of which it keeps the newest limit.
+// History returns the last departure of a path and of each directory above it. It adds the departures of the names
+// inside the path: the newest ones, up to limit.
 //
 // Although it only reads, it needs the right to write at the path. That is the documented rule of 'dfs history'
 // (docs/reference/protect.md), which also shows how to restore the path.
@@ -67,7 +71,8 @@ func (v View) History(path dfs.Path, limit int) (History, error) {
 	}
 	h := History{Since: v.state.departures.Since}
 	root, _ := v.state.tree.DirectoryByID(tree.Root)
-	dirs, at := []*occupant{{id: tree.Root, permissions: root.Attributes().Permissions(), until: math.MaxUint64}}, dfs.Root
+	dirs := []*occupant{{id: tree.Root, permissions: root.Attributes().Permissions(), until: math.MaxUint64}}
+	at := dfs.Root
 	for _, name := range path.Names() {
 		at, _ = at.Join(name) // it is a part of path
 		var found []Departure
@@ -86,25 +91,30 @@ func (v View) History(path dfs.Path, limit int) (History, error) {
 // descend takes one step down a path. Given the occupants of the parent path, it returns the occupants of path,
 // and the departures from path.
 func (s *tables) descend(parents []*occupant, path dfs.Path) (dirs []*occupant, found []Departure) {
-	byID := make(map[uint64]*occupant) // a directory that has left and come back is found twice
+	byID := make(map[uint64]*occupant) // a directory that has left and come back is found twice; its later stay wins
 	add := func(dir *occupant) {
 		if known := byID[dir.id]; known == nil || known.until < dir.until {
 			byID[dir.id] = dir
 		}
 	}
 	for _, parent := range parents {
-		if n := s.tree.Child(parent.id, path.Name()); n != nil && n.Directory {
-			add(&occupant{n.ID, n.Attributes().Permissions(), parent.until, parent})
+		if n := s.tree.Child(parent.id, path.Name()); n != nil && n.Directory { // the directory that has the name now
+			add(&occupant{id: n.ID, permissions: n.Attributes().Permissions(), until: parent.until, parent: parent})
 		}
 		r := s.departures.Get(parent.id, path.Name())
-		if r != nil && r.Directory != 0 {
-			add(&occupant{r.Directory, r.Permissions, min(r.Serial, parent.until), parent})
+		if r == nil {
+			continue
 		}
-		if r != nil && r.Serial < parent.until {
+		if r.Directory != 0 { // a directory that had the name earlier
+			until := min(r.Serial, parent.until)
+			add(&occupant{id: r.Directory, permissions: r.Permissions, until: until, parent: parent})
+		}
+		if r.Serial < parent.until {
 			found = append(found, Departure{Departure: r, Path: path, in: parent})
 		}
 	}
-	return slices.SortedFunc(maps.Values(byID), func(a, b *occupant) int { return cmp.Compare(a.id, b.id) }), found
+	dirs = slices.SortedFunc(maps.Values(byID), func(a, b *occupant) int { return cmp.Compare(a.id, b.id) })
+	return dirs, found
 }
 
 // departuresIn returns the departures of the names in dirs, the occupants of path, from the time when they were
@@ -142,15 +152,18 @@ func (v View) newestVisible(all []Departure, requested dfs.Path, limit int) (vis
 
 // maySeeDeparture decides whether the caller sees a departure in the History of the requested path.
 //
-// The caller must be allowed to search every private directory that led to the name (passes checks the owner, mode
-// and ACL). Those directories are d.in and its parents, with their present permissions, or those that they had
-// when they left. That suffices for the requested path and its ancestors, whose names the caller has given. For a
-// name inside the requested directory, the caller must also be allowed to list d.in and to read the name's path.
+// The caller must be allowed to search every private directory that led to the name. Those directories are d.in and
+// its parents, each with its present permissions, or with those that it had when it left. That suffices for the
+// requested path and its ancestors, whose names the caller knows already. For a name inside the requested directory,
+// the caller must also be allowed to list d.in and to read the name's path.
 func (v View) maySeeDeparture(d *Departure, requested dfs.Path) bool {
 	for dir := d.in; dir != nil; dir = dir.parent {
 		if dir.permissions.Private(true) && !v.AllUsers() && !v.permits(dir.permissions, dfs.MaySearch) {
 			return false
 		}
 	}
-	return requested.Within(d.Path) || v.Passes(d.in.permissions, true) && v.May(dfs.RightRead, d.Path)
+	if requested.Within(d.Path) {
+		return true
+	}
+	return v.Passes(d.in.permissions, true) && v.May(dfs.RightRead, d.Path)
 }

@@ -26,7 +26,9 @@ func (c *Link) permit(v View) error {
 		return err
 	}
 	source, path, err := v.find(dfs.RightWrite, c.Source)
-	if err == nil && v.editsByPolicy(path, source.Inode) { // the new name would outlast the policy
+	// A right that comes only from a policy is not enough: the new name would keep the file writable after the
+	// policy has ended. So ask again, counting only grants.
+	if err == nil && v.editsByPolicy(path, source.Inode) {
 		q := v.requestAt(iam.PutObject, dfs.RightWrite, path, source.Inode)
 		q.GrantsOnly = true
 		return v.authorize(q)

@@ -28,12 +28,13 @@ func (c *Restore) code(x *codec.Coder) {
 	x.Path(&c.To)
 }
 
-// permit also keeps a directory from bringing quotas or snapshots to where the caller could make none.
+// permit requires that the item is the caller's to restore, and that the caller may add at To. It also keeps a
+// directory from bringing quotas or snapshots to a place where the caller could not make them.
 func (c *Restore) permit(v View) error {
 	item, n := v.state.tree.InTrash(c.ID)
 	err := cmp.Or(v.authorizeTrash(c.ID), v.Authorize(dfs.RightAdd, c.To))
 	switch {
-	case err != nil || item == nil:
+	case err != nil || item == nil: // apply reports an unknown item
 		return err
 	case item.Path == c.To: // it goes back to where it was
 		return cmp.Or(v.authorize(v.requestTree(iam.PutObject, dfs.RightAdd, c.To, n)), v.authorizeOrigin(item, n, c.To))
@@ -67,7 +68,8 @@ func (c *Restore) apply(tx *transaction) (Result, error) {
 			return Result{}, err
 		}
 	}
-	if err := tx.reveal(n, item.Path, c.To, tx.tree.ParentsFromTrash(at, c.To, item, n)); err != nil {
+	at = tx.tree.ParentsFromTrash(at, c.To, item, n)
+	if err := tx.reveal(n, item.Path, c.To, at); err != nil {
 		return Result{}, err
 	}
 	for _, dir := range withSettings {
@@ -76,7 +78,7 @@ func (c *Restore) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
-// maxRestoreSearch is how many names a restore looks at for settings: everybody waits meanwhile.
+// maxRestoreSearch is how many names a restore looks at for settings. All other commands wait meanwhile.
 const maxRestoreSearch = 4096
 
 // directoriesWithSettings returns the IDs of the directories with settings (dfs.Attributes.HasSettings) in the
@@ -86,7 +88,7 @@ func (tx *transaction) directoriesWithSettings(top *tree.Inode, to dfs.Path) (id
 		if dir.Attributes().HasSettings() {
 			ids = append(ids, dir.ID)
 		}
-		return false
+		return false // never a match, so that the search visits all directories
 	}
 	collect(top)
 	if _, complete := tx.tree.SearchBelow(top, maxRestoreSearch, collect); !complete {
@@ -105,8 +107,8 @@ func (tx *transaction) reveal(n *tree.Inode, from, to dfs.Path, at tree.Location
 	return nil
 }
 
-// TrashedSnapshots returns the paths of some of the snapshots in an item of the trash, from the item on.
-// It leaves out those in closed directories.
+// TrashedSnapshots returns up to limit paths of snapshots inside an item of the trash, relative to that item. It
+// leaves out the snapshots in closed directories, and may miss some in a very large tree.
 func (v View) TrashedSnapshots(id string, limit int) (paths []string) {
 	s := v.state
 	item, top := s.tree.InTrash(id)

@@ -24,7 +24,8 @@ type File struct {
 	Contents []Chunk
 	Hidden   bool // in a Walk: it is in the trash, a snapshot or the like, and Path says which
 
-	// Unless Extents is nil, Contents has the chunk of each extent, and they describe the bytes between From and To.
+	// If Extents is nil, Contents is the whole file. Otherwise Extents describes the bytes between From and To, and
+	// Contents has the chunk of each extent.
 	Extents  []dfs.Extent
 	From, To int64
 	// FirstChunk is the number of the chunk of the first extent, in a file of whole chunks; else nil.
@@ -85,8 +86,7 @@ func (s *State) Counts() (inodes, chunks, uploads int) {
 	return s.tree.Len(), chunks, s.store.Open.Uploads.Len()
 }
 
-// Files returns how many files there are, those among them that were deleted
-// and are not worked off yet.
+// Files returns how many files there are, including deleted ones that still wait for Purge.
 func (s *State) Files() int { return s.tree.Files() }
 
 // Stat returns what stands at path.
@@ -111,7 +111,8 @@ func (s *State) fileView(n *tree.Inode, path dfs.Path) (File, error) {
 	return s.filePart(n, path, 0, dfs.MaxExtents)
 }
 
-// filePart describes at most limit extents, from an offset on; or all of a file that has no more.
+// filePart describes a file by at most limit extents, from an offset on. If the whole file fits into the limit, it
+// ignores the offset and describes all of the file.
 func (s *State) filePart(n *tree.Inode, path dfs.Path, offset int64, limit int) (File, error) {
 	if err := n.CheckFile(path); err != nil {
 		return File{}, err
@@ -124,16 +125,19 @@ func (s *State) filePart(n *tree.Inode, path dfs.Path, offset int64, limit int) 
 		ids, plain = n.PlainList(s.chunkSize)
 	}
 	if !plain { // not a list of whole chunks, or too long: describe it by extents
-		ids, file.Extents, file.From = nil, []dfs.Extent{}, min(offset, n.Size)
+		ids = nil
+		file.Extents = []dfs.Extent{} // not nil, even if only a hole follows
+		file.From = min(offset, n.Size)
 		n.Extents(offset, s.chunkSize, func(x dfs.Extent) bool {
 			if len(ids) == limit {
 				file.To = x.Offset
 				return false
 			}
-			ids, file.Extents = append(ids, x.Chunk), append(file.Extents, x)
+			ids = append(ids, x.Chunk)
+			file.Extents = append(file.Extents, x)
 			return true
 		})
-		if !n.Mapped() {
+		if !n.Mapped() { // a list of whole chunks that was too long
 			file.FirstChunk = new(n.ChunkIndex(offset, s.chunkSize))
 		}
 	}
@@ -190,8 +194,11 @@ func (s *State) Upload(id dfs.UploadID) (Upload, error) {
 }
 
 func (s *State) uploadView(id dfs.UploadID, u *upload.Upload) Upload {
-	view := Upload{ID: id, Path: u.Late.String(), Replication: u.Replication, ChunkSize: u.ChunkSize, Touched: u.Touched, Stored: u.Promised < len(u.Allocated)}
-	if dir, ok := s.tree.PathOf(u.Parent); ok {
+	view := Upload{
+		ID: id, Path: u.Late.String(), Replication: u.Replication, ChunkSize: u.ChunkSize, Touched: u.Touched,
+		Stored: u.Promised < len(u.Allocated), // Promised counts the allocated chunks that have no replica yet
+	}
+	if dir, ok := s.tree.PathOf(u.Parent); ok { // only an upload that is not late has a Parent
 		view.Path = dir + "/" + u.Name
 	}
 	view.Claimed, view.Target = u.Claimed, s.targetOf(u)
@@ -200,8 +207,8 @@ func (s *State) uploadView(id dfs.UploadID, u *upload.Upload) Upload {
 	return view
 }
 
-// Base returns the version of the file that a new one at path would replace, 0
-// for none, or why none can be made there.
+// Base returns the version of the file that a new file at path would replace, or 0 if the path is free. The error
+// says why no file can be made there.
 func (s *State) Base(path dfs.Path, overwrite bool) (version uint64, err error) {
 	if err := checkFile(path, dfs.DefaultReplication, dfs.DefaultChunkSize); err != nil {
 		return 0, err
@@ -219,7 +226,8 @@ func (s *State) Unconfirmed(num NodeNum, age time.Duration) bool {
 	return s.store.Overdue(s.now(), num, age)
 }
 
-// DirectoriesWith returns the directories that have an attribute. Ask a frozen state.
+// DirectoriesWith returns the directories that have an attribute. It looks at all of them, so call it on the result
+// of Machine.Freeze.
 func (s *State) DirectoriesWith(attribute string) (found []dfs.Path) {
 	return s.tree.DirectoriesWith(attribute)
 }
@@ -255,7 +263,7 @@ type Trashed struct {
 	Usage dfs.Usage
 }
 
-// TrashAfter calls fn with the trash behind an ID, the oldest first, until it returns false.
+// TrashAfter calls fn with each item of the trash whose ID comes after id, the oldest first, until fn returns false.
 func (s *State) TrashAfter(id string, fn func(*Trashed) bool) {
 	s.tree.TrashAfter(id, func(item *tree.Trashed, n *tree.Inode) bool {
 		usage, _ := s.tree.Usage(n)
@@ -266,7 +274,7 @@ func (s *State) TrashAfter(id string, fn func(*Trashed) bool) {
 // Level returns the level of the state.
 func (s *State) Level() uint64 { return s.level }
 
-// Generation tells the histories of a cluster apart: 0 at first, and higher each
-// time it is brought back from a copy or from what one NameNode has. Whatever is
-// fenced by terms is fenced by the generation before them.
+// Generation tells the histories of a cluster apart. It is 0 at first, and rises each time that the cluster is
+// recovered from a backup or from the data of a single NameNode. Fencing compares generations first, and Raft terms
+// only within one generation.
 func (s *State) Generation() uint64 { return s.generation }

@@ -10,13 +10,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Who holds a chunk: every file of the tree, wherever it is (the namespace, the trash, the past
-// of a snapshot, a copy under way, a pin, the queue of Purge), and every upload that has sealed
-// it. Each of them counts once in Refs, but files that share an owning page count twice together.
-// Reclaim goes by Refs, repair by Walk, and Miscounted compares the two.
-
-// An owning page is a piece of a large file's extent list that versions of the file share, and that holds the
-// references to its chunks for all of them.
+// A chunk's Refs counts its holders. These are the uploads that have sealed it, and the files of the tree, wherever
+// they are: in the namespace, the trash, a snapshot or an unfinished copy, pinned, or waiting for Purge. A file counts
+// once, or once for each of its extents in the chunk.
+//
+// The exception is an owning page, a piece of a large file's extent list that the file's versions share. Such a page
+// holds its chunks itself, with a fixed count however many versions share it (tree/pageowners.go).
+//
+// Chunks are reclaimed by Refs, and repaired by what Walk finds. Miscounted checks that Refs is right.
 
 // references is what the tree may do to the chunk table.
 type references struct {
@@ -27,8 +28,8 @@ type references struct {
 func (r references) Retain(ids []dfs.ChunkID)  { r.store.Chunks.Retain(ids) }
 func (r references) Release(ids []dfs.ChunkID) { r.store.Release(r.at.now(), ids) }
 
-// Miscounted counts the holders of all chunks from scratch, and returns of how many chunks the
-// state says another number. That is 0 unless there is a bug. Ask a frozen copy.
+// Miscounted counts the holders of all chunks from scratch, and returns how many chunks have a different Refs.
+// That is 0 unless there is a bug. Call it on a frozen copy.
 func (s *State) Miscounted() (wrong int64) {
 	return s.store.MiscountedWith(s.tree.CountHolders())
 }
@@ -49,8 +50,8 @@ func (s *State) WalkDistinct(fn func(*File) bool) { s.walk(true, fn) }
 // lineage groups the versions and snapshots of one file that need the same redundancy. WalkDistinct visits the
 // chunks that they share only once.
 type lineage struct {
-	under       uint64
-	name        string
+	under       uint64 // File.Under
+	name        string // the file's name, or the path of a noncurrent version's key
 	replication uint8
 }
 
@@ -60,7 +61,7 @@ func (s *State) walk(distinct bool, fn func(*File) bool) {
 	visited := make(tree.Visited[lineage])
 	policies := newPolicyCache(&s.tables)
 	add := func(x dfs.Extent) bool {
-		view := Chunk{ID: x.Chunk} // no replica: a reader finds none either
+		view := Chunk{ID: x.Chunk} // a chunk that the table lacks is shown without replicas
 		if c, ok := s.store.Chunks.Get(x.Chunk); ok {
 			view = storage.ChunkOf(x.Chunk, &c, slab.Replicas(&c))
 		}
@@ -72,9 +73,14 @@ func (s *State) walk(distinct bool, fn func(*File) bool) {
 			return true
 		}
 		file = File{
-			Entry: h.Entry(h.Path), Contents: file.Contents[:0], Hidden: h.Path[0] != '/',
-			Under: policies.home(h.Inode, h.Died), Names: s.tree.AppendNames(file.Names[:0], h), OwnReplication: h.OwnReplication(), GrownFrom: h.GrownFrom(),
-			holding: h,
+			Entry:          h.Entry(h.Path),
+			Contents:       file.Contents[:0],
+			Hidden:         h.Path[0] != '/', // only a path in the namespace begins with a slash
+			Under:          policies.home(h.Inode, h.Died),
+			Names:          s.tree.AppendNames(file.Names[:0], h),
+			OwnReplication: h.OwnReplication(),
+			GrownFrom:      h.GrownFrom(),
+			holding:        h,
 		}
 		if h.Mapped() && !distinct {
 			h.Extents(0, s.chunkSize, func(x dfs.Extent) bool {
@@ -82,12 +88,14 @@ func (s *State) walk(distinct bool, fn func(*File) bool) {
 				return true
 			})
 		}
+		// Rest visits only the extents that it has not visited for the same lineage.
 		switch {
-		// Rest skips what it has visited for the same lineage. That of a noncurrent version goes by its key.
-		case distinct && h.IsNoncurrent() && len(file.Names) > 0:
-			visited.Rest(h.Inode, lineage{file.Under, file.Names[0], h.Replication}, add)
 		case distinct && h.IsNoncurrent():
-			visited.Rest(h.Inode, lineage{file.Under, "", h.Replication}, add)
+			keyPath := "" // if no path leads to its bucket
+			if len(file.Names) > 0 {
+				keyPath = file.Names[0]
+			}
+			visited.Rest(h.Inode, lineage{file.Under, keyPath, h.Replication}, add)
 		case distinct && h.Died != 0: // only snapshots show it
 			visited.Rest(h.Inode, lineage{file.Under, h.Name, h.Replication}, add)
 		default:
@@ -99,12 +107,13 @@ func (s *State) walk(distinct bool, fn func(*File) bool) {
 	})
 }
 
-// RecordSnapshots enters the path of each snapshot that shows a file of a Walk into found, by the snapshot's ID.
+// RecordSnapshots adds to found the ID and the path of each snapshot that shows f, which must come from a Walk.
 func (s *State) RecordSnapshots(f *File, found map[uint64]string) {
 	s.tree.RecordSnapshots(f.holding, found)
 }
 
-// KeptVersion returns the ID of the noncurrent version that an edit of a current file of a Walk would leave, or 0.
+// KeptVersion returns the ID of the noncurrent version that an edit of f would leave behind, or 0 if it would leave
+// none. The file f must be a current one from a Walk.
 func (s *State) KeptVersion(f *File) dfs.VersionID { return s.tree.KeptVersion(f.holding.Inode) }
 
 // Within tells whether a file of a Walk has a name at or below a path.

@@ -34,13 +34,14 @@ func (s *tables) isFolderFile(e Entry) bool {
 
 // page is tree.Tree.Page without the hidden file.
 func (s *tables) page(path dfs.Path, after string, limit int) ([]Entry, bool, error) {
-	entries, more, err := s.tree.Page(path, after, min(limit, math.MaxInt-1)+1)
+	oneMore := min(limit, math.MaxInt-1) + 1 // in case the hidden file is among the entries
+	entries, more, err := s.tree.Page(path, after, oneMore)
 	entries = slices.DeleteFunc(entries, s.isFolderFile)
 	return entries[:min(limit, len(entries))], more || len(entries) > limit, err
 }
 
-// foldingFolders returns a visitor for a walk that shows the attributes of each hidden file on its
-// directory. So a backup or a copy keeps the folder, in the form that it has without versioning.
+// foldingFolders wraps the visitor of a walk. The result skips each hidden file, and shows that file's attributes on
+// its directory. So a backup or a copy keeps the folder, in the form that it has without versioning.
 func (s *tables) foldingFolders(visit func(Entry) bool) func(Entry) bool {
 	return func(e Entry) bool {
 		if !e.Directory {
@@ -48,7 +49,8 @@ func (s *tables) foldingFolders(visit func(Entry) bool) func(Entry) bool {
 		}
 		if folder := s.folderIn(e.Path); folder != nil {
 			own := folder.Attributes().Without(dfs.AttrMTime).Without(dfs.AttrACL)
-			if both, err := e.Attributes.Change(own, nil); err == nil && !own.HasSettings() { // those would come into force
+			// Settings such as lifecycle rules do nothing on a file, but would take effect on a directory.
+			if both, err := e.Attributes.Change(own, nil); err == nil && !own.HasSettings() {
 				e.Attributes = both
 			}
 			e.Implicit = false
@@ -57,14 +59,16 @@ func (s *tables) foldingFolders(visit func(Entry) bool) func(Entry) bool {
 	}
 }
 
-// emptyFolder returns the directory at path if it holds only its hidden file, and is no bucket.
+// emptyFolder returns the directory at path if it holds only its hidden file, has no snapshots, and is not itself a
+// versioned bucket. Otherwise it returns nil.
 func (s *tables) emptyFolder(path dfs.Path) *tree.Inode {
 	dir, err := s.tree.Lookup(path)
 	if err != nil || !dir.Directory || path.IsRoot() || s.folderIn(path.String()) == nil {
 		return nil
 	}
 	_, more, _ := s.tree.Page(path, "", 1) // it is a directory
-	if more || len(s.tree.Snapshots(dir.ID)) > 0 || s.tree.Versioned(dir.ID) != s.tree.Versioned(dir.Parent) {
+	isBucket := s.tree.Versioned(dir.ID) != s.tree.Versioned(dir.Parent)
+	if more || len(s.tree.Snapshots(dir.ID)) > 0 || isBucket {
 		return nil
 	}
 	return dir
@@ -74,6 +78,6 @@ func (s *tables) emptyFolder(path dfs.Path) *tree.Inode {
 // the directory as it is then.
 func (tx *transaction) removeFolder(path dfs.Path) (*tree.Inode, error) {
 	hidden, _ := path.Join(dfs.AliasPrefix) // folderIn has found it there
-	tx.remove(tx.folderIn(path.String()), hidden, false)
+	tx.remove(tx.folderIn(path.String()), hidden, forGood)
 	return tx.tree.Directory(path)
 }

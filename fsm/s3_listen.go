@@ -43,8 +43,8 @@ func (l *Listener) watched() dfs.Path {
 	return dir
 }
 
-// Listen returns the first of the events that a caller hears from a position on, and the position
-// behind them. The position "" is the present. Errors: dfs.TooLate if events are missing.
+// Listen returns the next batch of events that a caller hears from the position since on, and the position at which
+// to go on. The position "" is the present. Errors: dfs.TooLate if events are missing.
 func (m *Machine) Listen(by access.Caller, l *Listener, since string) (heard []Notification, next string, err error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -69,6 +69,7 @@ func (m *Machine) Listen(by access.Caller, l *Listener, since string) (heard []N
 	for i := range records {
 		r := &records[i]
 		missed := r.Gap && l.misses(r) && v.knowsOfGap(by, l, r)
+		// End the batch before a gap, so that its events are delivered, and only the next call fails.
 		if len(heard) > 0 && (missed || bytes >= maxHeardBytes) {
 			return heard, r.At.String(), nil
 		}
@@ -91,10 +92,12 @@ func (l *Listener) misses(gap *outbox.Record) bool {
 	kind, _, _ := strings.Cut(gap.Name, ":") // such as ObjectCreated
 	wantsKind := slices.ContainsFunc(l.Events, func(name string) bool { return strings.HasPrefix(name, kind) })
 	_, key, inside := l.split(gap.Key + "/")
-	return wantsKind && inside && (strings.HasPrefix(key, l.Prefix) || strings.HasPrefix(l.Prefix, key))
+	overlapsPrefix := strings.HasPrefix(key, l.Prefix) || strings.HasPrefix(l.Prefix, key)
+	return wantsKind && inside && overlapsPrefix
 }
 
-// split returns the bucket and the key of a path, if it lies in Dir or is that of a bucket there.
+// split divides a path into a bucket's name and a key, which is "" for the bucket itself. Ok tells whether the
+// listener watches that bucket.
 func (l *Listener) split(name string) (bucket, key string, ok bool) {
 	rest, ok := strings.CutPrefix(name, strings.TrimSuffix(l.Root.String(), "/"))
 	if !ok || !strings.HasPrefix(rest, "/") {
@@ -104,8 +107,8 @@ func (l *Listener) split(name string) (bucket, key string, ok bool) {
 	return bucket, key, l.Dir == l.Root || bucket == l.Dir.Name()
 }
 
-// listenRequest asks for the right to listen to a bucket. A grant to read what is watched gives it,
-// but no grant to everybody does: events say who has done what, and from where.
+// listenRequest returns the access request for listening to a bucket. A grant to read the watched directory allows
+// it. A grant to dfs.Anonymous does not, because events reveal who has done what, and from where.
 func (v View) listenRequest(l *Listener, bucket dfs.Path) *access.Request {
 	q := v.request(iam.ListenBucketNotification, dfs.RightRead, bucket, "")
 	q.Versions = true // so that no grant to dfs.Anonymous counts
@@ -134,7 +137,7 @@ func (v View) authorizeListening(l *Listener) error {
 		return nil
 	}
 	err = cmp.Or(v.undenied(q), v.AuthorizeListing(l.watched(), "", false))
-	if dfs.CodeOf(err) == dfs.NotFound { // to a client that means a leader without this route
+	if dfs.CodeOf(err) == dfs.NotFound { // a client would take NotFound to mean that the leader is too old to listen
 		return dfs.Errorf(dfs.Forbidden, "key %s may not listen; it needs the grant read:%s, or a policy that allows %s", v.Key(), l.watched(), q.Action)
 	}
 	return err
@@ -147,15 +150,19 @@ func (l *Listener) selects(r *outbox.Record) (bucket dfs.Path, key string, ok bo
 		return bucket, "", false
 	}
 	ofBucket := r.Name == iam.BucketCreated || r.Name == iam.BucketRemoved
-	// Only an event of a bucket has no key, and only other events are filtered by prefix and suffix.
-	if ofBucket != (key == "") || !ofBucket && (!strings.HasPrefix(key, l.Prefix) || !strings.HasSuffix(key, l.Suffix)) {
+	if ofBucket != (key == "") { // the event of a bucket must have no key, and any other event must have one
+		return bucket, "", false
+	}
+	matchesFilter := strings.HasPrefix(key, l.Prefix) && strings.HasSuffix(key, l.Suffix)
+	if !ofBucket && !matchesFilter {
 		return bucket, "", false
 	}
 	bucket, err := l.Root.Join(name) // a key can be longer than a path
 	return bucket, key, err == nil
 }
 
-// hears returns the event of a record as the listener gets it, if it does.
+// hears returns the event of a record, with as much as the caller may know of it. Ok is false if the listener does
+// not ask for the event, or may not hear it.
 func (v View) hears(by access.Caller, l *Listener, r *outbox.Record) (e Notification, ok bool) {
 	bucket, key, ok := l.selects(r)
 	if !ok || !v.hearsPrivate(l.watched(), dfs.KeyPath(bucket, key), r) {
@@ -169,7 +176,7 @@ func (v View) hears(by access.Caller, l *Listener, r *outbox.Record) (e Notifica
 	e = r.Event
 	e.Bucket = bucket.Name()
 	e.Key = key
-	// The log index, and below it the event's number in that entry.
+	// The high bits are the log index, and the low bits are the event's number within that entry.
 	e.Sequence = r.At.Index<<sequenceShift + min(r.At.Count, 1<<sequenceShift-1)
 	if heard == hearsChange {
 		e.Principal = ""
@@ -180,15 +187,18 @@ func (v View) hears(by access.Caller, l *Listener, r *outbox.Record) (e Notifica
 	return e, true
 }
 
-// knowsOfGap tells whether a caller may learn of a gap. Otherwise it could guess the names of past
-// directories by the prefixes for which it is cut off.
+// knowsOfGap tells whether a caller may learn of a gap. If every gap were reported, a caller could guess the names
+// of past directories: it would try prefixes, and see for which of them Listen fails.
 func (v View) knowsOfGap(by access.Caller, l *Listener, gap *outbox.Record) bool {
 	name, key, inside := l.split(gap.Key)
 	bucket, err := l.Root.Join(name)
-	if !inside || key == "" || err != nil {
+	if !inside || key == "" || err != nil { // the gap is no directory inside a watched bucket
 		return true
 	}
-	return v.hearsPrivate(l.watched(), dfs.KeyPath(bucket, key), gap) && v.hearingThen(by, v.eventRequests(l, gap, bucket, ""), gap) != hearsNothing
+	if !v.hearsPrivate(l.watched(), dfs.KeyPath(bucket, key), gap) {
+		return false
+	}
+	return v.hearingThen(by, v.eventRequests(l, gap, bucket, ""), gap) != hearsNothing
 }
 
 // hearing is how much of an event a caller may know.
@@ -235,7 +245,7 @@ func (v View) hearing(q eventRequests, r *outbox.Record) hearing {
 	return hearsChange
 }
 
-// hearingThen is hearing by the keys, the settings and the clock of the time of a record.
+// hearingThen is like hearing, but decides by the keys, the bucket settings and the clock at the time of the record.
 func (v View) hearingThen(by access.Caller, q eventRequests, r *outbox.Record) hearing {
 	if by.Context.Get(iam.Time) != "" {
 		by.Context = by.Context.At(time.UnixMilli(r.Time))
@@ -252,7 +262,8 @@ func (v View) hearingThen(by access.Caller, q eventRequests, r *outbox.Record) h
 	return v.hearing(q, r)
 }
 
-// HearsReads tells whether a caller may hear of any reads that a listener asks for.
+// HearsReads tells whether a caller may hear the read events that a listener asks for. That takes the right to
+// listen; the right to list is not enough.
 func (m *Machine) HearsReads(by access.Caller, l *Listener) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -264,7 +275,7 @@ func (m *Machine) HearsReads(by access.Caller, l *Listener) bool {
 	return err == nil && v.Allows(q)
 }
 
-// WantsRead tells whether a rule wants a read, or one of the listeners would hear of it.
+// WantsRead tells whether a read must be announced: a notification rule matches it, or a listener would hear it.
 func (m *Machine) WantsRead(read *ObjectRead, listeners iter.Seq2[access.Caller, *Listener]) bool {
 	if read.hasRule {
 		return true
@@ -278,7 +289,8 @@ func (m *Machine) WantsRead(read *ObjectRead, listeners iter.Seq2[access.Caller,
 		if !ok {
 			continue
 		}
-		if v, err := m.state.As(by); err == nil && v.hearing(v.eventRequests(l, &r, bucket, key), &r) != hearsNothing {
+		v, err := m.state.As(by)
+		if err == nil && v.hearing(v.eventRequests(l, &r, bucket, key), &r) != hearsNothing {
 			return true
 		}
 	}
@@ -288,7 +300,7 @@ func (m *Machine) WantsRead(read *ObjectRead, listeners iter.Seq2[access.Caller,
 // sequenceShift is how many bits of a listener's sequence number count the events of one log entry.
 const sequenceShift = 20
 
-// tagsOf returns what conditions may know of the object of a record; nil is unknown.
+// tagsOf returns the tags of a record's object, for the conditions of policies. It returns nil if they are unknown.
 func tagsOf(r *outbox.Record) *dfs.Attributes {
 	attributes, err := dfs.NewAttributes(map[string]string{dfs.AttrTags: r.Tags})
 	if err != nil || !r.TagsKnown {

@@ -12,13 +12,13 @@ import (
 )
 
 // A multipart upload is the directory BUCKET/.multipart/ID, with its key as an attribute and a file
-// for each part. Rights on that key count for it.
+// for each part. Whoever has a right on the object with that key has it on the upload, too.
 
 // isUploadDir tells whether a path is where the directory of a multipart upload would be.
 func isUploadDir(path dfs.Path) bool { return path.Parent().Name() == dfs.MultipartDir }
 
-// uploadOf returns the bucket and the key of the multipart upload that has a directory; "" if there
-// is none.
+// uploadOf returns the bucket and the key of the multipart upload whose directory is dir. The key is "" if dir is
+// no upload. A directory with a quota never counts as one, or a right on the key would suffice to delete the quota.
 func (s *tables) uploadOf(dir dfs.Path) (bucket dfs.Path, key string) {
 	if !isUploadDir(dir) {
 		return dfs.Path{}, ""
@@ -32,12 +32,16 @@ func (s *tables) uploadOf(dir dfs.Path) (bucket dfs.Path, key string) {
 // ownsMultipart tells whether dir is a multipart upload to a key that the caller may write.
 func (v View) ownsMultipart(dir dfs.Path) bool {
 	bucket, key := v.state.uploadOf(dir)
-	v.checks = wholePath
-	return key != "" && dfs.CheckKey(key) == nil && v.authorizeOpen(dir) == nil && v.authorizeObject(iam.PutObject, dfs.RightWrite, bucket, key, nil) == nil
+	if key == "" || dfs.CheckKey(key) != nil {
+		return false
+	}
+	v.checks = wholePath // check privacy in full, even if this view was narrowed by upTo
+	return v.authorizeOpen(dir) == nil && v.authorizeObject(iam.PutObject, dfs.RightWrite, bucket, key, nil) == nil
 }
 
-// authorizeMultipart authorizes a Mkdir for the key that it names, if any: the later steps of an upload do
-// not repeat the headers that a policy may ask for. If it only begins an upload, it needs no more.
+// authorizeMultipart authorizes the Mkdir of an upload's directory as a put of the upload's key. That must happen
+// now, because the later steps of an upload do not repeat the headers that a policy may test. Begins reports that
+// the Mkdir does nothing but begin an upload, and so needs no other right. Any other Mkdir gets false and nil.
 func (v View) authorizeMultipart(c *Mkdir) (begins bool, _ error) {
 	conditions := orZero(c.Conditions)
 	key, _ := conditions.Attributes.Get(dfs.AttrUploadKey)
@@ -45,13 +49,17 @@ func (v View) authorizeMultipart(c *Mkdir) (begins bool, _ error) {
 		return false, nil
 	}
 	bucket := c.Path.Parent().Parent()
-	_, missing := v.state.tree.Lookup(c.Path)
-	// Anchor 2: the bucket, two steps up, must exist.
-	begins = missing != nil && orZero(conditions.Anchor) == 2 && !conditions.Attributes.HasSettings()
-	return begins, cmp.Or(v.authorizeObject(iam.PutObject, dfs.RightWrite, bucket, key, nil), v.authorizeTags(conditions.Attributes, bucket, key), v.authorizeImpliedByUpload(conditions.Attributes, bucket, key))
+	_, lookupErr := v.state.tree.Lookup(c.Path)
+	isNew := lookupErr != nil
+	anchoredAtBucket := orZero(conditions.Anchor) == 2 // the bucket, two steps up, must exist
+	begins = isNew && anchoredAtBucket && !conditions.Attributes.HasSettings()
+	return begins, cmp.Or(
+		v.authorizeObject(iam.PutObject, dfs.RightWrite, bucket, key, nil),
+		v.authorizeTags(conditions.Attributes, bucket, key),
+		v.authorizeImpliedByUpload(conditions.Attributes, bucket, key))
 }
 
-// authorizeUploadAction refuses what a policy denies about the multipart upload that has a directory.
+// authorizeUploadAction refuses an action on the multipart upload in dir if a policy denies it for the upload's key.
 func (v View) authorizeUploadAction(action string, dir dfs.Path) error {
 	if bucket, key := v.state.uploadOf(dir); key != "" {
 		return v.undenied(v.objectRequest(action, dfs.RightRead, bucket, key, nil))
@@ -68,8 +76,9 @@ func (v View) authorizeRead(path dfs.Path) error {
 	return err
 }
 
-// listedUploads is for a caller who may not list all of a bucket's dfs.MultipartDir. It returns the uploads
-// to keys that the caller may list, one more than limit at most; none for any other path.
+// listedUploads lists a bucket's dfs.MultipartDir for a caller who may not list all of it. It returns the uploads
+// to keys that the caller may list, up to limit+1, so that the caller can tell whether there are more. For any
+// other directory it returns nothing.
 func (v View) listedUploads(dir dfs.Path, after string, limit int) (uploads []Entry) {
 	n, err := v.state.tree.Directory(dir)
 	if err != nil || dir.Name() != dfs.MultipartDir || v.Key() == dfs.Anonymous {
@@ -85,7 +94,7 @@ func (v View) listedUploads(dir dfs.Path, after string, limit int) (uploads []En
 			return true
 		}
 		q := v.objectRequest(v.listAction(), dfs.RightRead, bucket, key, nil)
-		q.Versions = true // what is unfinished is not published
+		q.Versions = true // so that no grant to dfs.Anonymous counts: unfinished uploads are never public
 		if v.Allows(q) && v.authorizeOpen(path) == nil {
 			uploads = append(uploads, child.Entry(path.String()))
 		}
@@ -94,8 +103,8 @@ func (v View) listedUploads(dir dfs.Path, after string, limit int) (uploads []En
 	return uploads
 }
 
-// listAction returns the action by which a listing is judged. A gateway that lists uploads also lists
-// objects, to tell a prefix without uploads from one that the caller may not list.
+// listAction returns the action by which a listing is judged. While a gateway serves ListMultipartUploads, that is
+// iam.ListUploads even for its listings of objects, with which it tests whether the caller may list a prefix.
 func (v View) listAction() string {
 	if v.operation().ListsUploads {
 		return iam.ListUploads
@@ -125,12 +134,14 @@ func forAnyKey(q access.Request, bucket dfs.Path) *access.Request {
 	return &q
 }
 
-// forUploadedKey returns, for a request to read or write parts, the same for the key that they are uploaded to; else
-// nil. Parts whose key is not known are read as those of any key.
+// forUploadedKey translates a request to read or write the parts of a multipart upload into the same request on the
+// upload's key. If that key is not known, a read becomes a read of every key of the bucket. It returns nil for a
+// write with an unknown key, and for all other requests.
 func (v View) forUploadedKey(q *access.Request) *access.Request {
 	reads := q.Action == iam.GetObject || q.Action == iam.GetObjectVersion
+	readsOrWrites := reads || q.Action == iam.PutObject
 	bucket, dir := multipartOn(q.Path)
-	if v.state.level < dfs.OriginsLevel || bucket.IsZero() || !reads && q.Action != iam.PutObject {
+	if v.state.level < dfs.OriginsLevel || bucket.IsZero() || !readsOrWrites {
 		return nil
 	}
 	object := forAnyKey(*q, bucket)
@@ -145,7 +156,7 @@ func (v View) forUploadedKey(q *access.Request) *access.Request {
 		object.Below = false
 		object.Object = attributes
 		object.Above = slices.Concat(q.Above, v.state.scopesOf(dfs.KeyPath(bucket, key)))
-		object.GrantsOnly = q.GrantsOnly || v.Key() == dfs.Anonymous // what is unfinished is not published
+		object.GrantsOnly = q.GrantsOnly || v.Key() == dfs.Anonymous // unfinished uploads are never public
 	case reads: // ask about every key, also in nested buckets
 		object.Inside = v.state.denyingBelow(bucket)
 	default:
@@ -161,21 +172,26 @@ func (v View) forUploadedKey(q *access.Request) *access.Request {
 // There is one exception. A gateway that is no admin cannot vouch that it is completing an upload, and its
 // requests have no address. For those, it is enough that the upload is the caller's own.
 func (v View) mayReadParts(dir dfs.Path) bool {
-	if owns := v.ownsMultipart(dir); !owns || v.state.level < dfs.OriginsLevel || v.operation().Event == iam.ObjectCompleted {
-		return owns
+	if !v.ownsMultipart(dir) {
+		return false
+	}
+	if v.state.level < dfs.OriginsLevel || v.operation().Event == iam.ObjectCompleted {
+		return true
 	}
 	bucket, key := v.state.uploadOf(dir)
 	q := v.objectRequest(iam.GetObject, dfs.RightRead, bucket, key, v.at(dir))
 	initiator, known := q.Object.Get(dfs.AttrInitiator) // gateways up to 0.6.0 name none
-	own := initiator == string(v.Key()) || !known && !v.Denies(q)
-	return v.Allows(q) || own && v.Context().Get(iam.Address) == ""
+	isInitiator := initiator == string(v.Key()) || (!known && !v.Denies(q))
+	unvouched := v.Context().Get(iam.Address) == ""
+	return v.Allows(q) || (isInitiator && unvouched)
 }
 
-// maxUploadsWeighed is how many multipart uploads checkPart looks at. Beyond, all count.
+// maxUploadsWeighed is how many multipart uploads checkPart examines. Any further ones count as the caller's.
 const maxUploadsWeighed = 1024
 
-// checkPart keeps a caller whose grant and quota are on a prefix from storing more than that in
-// multipart uploads, which lie outside it.
+// checkPart checks a new part of a multipart upload against the quotas of the upload's key. Parts are stored outside
+// the key's directory. Without this check, a caller whose grant and quota cover only a prefix could store any amount
+// in parts. It does not apply to a caller who may add at the part's own path.
 func (tx *transaction) checkPart(d *destination) error {
 	if tx.level < ObjectsLevel || d.Object != nil || !strings.Contains(d.path, dfs.MultipartDir) {
 		return nil
@@ -186,8 +202,8 @@ func (tx *transaction) checkPart(d *destination) error {
 	}
 	bucket, key := tx.uploadOf(path.Parent())
 	slot, err := tx.tree.Locate(bucket, key)
-	uploads, missing := tx.tree.Directory(path.Parent().Parent())
-	if err := cmp.Or(err, missing); err != nil {
+	uploads, uploadsErr := tx.tree.Directory(path.Parent().Parent())
+	if err := cmp.Or(err, uploadsErr); err != nil {
 		return err
 	}
 	return tx.tree.CheckSpaceWithin(&slot, func() dfs.Usage {
@@ -195,7 +211,8 @@ func (tx *transaction) checkPart(d *destination) error {
 		sum, _ := tx.tree.Usage(uploads)
 		left := maxUploadsWeighed
 		tx.tree.Children(uploads.ID, "", func(other *tree.Inode) bool {
-			if key, _ := other.Attributes().Get(dfs.AttrUploadKey); !tx.acting.May(dfs.RightWrite, dfs.KeyPath(bucket, key)) {
+			otherKey, _ := other.Attributes().Get(dfs.AttrUploadKey)
+			if !tx.acting.May(dfs.RightWrite, dfs.KeyPath(bucket, otherKey)) {
 				foreign, _ := tx.tree.Usage(other)
 				sum = sum.Plus(foreign.Negated())
 			}

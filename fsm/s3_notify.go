@@ -18,7 +18,7 @@ import (
 // replicated outbox for each webhook whose bucket rule matches, and it is recorded in the history for listeners
 // (s3_listen.go). The events for watchers of the namespace are separate: see emit in transaction.go.
 
-// Webhook is a target of notifications, with those that it has not acknowledged.
+// Webhook is a target of notifications, with the queue of events that it has not acknowledged.
 type Webhook = outbox.Webhook
 
 // Notification is an event of a bucket on its way to a Webhook.
@@ -115,8 +115,11 @@ func (s *tables) eventAbout(name string, n *tree.Inode) Notification {
 	return e
 }
 
-// notifyBelow calls tell for the entries of a directory that comes to or leaves a path. Below level 13,
-// webhooks are told only if that is in a bucket with rules.
+// notifyBelow announces the content of a directory that comes to or leaves a path. It calls tell for each entry,
+// and tell calls notifyBelow again for a subdirectory.
+//
+// From level 13 on, webhooks get their events from queueTree, so tell runs with tx.onlyListeners set. Below that
+// level they get them from tell, but only if the directory lies in a bucket with rules.
 func (tx *transaction) notifyBelow(event string, path dfs.Path, dir *tree.Inode, tell func(dfs.Path, *tree.Inode)) {
 	if isUploadDir(path) {
 		return
@@ -127,8 +130,9 @@ func (tx *transaction) notifyBelow(event string, path dfs.Path, dir *tree.Inode,
 	}
 	tx.queueTree(event, path, dir)
 	before := tx.onlyListeners
-	// From level 13 on, queueTree has told the webhooks already, so the walk below is for listeners only.
-	tx.onlyListeners = before || tx.level >= dfs.Level012 || !tx.hasRules(path.Parent())
+	if !before {
+		tx.onlyListeners = tx.level >= dfs.Level012 || !tx.hasRules(path.Parent())
+	}
 	tx.tree.Children(dir.ID, "", func(child *tree.Inode) bool {
 		if below, err := path.Join(child.Name); err == nil { // else no path leads there
 			tell(below, child)
@@ -138,19 +142,18 @@ func (tx *transaction) notifyBelow(event string, path dfs.Path, dir *tree.Inode,
 	tx.onlyListeners = before
 }
 
-// maxQueuedAtOnce bounds the names of a tree times the rules that listen, because other commands wait
-// meanwhile. A move within a bucket has two events for each, which still fit into a queue.
+// maxQueuedAtOnce bounds the events that are queued for one tree: its names times the matching rules. Other commands
+// wait meanwhile. It is half a queue, because a move within a bucket makes two events for each name.
 const maxQueuedAtOnce = outbox.MaxEvents / 2
 
-// notifyLarge is notifyBelow for a tree beyond maxAnnounced names. The listeners for events like the given one
-// are cut off.
+// notifyLarge is notifyBelow for a tree beyond maxAnnounced names. Listeners get a gap instead of the events.
 func (tx *transaction) notifyLarge(event string, path dfs.Path, dir *tree.Inode) {
 	tx.recordGap(event, path)
 	tx.queueTree(event, path, dir)
 }
 
-// queueTree tells webhooks of each file of a tree that comes to or leaves a path: by the rules
-// of the buckets above it, and of those that come or go with it.
+// queueTree queues an event for each file of a tree that comes to or leaves a path. It applies the rules of the
+// buckets above the tree, and then the rules of the buckets inside the tree.
 func (tx *transaction) queueTree(event string, path dfs.Path, dir *tree.Inode) {
 	if tx.level >= dfs.Level012 && !tx.onlyListeners && tx.buckets.Notifies() {
 		budget := tx.queueWithin(maxQueuedAtOnce, event, tx.scopesOf(path.Parent()), path, dir)
@@ -158,7 +161,7 @@ func (tx *transaction) queueTree(event string, path dfs.Path, dir *tree.Inode) {
 	}
 }
 
-// queueBuckets is queueTree for the buckets that come or go.
+// queueBuckets queues the events for the rules of each bucket that is top or lies below it. Top is at path.
 func (tx *transaction) queueBuckets(budget int64, event string, path dfs.Path, top *tree.Inode) {
 	if inside, _ := tx.tree.Usage(top); inside.Files == 0 {
 		return
@@ -170,7 +173,8 @@ func (tx *transaction) queueBuckets(budget int64, event string, path dfs.Path, t
 	}
 }
 
-// findBelow returns a directory, and the path that it has if top is at path; the zero path if it lies elsewhere.
+// findBelow returns the directory with an ID, and the path that it has if top is at path. The returned path is zero
+// if the directory is not top or below it.
 func (tx *transaction) findBelow(id uint64, top *tree.Inode, path dfs.Path) (*tree.Inode, dfs.Path) {
 	dir, exists := tx.tree.DirectoryByID(id)
 	switch {
@@ -204,12 +208,14 @@ func (tx *transaction) queueWithin(budget int64, event string, scopes []access.S
 	return budget - needed
 }
 
-// queueBelow queues an event like the given one for each file of a tree. Unlike notifyBelow, it looks up no path.
+// queueBelow queues an event for each file of a tree, with the name and the caller of the event like. Unlike
+// notifyBelow, it follows inodes only, and resolves no path.
 func (tx *transaction) queueBelow(like Notification, scopes []access.Scope, path dfs.Path, dir *tree.Inode) {
 	if isUploadDir(path) {
 		return
 	}
-	arrives, prefix := like.Name == iam.ObjectPut, path.String()+"/"
+	arrives := like.Name == iam.ObjectPut
+	prefix := path.String() + "/"
 	tx.tree.Children(dir.ID, "", func(child *tree.Inode) bool {
 		switch {
 		case child.Symlink: // is no object
@@ -229,7 +235,7 @@ func (tx *transaction) queueBelow(like Notification, scopes []access.Scope, path
 	})
 }
 
-// webhooksBelow returns the webhook of each rule of some buckets that may want an event about something in a directory.
+// webhooksBelow returns a webhook's name for each rule in scopes that may match an event of some file in dir.
 func (tx *transaction) webhooksBelow(event string, scopes []access.Scope, dir dfs.Path) (names []string) {
 	if event == iam.ObjectPut {
 		event = cmp.Or(tx.acting.operation().Event, event)
@@ -237,8 +243,10 @@ func (tx *transaction) webhooksBelow(event string, scopes []access.Scope, dir df
 	for _, scope := range scopes {
 		prefix := strings.TrimPrefix(dir.String()+"/", scope.Dir.String()+"/")
 		for _, rule := range scope.Bucket.Rules {
-			// Either the directory lies within the rule's prefix, or that prefix lies within the directory.
-			if rule.Matches(event, prefix+rule.Suffix) || strings.HasPrefix(rule.Prefix, prefix) && rule.Matches(event, rule.Prefix+rule.Suffix) {
+			// Test each rule with a key in dir that it would match, if there can be one.
+			dirWithinRule := rule.Matches(event, prefix+rule.Suffix)
+			ruleWithinDir := strings.HasPrefix(rule.Prefix, prefix) && rule.Matches(event, rule.Prefix+rule.Suffix)
+			if dirWithinRule || ruleWithinDir {
 				names = append(names, rule.Webhook())
 			}
 		}
@@ -281,13 +289,16 @@ func (tx *transaction) notifyRemoved(path dfs.Path, n *tree.Inode) {
 		tx.departed, tx.departedGuards = before, guards
 		return
 	}
-	key, result := tx.tree.KeyOf(n.Parent, n), Result{}
+	// In a versioned bucket, the removal has left a delete marker, and the event names that marker.
+	key := tx.tree.KeyOf(n.Parent, n)
+	var marker dfs.VersionID
+	marked := false
 	if slot, err := tx.tree.Locate(path.Parent(), key); err == nil {
 		if latest := tx.tree.Latest(&slot); latest != nil && latest.IsDeleteMarker() {
-			result = Result{Marker: true, Version: latest.VersionID()}
+			marker, marked = latest.VersionID(), true
 		}
 	}
-	tx.notifyDeleted(path.Parent(), key, result.Version, result.Marker)
+	tx.notifyDeleted(path.Parent(), key, marker, marked)
 }
 
 // notifyDeleted tells of a deleted object or, if marked, of a new delete marker.
@@ -303,7 +314,9 @@ func (tx *transaction) notifyDeleted(dir dfs.Path, key string, version dfs.Versi
 // deletion, because a listener like 'mc mirror --remove' would delete the current object. If the version
 // was the latest, listeners hear of the object that has taken its place.
 func (tx *transaction) notifyVersionDeleted(slot *tree.Slot, version dfs.VersionID, wasLatest bool) {
-	var r outbox.Record // nobody hears it; it keeps the positions equal to those at a NameNode of 0.10.0
+	// Otherwise an empty record is added, which nobody hears. A NameNode of 0.10.0 adds a record here, and a
+	// listener's position in the history must mean the same on every NameNode.
+	var r outbox.Record
 	if wasLatest {
 		r = tx.recordOf(tx.putEvent(slot.Current), slot.Current)
 	}
@@ -327,7 +340,9 @@ func (tx *transaction) recordOf(e Notification, made *tree.Inode) outbox.Record 
 		if tx.hasPrivate() && made.Private() {
 			r.Permissions = made.Attributes().Permissions()
 		}
-		r.Name = tx.acting.Context().Event() // 0.9.0 reads no brief context, so the outbox must not
+		// Listeners get the name of the S3 operation even from a brief context (iam.Context.Brief). The replicated
+		// outbox must not: a NameNode of 0.9.0 ignores such a context, and its state would differ.
+		r.Name = tx.acting.Context().Event()
 	}
 	return r
 }
@@ -340,8 +355,8 @@ func (tx *transaction) byCaller(e Notification) Notification {
 	return e
 }
 
-// announce is the one source of events. It queues e for each rule that wants it, of each bucket above,
-// and keeps its record for listeners.
+// announce sends the event of an object to both kinds of receivers. It queues e for each matching rule of each
+// bucket above the key, and adds r to the history for listeners.
 func (tx *transaction) announce(dir dfs.Path, key string, e Notification, r outbox.Record) {
 	if tx.buckets.Notifies() && !tx.onlyListeners {
 		tx.routeEvent(dir, key, e, tx.outbox.Add)
@@ -373,14 +388,14 @@ func (s *tables) routeEvent(dir dfs.Path, key string, e Notification, send func(
 	routeIn(s.scopesOf(dfs.KeyPath(dir, key)), strings.TrimSuffix(dir.String(), "/")+"/"+key, e, send)
 }
 
-// routeIn is routeEvent for the buckets above a name, which is a directory's path and a key.
+// routeIn is like routeEvent for the buckets in scopes. Name is the object's directory and its key, joined by a slash.
 func routeIn(scopes []access.Scope, name string, e Notification, send func(webhook string, e Notification)) {
 	for _, scope := range scopes {
 		e.Bucket, e.Owner = strings.Clone(scope.Dir.Name()), scope.Bucket.Owner
 		key, inside := strings.CutPrefix(name, scope.Dir.String()+"/")
 		for _, rule := range scope.Bucket.Rules {
 			if inside && key != "" && rule.Matches(e.Name, key) {
-				e.Key, e.Rule = strings.Clone(key), rule.ID // the outbox counts only the key, not the whole path
+				e.Key, e.Rule = strings.Clone(key), rule.ID // cloned, so that the queue does not keep all of name
 				send(rule.Webhook(), e)
 			}
 		}

@@ -35,12 +35,12 @@ func (tx *transaction) checkDestruction(ref *ObjectRef, lock dfs.ObjectLock, rel
 	return tx.checkRetention(ref, lock.Retention, dfs.Retention{}, release)
 }
 
-// checkRetention refuses to weaken a retention that is in force. The entry's own stamp matters
-// only in the logs of leaders before 0.8.0, whose stamps could be behind the state's clock.
+// checkRetention refuses to replace the retention old by a weaker one, unless release allows that.
 func (tx *transaction) checkRetention(ref *ObjectRef, old, next dfs.Retention, release Release) error {
+	// The entry's stamp can be behind the state's clock only in the logs of leaders before 0.8.0.
 	expired := min(tx.clock, tx.stamp) >= old.Until
 	switch {
-	case old.Mode == "", next.Mode == old.Mode && next.Until >= old.Until:
+	case old.Mode == "", next.Mode == old.Mode && next.Until >= old.Until: // nothing is weakened
 		return nil
 	case old.Mode == dfs.Governance && release.Bypass, expired && release.Timely:
 		return nil
@@ -62,8 +62,8 @@ func (tx *transaction) checkNewLock(slot *tree.Slot, bucket dfs.Path, lock dfs.O
 	return nil
 }
 
-// retained tells whether a version has a hold or a retention. One that has expired counts until it
-// is removed, because only a Release can tell that.
+// retained tells whether a version has a legal hold or a retention. An expired retention counts until it is removed,
+// because the clock is trusted for that only in a command with Release.Timely.
 func retained(n *tree.Inode) bool { return n.Lock() != dfs.ObjectLock{} }
 
 // checkAttributes lets only the tags of a locked version change.

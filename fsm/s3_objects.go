@@ -49,8 +49,8 @@ func (r *ObjectRef) check(match dfs.ObjectMatch, n *tree.Inode) error {
 	return nil
 }
 
-// versionOf returns the ID that a response has for a record in a slot.
-func versionOf(slot *tree.Slot, n *tree.Inode) dfs.VersionID {
+// reportedVersionID returns the version ID that a response shows for n: 0 in a bucket that was never versioned.
+func reportedVersionID(slot *tree.Slot, n *tree.Inode) dfs.VersionID {
 	if slot.Config().Versioning == "" {
 		return 0
 	}
@@ -90,7 +90,7 @@ func (c *SetBucket) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.tree.SetBucket(dir, c.Path, c.BucketConfig)
 }
 
-// objectDestination is destination for a write by key.
+// objectDestination validates a write by key, and returns where its file goes. It changes nothing.
 func (tx *transaction) objectDestination(bucket dfs.Path, overwrite bool, conditions *dfs.Conditions) (d destination, err error) {
 	if conditions.Inode != 0 || conditions.Append || conditions.Anchor != 0 || !conditions.If.IsZero() {
 		return d, dfs.Errorf(dfs.Invalid, "a write by key takes no inode, append, anchor or if; its conditions are in match")
@@ -107,8 +107,10 @@ func (tx *transaction) objectDestination(bucket dfs.Path, overwrite bool, condit
 	if d.slot.Current != nil && !overwrite {
 		return d, dfs.Errorf(dfs.Exists, "%.200q exists in %s; ask for overwrite to replace it", ref.Key, bucket)
 	}
-	if ref.Version = d.Object.Source; ref.Version != 0 { // the content is that of an earlier version of the same key
-		if d.source = tx.tree.Version(&d.slot, ref.Version); d.source == nil || d.source.Directory || d.source.IsDeleteMarker() {
+	if d.Object.Source != 0 { // the content is that of an earlier version of the same key
+		ref.Version = d.Object.Source
+		d.source = tx.tree.Version(&d.slot, ref.Version)
+		if d.source == nil || d.source.Directory || d.source.IsDeleteMarker() {
 			return d, ref.missing()
 		}
 	}
@@ -121,12 +123,13 @@ func (tx *transaction) objectDestination(bucket dfs.Path, overwrite bool, condit
 	return d, err
 }
 
-// clearSlot prepares a slot for a file: it moves aside the file that has the name of a directory,
-// and takes the key from a directory that stands for it.
+// clearSlot prepares a slot for a file. If another file has the name of a directory that the key needs, it renames
+// that file to an alias. If a directory that was put through S3 is the key's object, it ends that object.
 func (tx *transaction) clearSlot(slot *tree.Slot) {
 	if slot.Blocker != nil {
 		from := slot.BlockerPath()
-		to, _ := from.Parent().Join(tx.tree.Clear(slot)) // Claim has seen to the length
+		alias := tx.tree.Clear(slot)
+		to, _ := from.Parent().Join(alias) // Claim has checked that the path is not too long
 		tx.emit(event.Event{Type: event.Rename, Path: from, To: to})
 	}
 	if slot.Current != nil && slot.Current.Directory {
@@ -149,17 +152,20 @@ func (d *destination) makesDirectory() bool {
 	return d.Object != nil && d.slot.Rest == "" && d.file.Size == 0 && d.slot.Config().Versioning == ""
 }
 
-// publishDirectory is publish for such a write.
+// publishDirectory carries out a write for which makesDirectory is true: it makes the directory, and gives it the
+// attributes of the drafted file.
 func (tx *transaction) publishDirectory(d *destination, path dfs.Path) Result {
 	if d.Old != nil {
-		tx.remove(d.Old, path, false)
+		tx.remove(d.Old, path, forGood)
 	}
 	if d.slot.Blocker != nil {
 		tx.clearSlot(&d.slot)
 	}
 	dir, _ := tx.tree.DirectoryByID(tx.makeParents(d.Location, d.slot.Dir, true))
+	// The new object's attributes replace those of an earlier one, and the directory keeps its others. If the result
+	// exceeds the limits, only one set stays: the object's, unless the directory would lose its privacy.
 	attributes, err := dir.Attributes().Change(d.file.Attributes(), dir.Attributes().OfObject())
-	if err != nil { // together they are too many
+	if err != nil {
 		attributes = d.file.Attributes()
 		if tx.level >= dfs.Level012 && dir.Private() {
 			attributes = dir.Attributes()
@@ -169,14 +175,14 @@ func (tx *transaction) publishDirectory(d *destination, path dfs.Path) Result {
 	tx.emit(event.Event{Type: event.Attributes, Path: d.slot.Dir})
 	tx.notifyPut(d.slot.Dir, "", d.file)
 	if d.consumed != nil {
-		tx.remove(d.consumed, d.Consume, false)
+		tx.remove(d.consumed, d.Consume, forGood)
 	}
 	return Result{Path: d.slot.Dir.String(), Parent: dir.Parent, ID: dir.Version()}
 }
 
-// DeleteObject without a Version deletes an object for good or, in a versioned bucket, adds a
-// delete marker. With one it destroys that version or marker; no other command does. What is not
-// there is no error, unless it is to have an ETag.
+// DeleteObject without a Version deletes an object for good or, in a versioned bucket, adds a delete marker. With a
+// Version it destroys that version or marker; no other command does. A missing object is no error, unless Match
+// names an ETag.
 type DeleteObject struct {
 	ObjectRef
 	Match   dfs.ObjectMatch // a condition on the version; zero for none
@@ -204,28 +210,36 @@ func (c *DeleteObject) apply(tx *transaction) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	n, addsMarker := tx.tree.Version(&slot, c.Version), c.Version == 0 && slot.Config().Versioning != ""
-	if n == nil && c.Match.ETag != "" && tx.level >= dfs.Level012 {
-		return Result{}, c.missing()
-	}
-	// Nothing is there, which is a success. Only an unconditional delete in a versioned bucket still adds a marker.
-	if n == nil && (!addsMarker || c.Match != dfs.ObjectMatch{} || c.Expired) {
-		return Result{Version: c.Version}, nil
+	n := tx.tree.Version(&slot, c.Version)
+	addsMarker := c.Version == 0 && slot.Config().Versioning != ""
+	if n == nil {
+		if c.Match.ETag != "" && tx.level >= dfs.Level012 {
+			return Result{}, c.missing()
+		}
+		// To delete nothing is a success. Only an unconditional delete in a versioned bucket still adds a marker.
+		conditional := c.Match != (dfs.ObjectMatch{}) || c.Expired
+		if !addsMarker || conditional {
+			return Result{Version: c.Version}, nil
+		}
 	}
 	if err := c.check(c.Match, n); err != nil {
 		return Result{}, err
 	}
 	wasLatest := n == tx.tree.Latest(&slot)
-	if c.Expired && wasLatest && (!n.IsDeleteMarker() || tx.tree.Predecessor(&slot, n) != nil) {
+	// Expired lets the newest version go only if it is a delete marker with no other version behind it.
+	if c.Expired && wasLatest && !tx.isLoneMarker(&slot, n) {
 		return Result{}, dfs.Errorf(dfs.Conflict, "version %s of %.200q has become the current one", c.Version, c.Key)
 	}
-	result, how := Result{Version: c.Version}, tx.supersession(c.Bucket, false)
-	if c.Trash && n != nil && !n.Directory && !n.IsDeleteMarker() {
-		how = tx.supersession(slot.TrashPath(n), true)
+	result := Result{Version: c.Version}
+	how := tx.supersession(c.Bucket, forGood)
+	isFile := n != nil && !n.Directory && !n.IsDeleteMarker()
+	if c.Trash && isFile {
+		how = tx.supersession(slot.TrashPath(n), intoTrash)
 	}
 	switch {
 	case addsMarker:
-		result.Version, result.Marker = tx.markDeleted(&slot, how), true
+		result.Version = tx.markDeleted(&slot, how)
+		result.Marker = true
 	case n.Directory:
 		err = tx.deleteDirectory(&slot)
 	default:
@@ -238,17 +252,22 @@ func (c *DeleteObject) apply(tx *transaction) (Result, error) {
 	return result, err
 }
 
-// objectRemoved ends a deletion by key. It deletes the implicit directories that are empty now, and
-// gives their names back to the files that had to leave them.
+func (s *tables) isLoneMarker(slot *tree.Slot, n *tree.Inode) bool {
+	return n.IsDeleteMarker() && s.tree.Predecessor(slot, n) == nil
+}
+
+// objectRemoved follows a deletion by key. It emits the S3 event, and then deletes the implicit directories that
+// have become empty.
 func (tx *transaction) objectRemoved(c *DeleteObject, slot *tree.Slot, result Result, wasLatest bool) {
-	var after tree.Slot
+	var after tree.Slot // the slot after the deletion of a named version: the key may still have a current object
 	if c.Version != 0 && !isUploadDir(slot.Dir) {
 		after, _ = tx.tree.Locate(c.Bucket, c.Key) // it was found before
 	}
 	if after.Current != nil {
 		tx.notifyVersionDeleted(&after, c.Version, wasLatest)
 	} else {
-		tx.notifyDeleted(slot.Dir, slot.Rest, result.Version, result.Marker && c.Version == 0)
+		addedMarker := result.Marker && c.Version == 0 // with a Version, Marker means that a marker was destroyed
+		tx.notifyDeleted(slot.Dir, slot.Rest, result.Version, addedMarker)
 	}
 	if slot.Missing() > 0 { // its directory did not exist, so there is nothing to prune
 		return
@@ -262,12 +281,14 @@ func (tx *transaction) objectRemoved(c *DeleteObject, slot *tree.Slot, result Re
 
 // removeDirectory deletes a directory. A file that had to take an alias because of it gets its name back.
 func (tx *transaction) removeDirectory(dir *tree.Inode, path dfs.Path) {
-	tx.remove(dir, path, false)
-	if from, err := path.Parent().Join(tx.tree.Unalias(dir.Parent, dir.Name)); err == nil {
+	tx.remove(dir, path, forGood)
+	alias := tx.tree.Unalias(dir.Parent, dir.Name) // "" if there is no such file, and then Join fails
+	if from, err := path.Parent().Join(alias); err == nil {
 		tx.emit(event.Event{Type: event.Rename, Path: from, To: path})
 	}
 }
 
+// markDeleted adds a delete marker for the key of a slot, and returns the marker's version ID.
 func (tx *transaction) markDeleted(slot *tree.Slot, how tree.Supersession) dfs.VersionID {
 	if slot.Current != nil && slot.Current.Directory {
 		tx.releaseKey(slot, true)
@@ -307,14 +328,17 @@ func (tx *transaction) deleteDirectory(slot *tree.Slot) error {
 	return nil
 }
 
-// destroyVersion also promotes the predecessor of the newest version, unless that is a delete marker.
+// destroyVersion destroys the version n, if its lock allows that. If n is the newest version, its predecessor
+// becomes the current object, unless the predecessor is a delete marker.
 func (tx *transaction) destroyVersion(c *DeleteObject, slot *tree.Slot, n *tree.Inode, how tree.Supersession) error {
 	if err := tx.checkDestruction(&c.ObjectRef, n.Lock(), c.Release); err != nil {
 		return err
 	}
-	heir := tx.tree.Predecessor(slot, n)
-	if n != tx.tree.Latest(slot) || heir == nil || heir.IsDeleteMarker() {
-		if tx.tree.DestroyVersion(n, how); n == slot.Current {
+	predecessor := tx.tree.Predecessor(slot, n)
+	promotes := n == tx.tree.Latest(slot) && predecessor != nil && !predecessor.IsDeleteMarker()
+	if !promotes {
+		tx.tree.DestroyVersion(n, how)
+		if n == slot.Current {
 			tx.emitRemoval(slot, n)
 		}
 		return nil
@@ -324,13 +348,13 @@ func (tx *transaction) destroyVersion(c *DeleteObject, slot *tree.Slot, n *tree.
 	if !how.TrashAs.IsZero() {
 		forQuota.Old = nil // what goes into the trash frees nothing
 	}
-	if err := cmp.Or(err, tx.tree.CheckPromotion(forQuota, heir)); err != nil {
+	if err := cmp.Or(err, tx.tree.CheckPromotion(forQuota, predecessor)); err != nil {
 		return err
 	}
 	tx.tree.DestroyVersion(n, how)
 	tx.clearSlot(slot)
 	tx.emitParents(slot.Dir, slot.Missing())
-	tx.tree.Promote(heir, at, tx.clock)
+	tx.tree.Promote(predecessor, at, tx.clock)
 	tx.emitContent(path, at.Old)
 	return nil
 }
@@ -373,8 +397,10 @@ func (c *UpdateObject) permit(v View) (err error) {
 	if actions == nil && c.Retention == nil && c.Hold == nil { // a command that changes nothing still needs some right
 		actions = []string{iam.DeleteObjectTagging}
 	}
-	if v.state.level >= dfs.Level011 && v.Context().Get(iam.Operation) == "PutObjectTagging" && slices.Contains(actions, iam.DeleteObjectTagging) {
-		// A put of no tags is still a put, and a deny of its effect applies too.
+	// A PutObjectTagging with no tags arrives as a removal of the tags. It needs the right to put tags instead of
+	// the right to delete them, but a policy that denies deleting them still applies.
+	putsTags := v.state.level >= dfs.Level011 && v.Context().Get(iam.Operation) == "PutObjectTagging"
+	if putsTags && slices.Contains(actions, iam.DeleteObjectTagging) {
 		err = v.undenied(v.objectRequest(c.action(iam.DeleteObjectTagging), dfs.RightWrite, c.Bucket, c.Key, n))
 		actions[slices.Index(actions, iam.DeleteObjectTagging)] = iam.PutObjectTagging
 	}
@@ -395,7 +421,7 @@ func (c *UpdateObject) permit(v View) (err error) {
 	}
 	if c.Hold != nil {
 		demand(iam.PutObjectLegalHold, dfs.RightWrite)
-		if !*c.Hold && n != nil && n.Lock().Hold {
+		if liftsHold := !*c.Hold && n != nil && n.Lock().Hold; liftsHold {
 			err = cmp.Or(err, v.authorizeRelease(iam.PutObjectLegalHold, &c.ObjectRef, n))
 		}
 	}
@@ -405,12 +431,15 @@ func (c *UpdateObject) permit(v View) (err error) {
 func (c *UpdateObject) grows() bool { return c.Set != "" }
 
 func (c *UpdateObject) settleACL(tx *transaction) error {
-	if _, wished := c.Set.Get(dfs.AttrACL); wished {
-		if slot, err := tx.tree.Locate(c.Bucket, c.Key); err == nil && tx.tree.Version(&slot, c.Version) != nil {
-			return tx.settleACL(&c.Set, slot.Dir, tx.tree.Version(&slot, c.Version))
+	if _, wished := c.Set.Get(dfs.AttrACL); !wished {
+		return nil
+	}
+	if slot, err := tx.tree.Locate(c.Bucket, c.Key); err == nil {
+		if n := tx.tree.Version(&slot, c.Version); n != nil {
+			return tx.settleACL(&c.Set, slot.Dir, n)
 		}
 	}
-	return nil
+	return nil // apply reports that the version is missing
 }
 
 func (c *UpdateObject) apply(tx *transaction) (Result, error) {
@@ -436,8 +465,10 @@ func (c *UpdateObject) apply(tx *transaction) (Result, error) {
 	if err == nil {
 		attributes, err = tx.ownChanged(n, c.Key, attributes, c.Set, c.Remove)
 	}
-	if err = cmp.Or(err, checkAttributes(n, attributes, c.Key)); c.Retention != nil {
-		err, lock.Retention = cmp.Or(err, tx.checkRetention(&c.ObjectRef, lock.Retention, *c.Retention, c.Release)), *c.Retention
+	err = cmp.Or(err, checkAttributes(n, attributes, c.Key))
+	if c.Retention != nil {
+		err = cmp.Or(err, tx.checkRetention(&c.ObjectRef, lock.Retention, *c.Retention, c.Release))
+		lock.Retention = *c.Retention
 	}
 	if c.Hold != nil {
 		lock.Hold = *c.Hold
@@ -453,11 +484,12 @@ func (c *UpdateObject) apply(tx *transaction) (Result, error) {
 	changed.SetAttributes(attributes)
 	changed.SetLock(lock)
 	tx.tree.Modify(n, &changed)
-	if path, err := slot.Dir.Join(n.Name); n.Directory {
+	// Watchers see only the namespace, so a noncurrent version gets no event.
+	if n.Directory {
 		tx.emit(event.Event{Type: event.Attributes, Path: slot.Dir})
-	} else if err == nil && n == slot.Current {
+	} else if path, err := slot.Dir.Join(n.Name); err == nil && n == slot.Current {
 		tx.blindPins(n.ID, path) // hide the change from sessions that may not read this path
 		tx.emit(event.Event{Type: event.Attributes, Path: path})
 	}
-	return Result{Version: versionOf(&slot, n)}, nil
+	return Result{Version: reportedVersionID(&slot, n)}, nil
 }

@@ -12,7 +12,7 @@ import (
 
 // This file authorizes S3 requests that name an object by its key: writes, reads of versions, and changes of locks.
 
-// action returns the form that an action has for what r names.
+// action returns the S3 action for r: the given one, or its variant for versions if r names a version.
 func (r *ObjectRef) action(current string) string {
 	if r.Version != 0 {
 		return iam.Versioned(current)
@@ -50,8 +50,8 @@ func (v View) authorizeRelease(action string, ref *ObjectRef, n *tree.Inode) err
 	return v.authorize(q)
 }
 
-// committing returns the view for the step of a write that sets the object lock, or leaves the object without one.
-// Earlier steps do not know the lock. The conditions t may be nil.
+// committing returns the view for the last step of a write by key. In that view, the conditions of policies see the
+// lock that the object gets, or that it gets none. Earlier steps do not know the lock. The conditions t may be nil.
 func (v View) committing(t *dfs.Conditions) View {
 	if t != nil && t.Object != nil {
 		v.Rights = v.WithLock(&t.Object.Lock)
@@ -59,23 +59,27 @@ func (v View) committing(t *dfs.Conditions) View {
 	return v
 }
 
-// authorizeObjectWrite is authorizeWrite by key; path is the bucket.
-func (v View) authorizeObjectWrite(path dfs.Path, overwrite bool, t *dfs.Conditions) (err error) {
-	if t.Object.Lock != (dfs.ObjectLock{}) {
+// authorizeObjectWrite is authorizeWrite for a write by key. It makes every check, and returns the first rejection.
+func (v View) authorizeObjectWrite(bucket dfs.Path, overwrite bool, t *dfs.Conditions) (err error) {
+	key := t.Object.Key
+	setsLock := t.Object.Lock != (dfs.ObjectLock{})
+	if setsLock {
 		v = v.committing(t)
 	}
-	slot, _ := v.state.tree.Locate(path, t.Object.Key) // without the bucket it is empty
+	slot, _ := v.state.tree.Locate(bucket, key) // the slot is empty if the bucket is missing
+	replaces := overwrite && slot.Current != nil
+	conditional := t.Object.Match != (dfs.ObjectMatch{})
 	right := dfs.RightAdd
-	// To replace an object, to set a condition or to set a lock needs more than the right to add.
-	if overwrite && slot.Current != nil || t.Object.Match != (dfs.ObjectMatch{}) || t.Object.Lock != (dfs.ObjectLock{}) {
+	if replaces || conditional || setsLock {
 		right = dfs.RightWrite
 	}
 	demand := func(action string, right dfs.Right) {
-		err = cmp.Or(err, v.authorizeObject(action, right, path, t.Object.Key, slot.Current))
+		err = cmp.Or(err, v.authorizeObject(action, right, bucket, key, slot.Current))
 	}
 	demand(iam.PutObject, right)
 	if t.Object.Source != 0 { // the content is copied from that version
-		err = cmp.Or(err, v.authorizeObject(iam.GetObjectVersion, dfs.RightRead, path, t.Object.Key, v.state.tree.Version(&slot, t.Object.Source)))
+		source := v.state.tree.Version(&slot, t.Object.Source)
+		err = cmp.Or(err, v.authorizeObject(iam.GetObjectVersion, dfs.RightRead, bucket, key, source))
 	}
 	if t.Object.Lock.Mode != "" {
 		demand(iam.PutObjectRetention, dfs.RightWrite)
@@ -83,14 +87,15 @@ func (v View) authorizeObjectWrite(path dfs.Path, overwrite bool, t *dfs.Conditi
 	if t.Object.Lock.Hold {
 		demand(iam.PutObjectLegalHold, dfs.RightWrite)
 	}
-	err = cmp.Or(err, v.authorizeTags(t.Attributes, path, t.Object.Key), v.authorizeFolder(path, t.Object.Key, t.Attributes))
-	err = cmp.Or(err, v.authorizeImplied(t.Attributes, path, t.Object.Key))
+	err = cmp.Or(err, v.authorizeTags(t.Attributes, bucket, key), v.authorizeFolder(bucket, key, t.Attributes))
+	err = cmp.Or(err, v.authorizeImplied(t.Attributes, bucket, key))
 	if t.Attributes.HasSettings() {
-		at := dfs.KeyPath(path, t.Object.Key)
+		at := dfs.KeyPath(bucket, key)
 		err = cmp.Or(err, v.Authorize(dfs.RightWrite, at), v.authorizeSettings(at, t.Attributes))
 	}
 	if slot.Blocker != nil { // a file with the name of a needed directory is moved aside, so its path changes
-		err = cmp.Or(err, v.authorizeObject(iam.PutObject, dfs.RightWrite, path, v.state.tree.KeyOf(slot.Top, slot.Blocker), slot.Blocker))
+		blockerKey := v.state.tree.KeyOf(slot.Top, slot.Blocker)
+		err = cmp.Or(err, v.authorizeObject(iam.PutObject, dfs.RightWrite, bucket, blockerKey, slot.Blocker))
 	}
 	if !t.Consume.IsZero() && !v.ownsMultipart(t.Consume) {
 		err = cmp.Or(err, v.authorizeRemoval(t.Consume))
@@ -98,10 +103,12 @@ func (v View) authorizeObjectWrite(path dfs.Path, overwrite bool, t *dfs.Conditi
 	return err
 }
 
-// findReadable is find for content. By its inode it also finds a noncurrent version.
+// findReadable is like find with the right to read. It also finds a noncurrent version by its inode, and the parts
+// of the caller's multipart uploads.
 func (v View) findReadable(t Target) (tree.Ref, dfs.Path, error) {
 	if t.Inode != 0 {
-		if n, bucket, key := v.state.tree.Noncurrent(t.Inode); n != nil && v.authorizeObject(iam.GetObjectVersion, dfs.RightRead, bucket, key, n) == nil {
+		n, bucket, key := v.state.tree.Noncurrent(t.Inode)
+		if n != nil && v.authorizeObject(iam.GetObjectVersion, dfs.RightRead, bucket, key, n) == nil {
 			return tree.Present(n), t.Path, nil
 		}
 	}

@@ -35,7 +35,8 @@ func objectOf(o tree.Object) Object {
 		return Object{Name: o.Key, Prefix: true}
 	}
 	shown := Object{Entry: o.Record.Entry(""), VersionID: o.VersionID, Latest: o.Latest, Marker: o.Record.IsDeleteMarker(), Lock: o.Record.Lock(), record: o.Record}
-	if shown.Name = o.Key; o.Since != 0 {
+	shown.Name = o.Key
+	if o.Since != 0 {
 		shown.Since = time.UnixMilli(o.Since)
 	}
 	return shown
@@ -44,31 +45,34 @@ func objectOf(o tree.Object) Object {
 // Object returns a version, or a delete marker. Its Path and Inode make a Target for its content.
 // Errors: dfs.NoSuchBucket, dfs.NoSuchKey, dfs.NoSuchVersion, and those of Authorize.
 func (v View) Object(ref ObjectRef) (Object, error) {
-	slot, err := v.state.tree.Locate(ref.Bucket, ref.Key)
-	n, latest := v.state.tree.Version(&slot, ref.Version), v.state.tree.Latest(&slot)
+	slot, locateErr := v.state.tree.Locate(ref.Bucket, ref.Key) // reported only to a caller who is authorized
+	latest := v.state.tree.Latest(&slot)
+	n := v.state.tree.Version(&slot, ref.Version)
 	action := iam.GetObject
 	if ref.Version == 0 {
-		n = latest
+		n = latest // unlike the current version, this may be a delete marker
 	} else if slot.Config().Versioning != "" {
 		action = iam.GetObjectVersion
 	}
 	if err := v.authorizeObject(action, dfs.RightRead, ref.Bucket, ref.Key, n); err != nil {
 		return Object{}, err
 	}
+	if locateErr != nil {
+		return Object{}, locateErr
+	}
 	denied := func(action string) error {
 		return v.undenied(v.objectRequest(ref.action(action), dfs.RightRead, ref.Bucket, ref.Key, n))
 	}
 	operation := v.Context().Get(iam.Operation)
-	if err == nil && operation == "GetObjectAttributes" {
-		err = denied("s3:GetObjectAttributes")
+	if operation == "GetObjectAttributes" {
+		if err := denied("s3:GetObjectAttributes"); err != nil {
+			return Object{}, err
+		}
 	}
-	if err != nil {
-		return Object{}, err
-	}
-	if n == nil || ref.Version == 0 && n.IsSpecial() { // a FIFO, a socket or a device is no current object
+	if n == nil || (ref.Version == 0 && n.IsSpecial()) { // a FIFO, a socket or a device is no current object
 		return Object{}, ref.missing()
 	}
-	o := objectOf(tree.Object{Key: ref.Key, Record: n, VersionID: versionOf(&slot, n), Latest: n == latest})
+	o := objectOf(tree.Object{Key: ref.Key, Record: n, VersionID: reportedVersionID(&slot, n), Latest: n == latest})
 	o.Modified = v.state.tree.LastModified(slot.Top, n)
 	if operation == "GetObject" || operation == "HeadObject" { // their headers show the lock
 		if o.Lock.Hold && denied("s3:GetObjectLegalHold") != nil {
@@ -78,8 +82,8 @@ func (v View) Object(ref ObjectRef) (Object, error) {
 			o.Lock.Retention = dfs.Retention{}
 		}
 	}
-	// A current file may stand under an alias, so take its real name.
-	if o.Path = dfs.KeyPath(ref.Bucket, ref.Key).String(); n == slot.Current && !n.Directory {
+	o.Path = dfs.KeyPath(ref.Bucket, ref.Key).String()
+	if n == slot.Current && !n.Directory { // a current file may stand under an alias, so take its real name
 		if path, err := slot.Dir.Join(n.Name); err == nil {
 			o.Path = path.String()
 		}
@@ -96,12 +100,14 @@ func (s *State) Content(o *Object) (File, error) {
 	return s.fileView(o.record, path)
 }
 
-// Arrival returns since when an object of this state has had its key, in the bucket with an inode.
+// Arrival returns since when an object of this state has had its content and its key. Bucket is the inode of its
+// bucket.
 func (s *State) Arrival(bucket uint64, o *Object) time.Time {
 	return time.UnixMilli(s.tree.Arrival(bucket, o.record))
 }
 
-// Objects is State.ListObjects.
+// Objects lists a page of a bucket like State.ListObjects, but authorizes the caller, hides what is closed to it,
+// and fills in Modified.
 func (v View) Objects(bucket dfs.Path, q ObjectQuery, fn func(Object) bool) (*ObjectCursor, error) {
 	action := v.listAction()
 	if config, _ := v.state.tree.BucketAround(bucket); q.Versions && config.Versioning != "" {

@@ -13,7 +13,7 @@ type ObjectRead struct {
 	ref   ObjectRef
 	event Notification
 
-	hasRule bool // is not in the log
+	hasRule bool // a notification rule matches the read; this field is not encoded into the log
 }
 
 func (r *ObjectRead) code(x *codec.Coder) {
@@ -37,9 +37,13 @@ func (v View) ReadOf(ref ObjectRef, found *Object, content bool) *ObjectRead {
 	if v.state.buckets.Notifies() {
 		v.state.routeEvent(ref.Bucket, ref.Key, Notification{Name: name}, func(string, Notification) { hasRule = true })
 	}
-	if found.Marker || !hasRule && !v.hasListener(name, dfs.KeyPath(ref.Bucket, ref.Key)) {
+	if found.Marker {
 		return nil
 	}
+	if !hasRule && !v.hasListener(name, dfs.KeyPath(ref.Bucket, ref.Key)) {
+		return nil
+	}
+	// Other S3 operations may read an object as one of their steps. That makes no read event.
 	if operation := v.Context().Cause(); operation != "" && operation != "GetObject" && operation != "HeadObject" {
 		return nil
 	}

@@ -16,8 +16,9 @@ import (
 // S3 stores an object in one step. A file system saves a file in many: it makes or empties it, writes,
 // closes, and then sets owner and times. This file makes one object of those steps.
 
-// Unfinished marks a command after which its file is still open for writing. No event is made, and
-// an empty file gets no default retention, so that its content can replace it. FinishSave makes up for both.
+// Unfinished marks a command after which its file is still open for writing. Such a command makes no S3 event. If it
+// leaves the file empty, the file gets no default retention, so that its content can still replace it. FinishSave
+// later makes the event, and sets the retention.
 type Unfinished struct{}
 
 func codeUnfinished(x *codec.Coder, u **Unfinished) {
@@ -31,10 +32,11 @@ func (u *Unfinished) level() uint64 {
 	return dfs.SavesLevel
 }
 
-// mayFinish tells whether the caller could edit a new file at a path: by a grant, or as editsByPolicy says.
+// mayFinish tells whether the caller could go on to edit a new file at a path. That takes the right to write, or
+// policies that allow both getting and putting the object.
 func (v View) mayFinish(path dfs.Path) bool {
 	allows := func(action string) bool { return v.Allows(v.requestAt(action, dfs.RightWrite, path, nil)) }
-	return v.May(dfs.RightWrite, path) || allows(iam.GetObject) && allows(iam.PutObject)
+	return v.May(dfs.RightWrite, path) || (allows(iam.GetObject) && allows(iam.PutObject))
 }
 
 // makePlaceholder applies the PutFile of an Unfinished MakeNode. A placeholder is the empty version that stands for a
@@ -73,7 +75,7 @@ func (c *FinishSave) apply(tx *transaction) (Result, error) {
 	}
 	tx.tree.RetainPlaceholder(file, tx.clock) // a file that has stayed empty gets its default retention now
 	tx.notifyCreated(path)
-	for _, p := range tx.open.PinsOf(file.ID) { // the event tells of all commits so far
+	for _, p := range tx.open.PinsOf(file.ID) { // the event covers the writes of every session so far
 		tx.recordSaving(p.Session, file.ID, false)
 	}
 	return Result{}, nil
@@ -90,12 +92,14 @@ func (tx *transaction) finishAbandonedSave(l *lease.Lease, inode uint64) {
 	if !p.Saving {
 		return
 	}
-	ender := tx.acting
-	if writer, err := tx.viewOf(l); err == nil { // the event names its key, unless that has ended
+	// Act as the session's key, if that is still valid, so that the event names the writer.
+	caller := tx.acting
+	if writer, err := tx.viewOf(l); err == nil {
 		tx.acting = writer
 	}
-	_, _ = (&FinishSave{Target{cmp.Or(p.Path, dfs.Root), inode}}).apply(tx) // it fails only for what is no object any more
-	tx.acting = ender
+	finish := &FinishSave{Target{Path: cmp.Or(p.Path, dfs.Root), Inode: inode}}
+	_, _ = finish.apply(tx) // it fails only if the file is no object any more, and then nothing is owed
+	tx.acting = caller
 }
 
 // AwaitsFinish tells whether a FinishSave by the caller would have an effect.
@@ -104,8 +108,10 @@ func (v View) AwaitsFinish(t Target) bool {
 	if err != nil || path.IsZero() {
 		return false
 	}
-	notifies := v.state.hasRules(path) || v.hasListener(iam.ObjectPut, path)
-	return notifies || found.Size == 0 && v.state.tree.RetainsByDefault(found.Inode)
+	if v.state.hasRules(path) || v.hasListener(iam.ObjectPut, path) { // somebody may want the event
+		return true
+	}
+	return found.Size == 0 && v.state.tree.RetainsByDefault(found.Inode) // an empty file awaits its default retention
 }
 
 // outdatedAttributes returns the names of the attributes that a file loses when it is edited in place.
@@ -120,8 +126,9 @@ func (tx *transaction) outdatedAttributes(file *tree.Inode) []string {
 // saveGrace is how long after a mount has written a version its owner, mode and times still belong to that save.
 const saveGrace = time.Minute
 
-// changeAttributes is chmod, chown, utimes and setxattr for a mount. Default retention locks a file before
-// rsync has made those calls. So they change the locked version within saveGrace, and later make a new one.
+// changeAttributes is chmod, chown, utimes and setxattr for a mount. A locked version normally refuses them. But a
+// bucket's default retention locks a file before a tool like rsync has made those calls. So in such a bucket, they
+// change the locked version within saveGrace of its write, and after that they make a new version.
 func (tx *transaction) changeAttributes(old *tree.Inode, next dfs.Attributes, path dfs.Path) error {
 	changed := *old
 	changed.Implicit = false
@@ -146,6 +153,7 @@ func (tx *transaction) changeAttributes(old *tree.Inode, next dfs.Attributes, pa
 
 // makeVersion makes a new version with the content of old, and the attributes of changed.
 func (tx *transaction) makeVersion(old, changed *tree.Inode, path dfs.Path) error {
+	// The new version is dated now, so keep the old modification time as an attribute, unless changed sets one.
 	written, err := dfs.NewAttributes(map[string]string{dfs.AttrMTime: dfs.FormatTime(time.UnixMilli(old.MTime))})
 	attributes, tooLarge := written.Change(changed.Attributes(), nil)
 	if err := cmp.Or(err, tooLarge, tx.tree.CheckRewrite(old, changed)); err != nil {

@@ -24,23 +24,30 @@ func (s snapshotCodec) header() snapshot.Header {
 
 // WriteFiles writes files.json: namespace, chunks, uploads and requests. The
 // same state gives the same bytes on every NameNode.
-func (s *State) WriteFiles(w io.Writer) error { return written(document.Write(w, s.codec().codeFiles)) }
+func (s *State) WriteFiles(w io.Writer) error {
+	return writeError(document.Write(w, s.codec().codeFiles))
+}
 
 // WriteNodes writes nodes.json: DataNodes, what is known of each, and the
 // NameNodes.
-func (s *State) WriteNodes(w io.Writer) error { return written(document.Write(w, s.codec().codeNodes)) }
+func (s *State) WriteNodes(w io.Writer) error {
+	return writeError(document.Write(w, s.codec().codeNodes))
+}
 
-func written(err error) error {
+// writeError adds context to the error of writing a document. It passes nil through.
+func writeError(err error) error {
 	if err != nil {
 		return fmt.Errorf("write snapshot: %w", err)
 	}
 	return nil
 }
 
-// codeFiles writes files.json, or reads it into a state that is new.
+// codeFiles writes files.json, or reads it into a state that is new. The order of the sections is part of the
+// format, so it does not always follow the order of their levels.
 func (s snapshotCodec) codeFiles(x *document.Coder) {
 	h := s.header()
 	h.Begin(x)
+	// While the header is being read, s.level is not set yet, so this loop goes by h.Level.
 	for x.Header() {
 		h.Code(x, checkLevel)
 		document.Int(x, "clock_ms", &s.clock)
@@ -62,7 +69,8 @@ func (s snapshotCodec) codeFiles(x *document.Coder) {
 		}
 	}
 	if x.Reads() {
-		s.needs, s.level, s.generation, s.clusterID, s.applied = h.Needs, h.Level, h.Generation, h.Cluster, h.Applied
+		s.needs, s.level = h.Needs, h.Level
+		s.generation, s.clusterID, s.applied = h.Generation, h.Cluster, h.Applied
 		s.configureTree()
 	}
 	s.tree.Code(x, s.bounded())
@@ -203,8 +211,7 @@ func ReadDocuments(files io.Reader, filesSize int64, nodes io.Reader, nodesSize 
 	return s, nil
 }
 
-// complete adds what the documents do not say, and makes sure that all fits
-// together.
+// complete rebuilds the counters and indexes that the documents do not store, and validates the state.
 func (s snapshotCodec) complete(progress func()) error {
 	s.store.FindGarbage(s.now())
 	s.store.Recount()

@@ -18,7 +18,7 @@ import (
 // it through a transaction, and snapshotCodec writes and reads it.
 type State struct {
 	tables
-	storage.Reader // of store: its queries are those of the state, its changes are not
+	storage.Reader // makes the queries of tables.store, but not its changes, methods of State
 }
 
 // tables is the replicated data. The records that its trees point to are never changed, only
@@ -42,14 +42,14 @@ type tables struct {
 
 	departures event.Departures
 
-	delegations []Delegation // follows from leases; replaced, never changed
+	delegations []Delegation // an index of the live delegations in leases; the slice is replaced, never changed
 }
 
 // position says whose state this is, and how far it has come.
 type position struct {
 	clusterID  dfs.ClusterID
 	level      uint64
-	needs      string // version of this level; "" at the first
+	needs      string // the release that a NameNode needs for this level; "" at the first level
 	generation uint64 // of the history; see Renew
 	applied    uint64 // log index
 	clock      int64  // Unix milliseconds; only SetClock takes it back
@@ -64,7 +64,8 @@ func newState() *State {
 		store: storage.NewChunkMap(), open: openfiles.NewTable()}
 	s.backups = backups.NewTable()
 	s.departures = event.NewDepartures()
-	s.tree, s.Reader = tree.New(references{&s.store, &s.position}), s.store.Reader()
+	s.tree = tree.New(references{&s.store, &s.position})
+	s.Reader = s.store.Reader()
 	return s
 }
 
@@ -72,9 +73,12 @@ func newState() *State {
 // time whatever the size. Not safe beside any other use of s.
 func (s *State) copy() *State {
 	c := *s
-	c.tree, c.requests, c.members, c.keys = s.tree.Copy(references{&c.store, &c.position}), s.requests.Copy(), s.members.Copy(), s.keys.Copy()
+	c.tree = s.tree.Copy(references{&c.store, &c.position})
+	c.requests = s.requests.Copy()
+	c.members = s.members.Copy()
+	c.keys = s.keys.Copy()
 	c.backups = s.backups.Copy()
-	c.store, c.Reader = s.store.Copy(), c.store.Reader()
+	c.store, c.Reader = s.store.Copy(), c.store.Reader() // the Reader points to the field c.store
 	c.leases, c.events = s.leases.Copy(), s.events.Copy()
 	c.open = s.open.Copy()
 	c.departures = s.departures.Copy()

@@ -14,25 +14,30 @@ func (tx *transaction) copyAdapter(c *Copy) func(original *tree.Inode) *tree.Ino
 	if tx.level < dfs.CopyPolicyLevel {
 		return func(n *tree.Inode) *tree.Inode { return n }
 	}
-	var floor dfs.StoragePolicy
+	var floor dfs.StoragePolicy // the policy that holds at the target
 	tx.Policies(c.To.Parent(), func(_ int, own dfs.StoragePolicy) { floor = own.Over(floor) })
 	comesBack := c.To == originalOf(c.From)
 	return func(n *tree.Inode) *tree.Inode {
 		if n.Directory {
 			return tx.adaptDirectory(n, floor, comesBack)
 		}
-		if comesBack || !n.OwnReplication() || floor[dfs.SettingRedundancy] == "" || int(n.Replication) >= floor.Redundancy().Replication() {
+		if comesBack || !n.OwnReplication() {
+			return n
+		}
+		weaker := floor[dfs.SettingRedundancy] != "" && int(n.Replication) < floor.Redundancy().Replication()
+		if !weaker {
 			return n
 		}
 		changed := *n
-		changed.SetOwnReplication(false) // so the leader raises it
+		changed.SetOwnReplication(false) // the copy follows the policy, so the leader will raise its replication
 		return &changed
 	}
 }
 
+// adaptDirectory is copyAdapter's rule for a directory.
 func (tx *transaction) adaptDirectory(dir *tree.Inode, floor dfs.StoragePolicy, comesBack bool) *tree.Inode {
 	own := tx.ownPolicy(dir)
-	var last dfs.StoragePolicy
+	var last dfs.StoragePolicy // while it is nil, WithRedundancyOf removes the directory's redundancy
 	if present, exists := tx.tree.DirectoryByID(dir.ID); exists && comesBack {
 		last = tx.ownPolicy(present)
 	}

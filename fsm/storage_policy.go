@@ -50,7 +50,8 @@ func (s *State) PolicyIn(directory uint64) (policy dfs.StoragePolicy, known bool
 
 func (s *tables) policyIn(directory uint64) (policy dfs.StoragePolicy, known bool) {
 	for dir, ok := s.tree.DirectoryByID(directory); ok; dir, ok = s.tree.DirectoryByID(dir.Parent) {
-		if policy = policy.Over(s.ownPolicy(dir)); dir.ID == tree.Root {
+		policy = policy.Over(s.ownPolicy(dir))
+		if dir.ID == tree.Root {
 			return policy, true
 		}
 	}
@@ -67,7 +68,7 @@ func (s *State) HasCodes() bool {
 	return false
 }
 
-// checkPolicy refuses attributes to be set among which is a malformed storage policy.
+// checkPolicy refuses to set attributes that include a malformed storage policy.
 func (tx *transaction) checkPolicy(set dfs.Attributes) error {
 	if tx.level < PolicyLevel {
 		return nil
@@ -83,7 +84,8 @@ type directoryRedundancy struct {
 	set   bool // a policy names it: it is not the default
 }
 
-// stronger prefers more parity, and then the cheaper code.
+// stronger tells whether r is preferred to other. A known redundancy comes first, then the one with more parity, and
+// then the one with more data shards, which takes less space.
 func (r directoryRedundancy) stronger(other directoryRedundancy) bool {
 	if r.known != other.known {
 		return r.known

@@ -18,17 +18,16 @@ const MaxPolicyRecords = 256
 // PolicyMode says which changes of replication are wanted.
 type PolicyMode uint8
 
-// The modes, in the log as these numbers. The last two follow a user's change of a policy, and leave
-// out directories below it that have a redundancy of their own.
+// The modes. Their numbers are in the log. RaiseToDirectory and MatchDirectory are used after a user has changed the
+// policy of a directory, and leave out the directories below it that have a redundancy of their own.
 const (
 	RaiseToPolicies  PolicyMode = iota // only raise, and only where a policy names a redundancy
 	RaiseToDirectory                   // raise, also to the default replication
 	MatchDirectory                     // raise or lower
 )
 
-// ApplyPolicy gives records below a directory the replication of their policy, as that is when the
-// command is applied. It passes over those that need no change or cannot have it. Result.Count is
-// how many have changed.
+// ApplyPolicy gives files below a directory the replication that their policy asks for when the command is applied.
+// It skips those that need no change, or cannot be changed. Result.Count is how many have changed.
 type ApplyPolicy struct {
 	Dir     dfs.Path
 	Mode    PolicyMode
@@ -95,19 +94,22 @@ func (g *PolicyGap) Work() int { return g.file.ChunkCount() + 16*g.file.Links() 
 // has none. It looks at all files: ask a frozen state.
 func (v View) PolicyGaps(path dfs.Path, mode PolicyMode, fn func(PolicyGap) bool) {
 	top, err := v.state.tree.Lookup(path)
-	if err != nil || mode == RaiseToPolicies && !v.state.hasRedundancies() {
+	if err != nil {
+		return
+	}
+	if mode == RaiseToPolicies && !v.state.hasRedundancies() { // no policy names a redundancy, so spare the scan
 		return
 	}
 	finder := newGapFinder(v, top, mode)
-	linked := make(map[uint64]bool) // that fn was told of
+	reported := make(map[uint64]bool) // the files with hard links that fn has got, so that it gets each only once
 	for key, n := range v.state.tree.FileRecords {
 		hardLink := key.Died == 0 && n.Linked()
-		if hardLink && linked[n.ID] {
+		if hardLink && reported[n.ID] {
 			continue
 		}
 		gap, found := finder.find(key, n)
 		if found && hardLink {
-			linked[n.ID] = true
+			reported[n.ID] = true
 		}
 		if found && !fn(gap) {
 			return
@@ -124,7 +126,7 @@ func (s *tables) hasRedundancies() bool {
 	return false
 }
 
-// gapFinder is the one rule for the replication that a record is to have.
+// gapFinder decides which replication a record should have. PolicyGaps and ApplyPolicy share it, so they agree.
 type gapFinder struct {
 	policyCache
 	caller View
@@ -136,38 +138,41 @@ func newGapFinder(caller View, top *tree.Inode, mode PolicyMode) gapFinder {
 	return gapFinder{newPolicyCache(&caller.state.tables), caller, top, mode}
 }
 
-// find tells whether the replication of a record, which may be nil, differs from the policy of its own directory.
-// So each hard link raises the file to what that link's directory needs.
+// find returns the gap of a record whose replication differs from the policy of its directory. The record may be
+// nil. Each hard link is compared with its own directory, so the strongest of their policies raises the file.
 func (f gapFinder) find(key tree.RecordKey, n *tree.Inode) (PolicyGap, bool) {
 	if n == nil {
 		return PolicyGap{}, false
 	}
+	onlyInSnapshots := key.Died != 0
 	home := f.tree.HomeOf(n)
-	if key.Died != 0 {
-		home = f.home(n, key.Died)
+	if onlyInSnapshots {
+		home = f.home(n, key.Died) // its directory may be gone
 	}
 	policy := f.in(home)
-	if !policy.known || !policy.set && f.mode == RaiseToPolicies {
+	if !policy.known || (!policy.set && f.mode == RaiseToPolicies) {
 		return PolicyGap{}, false
 	}
 	have, wanted := int(n.Replication), policy.Replication()
 	if wanted < have {
-		if f.mode != MatchDirectory || key.Died != 0 { // a snapshot is never weakened
+		if f.mode != MatchDirectory || onlyInSnapshots { // a snapshot is never weakened
 			return PolicyGap{}, false
 		}
-		wanted = min(have, f.in(f.home(n, 0)).Replication()) // never below what another hard link needs
+		strongest := f.in(f.home(n, key.Died)) // among the directories of all its hard links
+		wanted = min(have, strongest.Replication())
 	}
 	if wanted == have || !f.covers(n, home) {
 		return PolicyGap{}, false
 	}
 	gap := PolicyGap{Record: key, Wanted: wanted, Own: n.OwnReplication(), file: n}
-	if key.Died == 0 && !gap.Own {
+	if !onlyInSnapshots && !gap.Own {
 		gap.Rejection = f.check(n, wanted)
 	}
 	return gap, true
 }
 
-// covers tells whether a record is within the scope of the search.
+// covers tells whether n, whose directory is home, is f.top or lies below it. Except in RaiseToPolicies, a directory
+// in between that has a redundancy of its own excludes n.
 func (f gapFinder) covers(n *tree.Inode, home uint64) bool {
 	for dir, ok := f.tree.DirectoryByID(home); ok; dir, ok = f.tree.DirectoryByID(dir.Parent) {
 		if dir.ID == f.top.ID {

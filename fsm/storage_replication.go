@@ -15,10 +15,10 @@ func (c *beginUploadOwn) apply(tx *transaction) (Result, error) { return c.begin
 
 func (c *putFileOwn) apply(tx *transaction) (Result, error) { return c.put(tx, true) }
 
-// WithNamedReplication returns what to propose for a BeginUpload or a PutFile whose caller has named
-// the replication. One that differs from the directory's is the file's own. Apply cannot find that
-// out, since the policy may change on the way into the log. An overwrite that repeats the replication
-// of the old file, as WebDAV does, chooses nothing new.
+// WithNamedReplication returns the command to propose for a BeginUpload or a PutFile whose caller has named the
+// replication. If that replication differs from the directory's policy, the result is the variant that marks it as
+// the file's own. This is decided before the proposal, because the policy may change until the command is applied.
+// An overwrite that only repeats the replication of the old file, as WebDAV does, does not count as a choice.
 func (s *State) WithNamedReplication(command Command) Command {
 	differs := func(path dfs.Path, conditions *dfs.Conditions, replication int) bool {
 		if object := orZero(conditions).Object; object != nil {
@@ -44,7 +44,8 @@ func (s *State) WithNamedReplication(command Command) Command {
 	return command
 }
 
-// requestKind is equal for the commands that two tries of one request may become.
+// requestKind maps the variants of WithNamedReplication to their plain commands. A retry may become the other variant
+// if the policy has changed, and must still be recognized as the same request.
 func requestKind(command number) number {
 	switch command {
 	case numberOf(new(beginUploadOwn)):
@@ -55,7 +56,8 @@ func requestKind(command number) number {
 	return command
 }
 
-// chooseReplication marks a new file. One that is written in place stays what it is.
+// chooseReplication marks the replication of a new file as its own, if own is set. An edit in place keeps the mark
+// as it was.
 func (d *destination) chooseReplication(own bool) {
 	if own && !d.inPlace {
 		d.file.SetOwnReplication(true)

@@ -17,8 +17,8 @@ type Stripe = storage.Stripe
 // The phases of a stripe.
 const Encoding, Sealed, Dissolving = storage.Encoding, storage.Sealed, storage.Dissolving
 
-// BeginStripe allocates Parity chunks for data chunks. Result.First is the ID of the stripe. It lasts
-// as long as the leader that began it works on it: any other drops it.
+// BeginStripe allocates Parity chunks for data chunks. Result.First is the ID of the stripe. Only the
+// leader that began a stripe can seal it; a later leader drops it.
 type BeginStripe struct {
 	Data   []dfs.ChunkID
 	Parity uint8

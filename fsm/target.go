@@ -22,6 +22,8 @@ func changedMeanwhile(path dfs.Path) error {
 	return dfs.Errorf(dfs.Conflict, "%s is not at the version that was asked for; look at it, then try again", path)
 }
 
+// checkVersion enforces dfs.Condition.Version on n, which may be nil. The condition may name the version of the
+// content, or that of its present layout.
 func checkVersion(c *dfs.Condition, n *tree.Inode, path dfs.Path) error {
 	if c.Version != 0 && c.Version != n.Version() && c.Version != n.Layout() {
 		return changedMeanwhile(path)

@@ -16,17 +16,32 @@ import (
 // change.
 type transaction struct {
 	*tables
-	acting   View  // of whoever has asked for the command
-	stamp    int64 // of its entry, in Unix milliseconds
-	unlocked bool  // a lock of a file may have been released
+	acting   View  // the caller's view
+	stamp    int64 // the time in the command's log entry, in Unix milliseconds
+	unlocked bool  // a lock of a file may have been released, so waiters are woken after the command
 
-	invalidated *[]tree.Change // collects the inodes that it changes, from level 6 on
+	invalidated *[]tree.Change // collects the inodes that the command changes, from level 6 on
 
-	history        *outbox.History
-	onlyListeners  bool           // webhooks get no events now: see notifyBelow
-	departed       []access.Scope // the directories with settings that the events are below, and that have left their paths
-	departedGuards []outbox.Guard // likewise, the private ones
+	history       *outbox.History // the S3 events for listeners
+	onlyListeners bool            // set by notifyBelow while events must not go to webhooks
+
+	// While notifyRemoved announces the files of a removed tree, the tree's directories cannot be found by path any
+	// more. These two keep the bucket settings and the permissions of those that were above the current file.
+	departed       []access.Scope
+	departedGuards []outbox.Guard
 }
+
+// Values for the parameter deep of checkCondition and checkLocks.
+const (
+	pathOnly    = false // only the path itself changes
+	withSubtree = true  // everything below the path changes, too
+)
+
+// Values for the parameter trash, which says what becomes of something that is removed or replaced.
+const (
+	forGood   = false
+	intoTrash = true
+)
 
 // checkCondition checks the caller's version and lock conditions for a change of n, which is at path and may be
 // nil. Deep means that everything below the path changes, too.
@@ -38,19 +53,21 @@ func (tx *transaction) checkLocks(c *dfs.Condition, path dfs.Path, deep bool) er
 	return tx.leases.Check(c, tx.acting.Key(), path, deep)
 }
 
-// mayOnlyAdd tells whether what the caller brings to a path must arrive without settings.
+// mayOnlyAdd tells whether the caller lacks the right to write at a path. What such a caller brings there must lose
+// its settings (dropSettings), because settings such as lifecycle rules can delete files.
 func (tx *transaction) mayOnlyAdd(path dfs.Path) bool {
 	return tx.level >= GrantsLevel && !tx.acting.May(dfs.RightWrite, path)
 }
 
-// dropSettings removes from a directory what dfs.Attributes.HasSettings finds.
+// dropSettings removes the lifecycle rules, the CORS rules and the storage policy of a directory.
 func (tx *transaction) dropSettings(id uint64) {
 	if dir, _ := tx.tree.DirectoryByID(id); dir.Attributes().HasSettings() {
 		tx.setAttributes(dir, dir.Attributes().Without(dfs.AttrLifecycle).Without(dfs.AttrCORS).Without(dfs.AttrStorage))
 	}
 }
 
-// maxAnnounced is how many names a tree that appears at once may have for watchers and listeners to hear of each.
+// maxAnnounced bounds the events for a tree that appears or vanishes at once. If the tree has more names, watchers
+// get one event for the whole tree instead of one for each name, and listeners get a gap (s3_listen.go).
 const maxAnnounced = 1024
 
 // emit records an event for watchers of the namespace. They do not see the hidden file that stands for an S3 folder,
@@ -75,13 +92,13 @@ func (tx *transaction) emitDelete(n *tree.Inode, path dfs.Path) {
 	tx.emit(event.Event{Type: event.Delete, Path: path, Tree: n.Directory && tx.level >= dfs.ConvergenceLevel})
 }
 
-// emitFile tells of a file that has taken the place of old, which may be nil.
+// emitFile emits the watchers' event and the S3 event for a file that has taken the place of old, which may be nil.
 func (tx *transaction) emitFile(path dfs.Path, old *tree.Inode) {
 	tx.emitContent(path, old)
 	tx.notifyCreated(path)
 }
 
-// emitContent is emitFile for what S3 does not call a new object.
+// emitContent is like emitFile, but emits no S3 event. It is for changes that S3 does not count as a new object.
 func (tx *transaction) emitContent(path dfs.Path, old *tree.Inode) {
 	kind := event.Create
 	if old != nil {
@@ -90,7 +107,7 @@ func (tx *transaction) emitContent(path dfs.Path, old *tree.Inode) {
 	tx.emit(event.Event{Type: kind, Path: path})
 }
 
-// emitParents tells of the last count directories of a path, from the top.
+// emitParents emits the creation of the last count directories of a path, the topmost first.
 func (tx *transaction) emitParents(dir dfs.Path, count int) {
 	if count > 0 {
 		tx.emitParents(dir.Parent(), count-1)
@@ -105,9 +122,10 @@ func (tx *transaction) makeParents(at tree.Location, dir dfs.Path, implicit bool
 	return tx.tree.MakeParents(at, tx.clock, implicit)
 }
 
-// emitArrival tells of a copy or of something from the trash that has taken the place of old.
+// emitArrival emits the events for a file or a tree n that has come to a path, as by a copy or a restore. Old is
+// what it has replaced there, or nil.
 func (tx *transaction) emitArrival(path dfs.Path, n, old *tree.Inode) {
-	if old != nil && (old.Directory || n.Directory) {
+	if old != nil && (old.Directory || n.Directory) { // only a file over a file counts as a modification
 		tx.emit(event.Event{Type: event.Delete, Path: path})
 		tx.recordDeparture(old, path, dfs.Path{})
 		tx.notifyRemoved(path, old)
@@ -133,7 +151,7 @@ func (tx *transaction) emitArrival(path dfs.Path, n, old *tree.Inode) {
 	})
 }
 
-// supersession says that what is at path goes for good, or into the caller's trash.
+// supersession returns the tree's instruction for removing what is at path: for good, or into the caller's trash.
 func (tx *transaction) supersession(path dfs.Path, trash bool) tree.Supersession {
 	how := tree.Supersession{Now: tx.clock}
 	if trash {
@@ -147,7 +165,7 @@ func (tx *transaction) remove(n *tree.Inode, path dfs.Path, trash bool) {
 	tx.tree.Supersede(n.Location(), nil, tx.supersession(path, trash))
 	tx.emitDelete(n, path)
 	tx.notifyRemoved(path, n)
-	// A snapshot still shows it, so its bucket settings must stay.
+	// A directory's bucket settings must stay while it is in the trash, or while a snapshot still shows it.
 	remembered := n.Directory && tx.level >= dfs.OriginsLevel && tx.tree.Remembers(n.ID)
 	if n.Directory && !trash && !remembered {
 		tx.buckets.Delete(n.ID)

@@ -35,7 +35,8 @@ func (s snapshotCodec) validateHeader() error {
 		return errors.New("a counter is missing")
 	}
 	// Level 1 has no generations and no lost chunks.
-	if s.level < MinLevel || s.level == MinLevel && (s.generation > 0 || len(s.store.Lost) > 0) {
+	exceedsFirstLevel := s.generation > 0 || len(s.store.Lost) > 0
+	if s.level < MinLevel || (s.level == MinLevel && exceedsFirstLevel) {
 		return fmt.Errorf("its level is %d", s.level)
 	}
 	if last := len(s.store.Lost) - 1; last >= 0 && s.store.Lost[last].End() > s.store.NextChunk {
@@ -67,7 +68,7 @@ func (s snapshotCodec) validateInodes(progress func()) error {
 	})
 }
 
-// repin tells the tree of a snapshot which files are pinned.
+// repin rebuilds the tree's pins, which a snapshot stores only in the leases and the table of open files.
 func (s snapshotCodec) repin() error {
 	counts := make(map[uint64]int)
 	for _, l := range s.leases.Scan {

@@ -29,9 +29,9 @@ func (s *State) As(by access.Caller) (View, error) {
 	return v, err
 }
 
-// view returns the view of a caller. From the level privateFrom on, the snapshots of public directories are
-// private. Queries apply that rule as soon as there are snapshots. Commands apply it only from a later level,
-// because every NameNode, also of an older version, must reach the same result.
+// view returns the view of a caller. From the level privateFrom on, a grant to dfs.Anonymous does not cover the
+// snapshots of its directory. Queries pass NamespaceLevel, which introduced snapshots. Apply passes GrantsLevel,
+// because below that level it must decide as the NameNodes of older versions do.
 func (s *State) view(by access.Caller, privateFrom uint64) (View, error) {
 	if s.level < dfs.ConditionsLevel {
 		by.Context = by.Context.Basic()
@@ -44,7 +44,7 @@ func (s *State) view(by access.Caller, privateFrom uint64) (View, error) {
 	return View{Rights: rights, state: s}, err
 }
 
-// Upload is State.Upload.
+// Upload returns an open upload, if the caller may commit it.
 func (v View) Upload(id dfs.UploadID) (Upload, error) {
 	if err := v.Permit(&Commit{Upload: id}); err != nil {
 		return Upload{}, err
@@ -56,7 +56,7 @@ func (v View) Upload(id dfs.UploadID) (Upload, error) {
 // for none.
 func (v View) Base(c *BeginUpload) (uint64, error) {
 	if err := cmp.Or(v.Permit(c), checkFile(c.Path, c.Replication, c.ChunkSize)); err != nil || c.Conditions != nil {
-		return 0, err // only Apply evaluates conditions
+		return 0, err // with conditions there is no base: only Apply evaluates them
 	}
 	return v.state.Base(c.Path, c.Overwrite)
 }
@@ -81,7 +81,7 @@ func (v View) find(right dfs.Right, t Target) (tree.Ref, dfs.Path, error) {
 	return found, path, err
 }
 
-// File is State.File.
+// File returns a file that the caller may read, with its chunks.
 func (v View) File(t Target) (File, error) {
 	n, path, err := v.findReadable(t)
 	if err != nil {
@@ -90,7 +90,8 @@ func (v View) File(t Target) (File, error) {
 	return v.state.fileView(n.Inode, path)
 }
 
-// FilePart is File for at most limit extents, from an offset on. A file that has no more comes whole.
+// FilePart is like File, but returns at most limit extents, from an offset on. A file that fits into the limit is
+// returned whole.
 func (v View) FilePart(t Target, offset int64, limit int) (File, error) {
 	n, path, err := v.findReadable(t)
 	if err != nil {
@@ -121,10 +122,12 @@ func (v View) Usage(path dfs.Path) (live, trash dfs.Usage, quota dfs.Quota, err 
 	default:
 		live, trash = v.state.tree.Usage(n.Inode)
 		quota = v.state.tree.QuotaOf(n.Inode)
+		// Next to a quota, show what that quota counts: noncurrent versions and, for a quota on files, the hidden
+		// files of S3 folders. Otherwise leave both out.
 		if quota != (dfs.Quota{}) {
 			live = live.Plus(v.state.tree.VersionsFrom(n.Inode))
 		}
-		if v.state.level >= dfs.FoldersLevel && quota.Files == 0 { // a quota counts them, and is shown with what it counts
+		if v.state.level >= dfs.FoldersLevel && quota.Files == 0 {
 			live.Files -= v.state.tree.FoldersBelow(n.ID)
 		}
 	}
@@ -140,35 +143,40 @@ func (v View) Keys(path dfs.Path, prefix, after string, shallow bool, fn func(En
 		return v.state.ListKeys(path, prefix, after, shallow, fn)
 	}
 	enters := func(dir *tree.Inode) bool { return v.Passes(dir.Attributes(), true) }
-	return v.state.tree.ListKeys(path, prefix, after, shallow, enters, v.state.foldingFolders(func(e Entry) bool { return fn(v.masked(e)) }))
+	visit := v.state.foldingFolders(func(e Entry) bool { return fn(v.masked(e)) })
+	return v.state.tree.ListKeys(path, prefix, after, shallow, enters, visit)
 }
 
-// Stat is State.Stat. A directory on the way to a grant can be seen, too.
+// Stat returns what stands at a path that the caller may read, or could find by listing its parent. A directory on
+// the way to a grant can be seen too, without its attributes.
 func (v View) Stat(path dfs.Path) (Entry, error) {
 	if v.hidesUndo(path) { // the cluster's undo snapshots are for admins only
 		return Entry{}, v.undoRejection(dfs.RightRead, path)
 	}
-	hidden := v.upTo(onlyWay).authorizeRead(path) // why the caller may not read it; nil if it may
-	if dfs.ReasonOf(hidden) == dfs.Closed {
-		return Entry{}, hidden
+	rejection := v.upTo(onlyWay).authorizeRead(path) // nil if the caller may read the path
+	if dfs.ReasonOf(rejection) == dfs.Closed {
+		return Entry{}, rejection
 	}
 	entry, err := v.state.Stat(path)
-	if hidden == nil || v.listed(path) { // listed: a listing of its parent would show it
+	if rejection == nil || v.listed(path) { // listed: a listing of its parent would show it
 		return v.masked(entry), err
 	}
-	if entry.Directory && v.shown(path) && v.authorizeOperation(path) == nil {
+	if entry.Directory && v.shown(path) && v.authorizeOperation(path) == nil { // shown: it is on the way to a grant
 		entry.Attributes = ""
 		return entry, nil
 	}
-	if v.gateway != 0 && dfs.CodeOf(err) == dfs.NotFound && v.shown(path) { // it would be seen if it were there
+	// Such a directory would be seen if it existed, so a gateway may also learn that it is missing.
+	viaGateway := v.gateway != 0
+	if viaGateway && dfs.CodeOf(err) == dfs.NotFound && v.shown(path) {
 		return Entry{}, err
 	}
-	// Clients look before they upload. Where they may only write, they find nothing. S3 has no such look.
+	// File system clients stat a path before they upload. If the caller may only add there, report that nothing is
+	// there, so that the upload goes ahead. S3 clients need no such step, and get the rejection.
 	overS3 := v.gateway == access.S3Gateway || v.Context().Get(iam.Operation) != ""
-	if dfs.CodeOf(hidden) == dfs.Forbidden && !overS3 && v.May(dfs.RightAdd, path) {
+	if dfs.CodeOf(rejection) == dfs.Forbidden && !overS3 && v.May(dfs.RightAdd, path) {
 		return Entry{}, dfs.NotVisible("there is no %s that key %s may see", path, v.Key())
 	}
-	return Entry{}, hidden
+	return Entry{}, rejection
 }
 
 // List is State.List. A directory on the way to grants shows the names that lead to them.
@@ -191,8 +199,10 @@ func (v View) List(path dfs.Path, after string, limit int) (entries []Entry, mor
 	if uploads := v.listedUploads(path, after, limit); len(uploads) > 0 {
 		return uploads[:min(limit, len(uploads))], len(uploads) > limit, nil
 	}
+	// The caller may not read the directory. If its grants alone would allow that, a policy or privacy hides the
+	// directory. Refuse it then, because a partial listing would make it look empty.
 	names, onTheWay := v.Ways(path)
-	if !onTheWay || v.Rights.May(dfs.RightRead, path) { // what a policy hides must not look empty
+	if !onTheWay || v.Rights.May(dfs.RightRead, path) {
 		return nil, false, v.Authorize(dfs.RightRead, path)
 	}
 	if _, err := v.Stat(path); err != nil {
@@ -211,14 +221,15 @@ func (v View) List(path dfs.Path, after string, limit int) (entries []Entry, mor
 }
 
 // Names calls fn with the name and the attributes of each entry that List would return, until
-// it returns false. It is for those who must know what a listing takes before they make it.
+// it returns false. It lets a handler learn the size of a listing before it builds the entries.
 func (v View) Names(path dfs.Path, after string, fn func(string, dfs.Attributes) bool) error {
 	if v.May(dfs.RightRead, path) && !v.listsUndo(path) {
 		return v.state.tree.Names(path, after, fn)
 	}
-	ways, _, err := v.List(path, after, math.MaxInt) // one for each grant or snapshot at most
-	for _, way := range ways {
-		if !fn(way.Name, way.Attributes) {
+	// The other listings are short, with about one entry for each grant or snapshot, so they need no paging.
+	entries, _, err := v.List(path, after, math.MaxInt)
+	for _, entry := range entries {
+		if !fn(entry.Name, entry.Attributes) {
 			break
 		}
 	}
