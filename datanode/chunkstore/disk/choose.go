@@ -13,8 +13,8 @@ const spareWriters = 4
 // SmallChunk is the size from which on a chunk prefers a hard disk to an SSD.
 const SmallChunk = 512 << 10
 
-// Choose says on which disks to try to put a file of so many bytes, one after the other: those
-// of the kind that suits its size, then the others, and last those that seem to be full.
+// Choose returns the writable disks in the order in which to try them for a file of size bytes: first the disks
+// of the kind that suits that size, then the other disks, and last the disks that seem to be full.
 func Choose(disks []*Disk, size int64) []*Disk {
 	if size < SmallChunk {
 		return ChooseForSmall(disks, size)
@@ -22,7 +22,7 @@ func Choose(disks []*Disk, size int64) []*Disk {
 	return choose(disks, size, HDD)
 }
 
-// ChooseForSmall is Choose for small chunks that have so many bytes together.
+// ChooseForSmall is Choose for small chunks of size bytes in total. It prefers SSDs, whatever the total.
 func ChooseForSmall(disks []*Disk, size int64) []*Disk { return choose(disks, size, SSD) }
 
 func choose(disks []*Disk, size int64, preferred Kind) []*Disk {
@@ -38,7 +38,7 @@ func choose(disks []*Disk, size int64, preferred Kind) []*Disk {
 		case !load.Writable: // left out
 		case load.freeSpace < size:
 			full = append(full, d)
-		case load.crowded: // the first of the last resorts
+		case load.crowded: // a last resort too, but it has space, so it goes before the full disks
 			full = slices.Insert(full, 0, d)
 		case d.Kind() == preferred:
 			suited = append(suited, d)
@@ -54,33 +54,37 @@ func choose(disks []*Disk, size int64, preferred Kind) []*Disk {
 func drawLots(disks []*Disk) []*Disk {
 	type candidate struct {
 		disk   *Disk
-		weight float64 // 0 for the last
+		weight float64 // 0 if the disk seems to hang
 	}
-	var candidates []candidate
-	sum, all := 0.0, 0 // of the weights, and of the writers
 	loads := make([]Load, len(disks))
+	totalWriters := 0
 	for i, d := range disks {
 		loads[i] = d.Load()
-		all += loads[i].Writers
+		totalWriters += loads[i].Writers
 	}
+	var candidates []candidate
+	totalWeight := 0.0
 	for i, d := range disks {
 		weight := 0.0
-		others := all - loads[i].Writers
-		if loads[i].Writers <= 2*others+spareWriters {
+		otherWriters := totalWriters - loads[i].Writers
+		if loads[i].Writers <= 2*otherWriters+spareWriters {
 			weight = float64(max(1, loads[i].freeSpace-loads[i].Writing))
 		}
 		candidates = append(candidates, candidate{d, weight})
-		sum += weight
+		totalWeight += weight
 	}
 	order := make([]*Disk, 0, len(candidates))
 	for len(candidates) > 0 {
-		at := 0
-		for lot := rand.Float64() * sum; at < len(candidates)-1 && lot >= candidates[at].weight; at++ {
-			lot -= candidates[at].weight
+		// Lay the weights end to end, and draw the candidate on which a random point falls.
+		point := rand.Float64() * totalWeight
+		drawn := 0
+		for drawn < len(candidates)-1 && point >= candidates[drawn].weight {
+			point -= candidates[drawn].weight
+			drawn++
 		}
-		order = append(order, candidates[at].disk)
-		sum -= candidates[at].weight
-		candidates = append(candidates[:at], candidates[at+1:]...)
+		order = append(order, candidates[drawn].disk)
+		totalWeight -= candidates[drawn].weight
+		candidates = append(candidates[:drawn], candidates[drawn+1:]...)
 	}
 	return order
 }
@@ -94,11 +98,14 @@ type Load struct {
 	Writing   int64 // their sizes together
 }
 
-// Load tells how much is being written.
+// Load returns whether the disk takes new files, its free space, and the writes that are under way.
 func (d *Disk) Load() Load {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return Load{Writable: d.blocked() == nil && !d.Draining(), freeSpace: d.free(), crowded: d.figures.crowded, Writers: d.writers, Writing: d.writing}
+	return Load{
+		Writable: d.blocked() == nil && !d.Draining(), freeSpace: d.free(), crowded: d.figures.crowded,
+		Writers: d.writers, Writing: d.writing,
+	}
 }
 
 // Expect counts a write of size bytes that begins. When the write ends, the caller passes the negative size.

@@ -23,7 +23,7 @@ type Config struct {
 	Smallest int64                    // bytes of a file that must fit for the disk to count as writable
 	Usual    int64                    // bytes of a file of the usual size: without room for one the disk is full
 	Hook     Hook                     // nil outside tests
-	Alarm    func()                   // tells that there is news that should not wait; may be nil
+	Alarm    func()                   // is called when the disk fails, or starts or stops taking files; may be nil
 	Synced   func(took time.Duration) // is told of each fsync; may be nil
 	Logger   hclog.Logger
 }
@@ -40,13 +40,13 @@ type Config struct {
 type Disk struct {
 	System
 	Dir    string                            // as configured
-	Index  uint8                             // among those of its owner, who sets it
-	Ask    func(dir string) (Figures, error) // what the file system says; another in tests
+	Index  uint8                             // position among the disks of its owner, who sets it
+	Ask    func(dir string) (Figures, error) // queries the file system for Measure; tests replace it
 	Log    hclog.Logger
 	config Config
 
-	tried     atomic.Uint64 // files that were made to try the disk
-	forbidden atomic.Int64  // files that could not be opened at the start for want of a right
+	testFiles atomic.Uint64 // how many files TryWriting has made; numbers their names
+	forbidden atomic.Int64  // files that could not be opened at the start for lack of permission
 
 	mounted   atomic.Pointer[mounted] // nil before the first Measure
 	kind      atomic.Pointer[Kind]    // see SetKind
@@ -57,39 +57,45 @@ type Disk struct {
 
 	allocation iolock.Mutex // one file at a time asks for space and takes it
 
-	mu       sync.Mutex    // guards what follows; never held during I/O
-	failure  error         // why nothing is written any more
-	gone     bool          // and nothing is read
-	overdue  int           // tasks that have taken too long and have not ended
-	unread   int           // the overdue tasks that only read
-	busy     int           // tasks under way
-	closed   bool          // no task begins any more
-	last     func() error  // is done when the last task has ended
-	idle     chan struct{} // closed when closed and not busy
-	unlocked error         // what came of last and of giving the lock free; set before idle is closed
-	figures  Figures       // the free space, as last measured
-	short    rejection     // a write that was refused although the figures allow it
-	told     Reason        // why the disk takes no files, as it was logged
-	toldAt   time.Time     // when
-	silence  int           // probes on end for which the disk has not answered
-	writers  int           // files being written
-	writing  int64         // bytes that they will have
-	trash    trash
-	badReads map[Spot]struct{} // what could not be read since the last time that something could
+	mu sync.Mutex // guards what follows; never held during I/O
+
+	// Health (trial.go).
+	failure  error             // why nothing is written any more; set by Fail and by Leave
+	gone     bool              // nothing is read either; set by Leave
+	silence  int               // consecutive probes that found the disk stalled
+	badReads map[Spot]struct{} // the spots whose reads have failed since the last successful read
+
+	// Tasks and closing (tasks.go).
+	busy         int           // tasks under way
+	overdue      int           // tasks that have taken too long and have not ended
+	overdueReads int           // the overdue tasks that only read
+	closed       bool          // Close was called: no task begins any more
+	cleanUp      func() error  // given to Close; runs when the last task has ended
+	closeErr     error         // the result of cleanUp and of unlocking the directory
+	idle         chan struct{} // closed once closeErr is set
+
+	// Free space (space.go, fullness.go).
+	figures      Figures   // as last measured
+	short        rejection // a write that was refused for lack of space, although the figures allowed it
+	lastObstacle Reason    // why the disk takes no files, as reportChange last reported it
+	reportedAt   time.Time // when lastObstacle was reported
+	writers      int       // files being written
+	writing      int64     // bytes that these files will have
+	trash        trash
 }
 
-// New is a disk that nobody has asked anything yet.
+// New returns the Disk of a data directory. It does no I/O: the free space is unknown until Measure is called.
 func New(config Config) *Disk {
 	d := &Disk{
 		hook: config.Hook, synced: config.Synced, Dir: config.Dir, config: config,
 		Ask: askDisk, Log: config.Logger.With("dir", config.Dir), idle: make(chan struct{}),
 	}
-	d.refused = d.learn
+	d.refused = d.recordRejection
 	return d
 }
 
-// Fail stops all further writes to the disk, and calls Config.Alarm. Reads continue. What names the failed
-// operation.
+// Fail stops all further writes to the disk, and calls Config.Alarm. Reads continue. The argument what names the
+// failed operation.
 func (d *Disk) Fail(what string, err error) {
 	defer d.announce()
 	d.mu.Lock()
@@ -108,12 +114,14 @@ func (d *Disk) Leave(why error) bool {
 	if d.gone {
 		return false
 	}
-	d.gone, d.failure = true, why
+	d.gone = true
+	d.failure = why
 	d.trash = trash{}
 	return true
 }
 
-// SetDraining says whether the disk is being emptied. Then it is not chosen, and its room is not counted.
+// SetDraining records whether the disk is being emptied. Choose skips a draining disk, and SpaceOf does not count
+// its free space.
 func (d *Disk) SetDraining(draining bool) { d.draining.Store(draining) }
 
 // Draining returns what SetDraining has said.
@@ -133,7 +141,8 @@ func (d *Disk) Responds() bool {
 	return !d.gone && d.overdue == 0
 }
 
-// Writable tells why no chunk is written here: nil, or an Internal error.
+// Writable returns nil if new chunks may be written to the disk, and an error if it has failed, is gone or is
+// stalled. It does not look at the free space.
 func (d *Disk) Writable() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -148,7 +157,7 @@ func (d *Disk) Failure() error {
 	return d.failure
 }
 
-// blocked is Writable under the lock.
+// blocked is Writable for a caller that holds mu.
 func (d *Disk) blocked() error {
 	if d.failure == nil && d.overdue > 0 {
 		return dfs.Errorf(dfs.Internal, "the disk of this DataNode does not respond; it takes no new chunks until it does")

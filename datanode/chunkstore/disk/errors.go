@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Cause is err without the path, which is nobody's business outside.
+// Cause returns err without its file path, so that messages to clients do not show local paths.
 func Cause(err error) error {
 	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		return path.Err
@@ -21,25 +21,27 @@ func Cause(err error) error {
 	return err
 }
 
-// IsFull tells whether there is no room, or none for this user.
+// IsFull tells whether err says that the disk is full, or that this user's quota is used up.
 func IsFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// notBegun tells whether an fsync failed while opening its file, for lack of a file descriptor for instance.
-// That says nothing about the disk, unless isBroken is true too.
-func notBegun(err error) bool {
+// failedToOpen tells whether err comes from opening a file, for lack of a file descriptor for instance.
+func failedToOpen(err error) bool {
 	var path *fs.PathError
 	return errors.As(err, &path) && path.Op == "open"
 }
 
-// isFinal tells whether a failed fsync leaves it unknown what is on the disk. That is not so if the disk was
-// merely full, or the fsync never began.
-func isFinal(err error) bool {
-	return isBroken(err) || !IsFull(err) && !notBegun(err)
+// mayHaveLostData tells whether an fsync that failed with err leaves it unknown what is on the disk.
+func mayHaveLostData(err error) bool {
+	if isBroken(err) {
+		return true
+	}
+	harmless := IsFull(err) || failedToOpen(err) // the disk was merely full, or the fsync never began
+	return !harmless
 }
 
-// isBroken tells whether err speaks of the disk rather than of the request.
+// isBroken tells whether err is an I/O error of the device.
 func isBroken(err error) bool {
 	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENXIO)
 }
@@ -55,17 +57,17 @@ func IsUnreadable(err error) bool {
 	return false
 }
 
-// isBadRead tells whether err is of a disk that does not let itself be read.
+// isBadRead tells whether a read failed because of the device, or because of a stale NFS mount.
 func isBadRead(err error) bool {
 	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENXIO) || errors.Is(err, syscall.ESTALE)
 }
 
-// isReadOnly tells whether the file system takes no changes at all. That may be
-// over when somebody has mounted it anew; what an fsync says of it is final.
+// isReadOnly tells whether err says that the file system is read-only. A remount may cure that, so this error
+// fails the disk only if an fsync returns it.
 func isReadOnly(err error) bool { return errors.Is(err, syscall.EROFS) }
 
 // UnlessReadOnly returns nil in place of the error of a read-only file system. It is for the repairs
-// that loading makes: a disk that takes none still serves its chunks.
+// that loading makes: a disk that cannot be repaired still serves its chunks.
 func UnlessReadOnly(err error) error {
 	if isReadOnly(err) {
 		return nil
@@ -73,8 +75,8 @@ func UnlessReadOnly(err error) error {
 	return err
 }
 
-// IsVanished tells whether err, of a data directory as a whole, says that there
-// is none any more.
+// IsVanished tells whether err, from an operation on a data directory itself, says that the directory or its
+// device is gone.
 func IsVanished(err error) bool {
 	return isBadRead(err) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ENODEV)
 }
@@ -85,7 +87,7 @@ func IsShortage(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
 }
 
-// writeError says for the sender of a chunk what went wrong on the disk.
+// writeError converts the error of a failed write into an error for the sender of the chunk.
 func writeError(id dfs.ChunkID, err error) error {
 	switch {
 	case errors.Is(err, syscall.EDQUOT):
@@ -96,8 +98,8 @@ func writeError(id dfs.ChunkID, err error) error {
 	return dfs.Errorf(dfs.Internal, "chunk %s could not be written to the disk (%w); use another DataNode and look at the log of this one", id, Cause(err))
 }
 
-// QuarantineError says that a damaged chunk could not be put into quarantine. It is nil
-// when err is, or when there was nothing to put there.
+// QuarantineError wraps the error of putting a damaged chunk into quarantine. It returns nil if err is nil, or
+// says that the chunk's file is missing.
 func QuarantineError(id dfs.ChunkID, err error) error {
 	if err == nil || IsMissing(err) {
 		return nil
@@ -105,25 +107,25 @@ func QuarantineError(id dfs.ChunkID, err error) error {
 	return dfs.Errorf(dfs.Internal, "chunk %s could not be put into quarantine: %w", id, Cause(err))
 }
 
-// Damage is a verdict on the content of a file, and the only reason to put it
-// into quarantine. A disk that cannot be read says nothing of the content.
+// Damage is the error for a file whose content is wrong. It is the only reason to put a file into quarantine:
+// a failed read is not a Damage, because the content may be intact.
 type Damage string
 
 // Error implements error.
 func (d Damage) Error() string { return string(d) }
 
-// ErrNewer is of a file in a format that this version does not know.
+// ErrNewer is the error for a file in a format that this version does not know.
 var ErrNewer = errors.New("was written by a newer version of DFS-Go")
 
-// Damagef is a Damage with a format.
+// Damagef returns a Damage with a formatted message.
 func Damagef(format string, args ...any) error { return Damage(fmt.Sprintf(format, args...)) }
 
-// Strange says that something lies in a data directory that must be moved away.
+// Strange returns the error for an unusable entry of a data directory, which the operator must move away.
 func Strange(path string, why error) error {
 	return dfs.Errorf(dfs.Invalid, "%s cannot be used (%w); move it away and start this DataNode again", path, why)
 }
 
-// Unreadable says why a directory cannot be opened.
+// Unreadable returns the error for a data directory that cannot be opened, with advice that suits err.
 func Unreadable(dir string, err error) error {
 	if IsShortage(err) {
 		return dfs.Errorf(dfs.Internal, "the data directory %s cannot be opened now: %w; raise the limit of open files, or free memory, and start again", dir, Cause(err))
@@ -134,13 +136,13 @@ func Unreadable(dir string, err error) error {
 	return dfs.Errorf(dfs.Invalid, "the data directory %s cannot be used: %w; give this user the right to read and write it, or choose another with -data-dir (on a server, give it up with --drop-data-dir)", dir, Cause(err))
 }
 
-// IsDamage tells whether err is of the content of a file rather than of the disk.
+// IsDamage tells whether err is or wraps a Damage.
 func IsDamage(err error) bool { return errors.As(err, new(Damage)) }
 
 // IsForbidden tells whether this user may not do something.
 func IsForbidden(err error) bool { return errors.Is(err, fs.ErrPermission) }
 
-// IsMissing tells whether err is of a file that is not there.
+// IsMissing tells whether err says that a file does not exist.
 func IsMissing(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 
 // NoResponse is the error of a task that took too long. The task still runs.
@@ -149,7 +151,7 @@ type NoResponse struct{ What string }
 // Error implements error.
 func (e *NoResponse) Error() string { return "the disk does not respond (" + e.What + ")" }
 
-// Unanswered says for whoever wants a chunk that its disk hangs.
+// Unanswered returns the Unavailable error for a request for a chunk whose disk hangs.
 func Unanswered(id dfs.ChunkID) error {
 	return dfs.Errorf(dfs.Unavailable, "the disk of chunk %s does not respond; use another DataNode and look at the log of this one", id)
 }

@@ -16,35 +16,37 @@ type mounted struct {
 	device     uint64 // of the file system as a whole
 	whole      uint64 // see wholeDevice
 	id         string // for Status.FileSystem
-	rotates    bool   // as the kernel says
+	rotates    bool   // the kernel says that it is on a hard disk
 	hasMeta    bool   // Config.MetaDir is on it
 }
 
-// identify returns the device number of the file system, given that of the directory.
+// identify returns the device number of the file system, given the directory's device number from stat(2). It
+// caches what it finds out in d.mounted, until statDevice changes.
 func (d *Disk) identify(statDevice uint64) uint64 {
-	m := d.mounted.Load()
-	if m == nil || m.statDevice != statDevice {
-		m = &mounted{statDevice: statDevice, device: statDevice}
-		if device, ok := mountDevice(d.Dir); ok {
-			m.device = device
-		}
-		m.whole = wholeDevice("/sys", m.device)
-		m.rotates = rotates("/sys", m.device)
-		if d.config.MetaDir != "" {
-			device, ok := mountDevice(d.config.MetaDir)
-			m.hasMeta = ok && device == m.device
-		}
-		if kernel := kernelID(); kernel != "" { // device numbers mean something within one running kernel
-			sum := sha256.Sum256(fmt.Appendf(nil, "%s %d", kernel, m.device))
-			m.id = fmt.Sprintf("%x", sum[:8])
-		}
-		d.mounted.Store(m)
+	if cached := d.mounted.Load(); cached != nil && cached.statDevice == statDevice {
+		return cached.device
 	}
+	m := &mounted{statDevice: statDevice, device: statDevice}
+	if device, ok := mountDevice(d.Dir); ok {
+		m.device = device
+	}
+	m.whole = wholeDevice("/sys", m.device)
+	m.rotates = rotates("/sys", m.device)
+	if d.config.MetaDir != "" {
+		device, ok := mountDevice(d.config.MetaDir)
+		m.hasMeta = ok && device == m.device
+	}
+	if kernel := kernelID(); kernel != "" { // device numbers are unique only within one running kernel
+		sum := sha256.Sum256(fmt.Appendf(nil, "%s %d", kernel, m.device))
+		m.id = fmt.Sprintf("%x", sum[:8])
+	}
+	d.mounted.Store(m)
 	return m.device
 }
 
-// Device is the same for directories that fail together: those on one file system, and on partitions or
-// volumes of one disk. What spans several disks, and a virtual disk, is a device of its own. It is 0 before the first Measure.
+// Device returns a number that is the same for directories that fail together: directories on one file system,
+// or on partitions or volumes of one disk. A volume that spans several disks has a number of its own, and so has
+// a virtual disk. The number is 0 before the first Measure.
 func (d *Disk) Device() uint64 {
 	if m := d.mounted.Load(); m != nil {
 		return m.whole
@@ -75,7 +77,8 @@ func wholeDevice(sysfs string, device uint64) uint64 {
 	return wholeDevice(sysfs, unix.Mkdev(major, minor))
 }
 
-// blockDir is where Linux describes a block device. It is a link, so a path below it must not be cleaned.
+// blockDir returns the sysfs directory of a block device. It is a symbolic link, so callers append to it without
+// filepath.Join, which would resolve ".." lexically.
 func blockDir(sysfs string, device uint64) string {
 	return fmt.Sprintf("%s/dev/block/%d:%d", sysfs, unix.Major(device), unix.Minor(device))
 }

@@ -14,22 +14,22 @@ func (d *Disk) CreateSized(id dfs.ChunkID, path string, size int64) (f *os.File,
 	return d.create(id, path, size, 0)
 }
 
-// CreateInReserve is CreateSized that may take a part of the reserve.
+// CreateInReserve is like CreateSized, but the file may take a part of the reserve (see Lendable).
 func (d *Disk) CreateInReserve(id dfs.ChunkID, path string, size int64) (*os.File, error) {
 	d.mu.Lock()
-	credit := d.figures.lendable
+	fromReserve := d.figures.lendable
 	d.mu.Unlock()
-	return d.create(id, path, size, credit)
+	return d.create(id, path, size, fromReserve)
 }
 
-// create implements CreateSized. Credit is how many bytes of the reserve the file may take.
-func (d *Disk) create(id dfs.ChunkID, path string, size, credit int64) (f *os.File, err error) {
+// create implements CreateSized and CreateInReserve. The file may take fromReserve bytes of the reserve.
+func (d *Disk) create(id dfs.ChunkID, path string, size, fromReserve int64) (f *os.File, err error) {
 	d.allocation.Lock()
 	defer d.allocation.Unlock()
 	if err := d.Writable(); err != nil {
-		return nil, err // since it was chosen
+		return nil, err // the disk has failed or stalled since it was chosen
 	}
-	if err := d.makeRoom(id, size-credit, 1); err != nil {
+	if err := d.makeRoom(id, size-fromReserve, 1); err != nil {
 		return nil, err
 	}
 	err = d.WithSpace(func() (err error) {
@@ -42,55 +42,56 @@ func (d *Disk) create(id dfs.ChunkID, path string, size, credit int64) (f *os.Fi
 	if err := d.WithSpace(func() error { return d.allocate(f, size) }); err != nil {
 		return f, &Fault{What: "allocate space", Err: err}
 	}
-	d.took(size, 1)
+	d.deductFree(size, 1)
 	return f, nil
 }
 
-// Growth is more space for a file that others are appended to.
+// Growth is a request for more space for a file that chunks are appended to.
 type Growth struct {
 	File        *os.File
-	Chunk       dfs.ChunkID // that needs it, for messages
-	From, To    int64       // bytes that it has, and needs
-	Step        int64       // bytes to be taken at a time, if there are so many
-	FromReserve bool        // it may use the reserve, because it gives space back in the end
+	Chunk       dfs.ChunkID // the chunk that needs the space, for messages
+	From, To    int64       // bytes that the file has allocated now, and bytes that it needs in all
+	Step        int64       // bytes to add at least, if the disk has that many
+	FromReserve bool        // the reserve may be used, because the write frees space in the end
 }
 
-// Grow takes space for a file, and returns how many bytes it has. It fails with
-// NoSpace, Internal, or a Fault.
+// Grow allocates space for a file, and returns how many bytes the file has allocated then. It tries to add a
+// whole Step, and falls back to what is needed. It fails with NoSpace, Internal, or a Fault.
 func (d *Disk) Grow(g Growth) (until int64, err error) {
 	d.allocation.Lock()
 	defer d.allocation.Unlock()
+	const newFiles = 0
 	until = max(g.To, g.From+g.Step)
-	err = d.makeRoom(g.Chunk, until-g.From, 0)
+	err = d.makeRoom(g.Chunk, until-g.From, newFiles)
 	if dfs.CodeOf(err) == dfs.NoSpace {
 		until = g.To
-		err = d.makeRoom(g.Chunk, until-g.From, 0)
+		err = d.makeRoom(g.Chunk, until-g.From, newFiles)
 	}
-	if err != nil && !g.FromReserve {
+	if err != nil && !g.FromReserve { // with FromReserve, only the file system itself may refuse
 		return g.From, err
 	}
 	err = d.allocateAhead(g.File, until)
-	if IsFull(err) {
-		until = g.To // the figures say more than is given
+	if IsFull(err) { // the file system has less space than its figures say
+		until = g.To
 		err = d.WithSpace(func() error { return d.allocateAhead(g.File, until) })
 	}
 	if err != nil {
 		return g.From, &Fault{What: "allocate space", Err: err}
 	}
-	d.took(until-g.From, 0)
+	d.deductFree(until-g.From, newFiles)
 	return until, nil
 }
 
-// took notes what is not free any more.
-func (d *Disk) took(size, files int64) {
+// deductFree subtracts allocated bytes and new files from the remembered figures.
+func (d *Disk) deductFree(size, files int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.figures.Available -= size
 	d.figures.Files -= files
 }
 
-// HasSpace fails unless size bytes and so many files fit beside the reserve. It deletes files from the trash to make
-// them fit, but allocates nothing.
+// HasSpace returns nil if size bytes and the given number of new files fit beside the reserve, and else an error
+// that names the chunk. It deletes files from the trash to make them fit, but allocates nothing.
 func (d *Disk) HasSpace(id dfs.ChunkID, size, files int64) error {
 	d.allocation.Lock()
 	defer d.allocation.Unlock()
@@ -105,20 +106,21 @@ func (d *Disk) makeRoom(id dfs.ChunkID, size, files int64) error {
 			return dfs.Errorf(dfs.Internal, "the free space for chunk %s cannot be determined: %w", id, Cause(err))
 		}
 		d.mu.Lock()
-		now := d.figures
+		figures := d.figures
 		d.mu.Unlock()
-		enoughInodes := !now.CountsFiles || now.Files >= files
-		switch {
-		case enoughInodes && now.Available >= size:
+		enoughInodes := !figures.CountsFiles || figures.Files >= files
+		if enoughInodes && figures.Available >= size {
 			return nil
-		case d.removeOldest(time.Now()): // a file was deleted from the trash: measure again
-		case enoughInodes:
-			return dfs.Errorf(dfs.NoSpace, "the disk is full: chunk %s needs %d bytes and %d are free beyond the reserve; delete files or add a DataNode",
-				id, size, max(0, now.Available))
-		default:
-			return dfs.Errorf(dfs.NoSpace, "the disk has no free inodes: chunk %s needs a file, and %d can be made beyond the reserve (%d bytes are free); delete files or add a DataNode",
-				id, max(0, now.Files), max(0, now.Available))
 		}
+		if d.removeOldest(time.Now()) {
+			continue // a file was deleted from the trash: measure again
+		}
+		if enoughInodes {
+			return dfs.Errorf(dfs.NoSpace, "the disk is full: chunk %s needs %d bytes and %d are free beyond the reserve; delete files or add a DataNode",
+				id, size, max(0, figures.Available))
+		}
+		return dfs.Errorf(dfs.NoSpace, "the disk has no free inodes: chunk %s needs a file, and %d can be made beyond the reserve (%d bytes are free); delete files or add a DataNode",
+			id, max(0, figures.Files), max(0, figures.Available))
 	}
 }
 

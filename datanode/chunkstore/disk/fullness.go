@@ -11,12 +11,10 @@ import (
 // This file decides whether a disk takes new files. That depends on the figures of the file system (space.go),
 // and on the last write that the disk refused despite those figures (Disk.short, a rejection).
 
-// Reason is why a store, or one of its directories, takes no new chunks: in one
-// word, for those who show it in a table.
+// Reason says in one word, fit for a status table, why a store or one of its directories takes no new chunks.
 type Reason string
 
-// The reasons. The first three are over when something is deleted or more is
-// allowed, and say nothing against the disk.
+// The reasons. With the first three the disk is healthy: they end when files are deleted or a limit is raised.
 const (
 	Full         Reason = "full"      // no bytes beyond the reserve
 	Inodes       Reason = "inodes"    // bytes, but no file can be made
@@ -32,20 +30,19 @@ const (
 	// identity, a segment and its index, a damaged chunk for the quarantine.
 	ReservedFiles = 16
 
-	// FilesOfASegment is a segment and its index.
+	// FilesOfASegment is how many inodes a segment needs: one for itself and one for its index.
 	FilesOfASegment = 2
 
-	// tellInterval is how often it is logged that a directory takes chunks or not.
-	tellInterval = 10 * time.Second
+	// reportInterval is the least time between two reports that one obstacle has replaced another.
+	reportInterval = 10 * time.Second
 )
 
-// rejection is what a disk was found to refuse, although its figures do not say
-// so: a quota, a reserve of the file system, a table that is full. The zero
-// rejection is none.
+// rejection is a write that the disk refused although its figures showed enough space, for instance because of a
+// quota or of blocks that the file system reserves. The zero value means that there is no such write.
 type rejection struct {
-	reason Reason
-	size   int64 // of the smallest file for which there was no space; 0: any
-	naming bool  // a new file or name was refused; appending to a file may still work
+	reason  Reason
+	size    int64 // the smallest size that was refused; 0 stands for every size
+	newName bool  // a new file or name was refused; appending to a file may still work
 }
 
 // Scarcity classifies the error of a write as Quota, Full or ReadOnly. It returns "" for nil and for any other
@@ -62,45 +59,49 @@ func Scarcity(err error) Reason {
 	return ""
 }
 
-// learn records a write that failed for a Scarcity. Every failed write comes here. Of several rejections it
-// keeps the one with the smallest size, which is the strictest.
-func (d *Disk) learn(op Op, size int64, err error) {
+// recordRejection is called with every failed write, and remembers the write if its error is a Scarcity. Of
+// several rejections it keeps the one with the smallest size, which is the strictest.
+func (d *Disk) recordRejection(op Op, size int64, err error) {
 	why := Scarcity(err)
 	if why == "" {
 		return
 	}
-	naming := op == OpCreate || op == OpMkdir || op == OpRename || op == OpSyncDir
+	newName := op == OpCreate || op == OpMkdir || op == OpRename || op == OpSyncDir
 	if op != OpAllocate {
-		size = 0 // how much less would have been taken is not known
+		size = 0 // only an allocation shows which size does not fit, so assume that no size does
 	}
 	d.mu.Lock()
-	if why == Full && naming && d.figures.Available > 0 {
-		why = Inodes // or a directory that cannot grow, which comes to the same
+	if why == Full && newName && d.figures.Available > 0 {
+		why = Inodes // bytes are free, so inodes have run out, or a directory cannot grow
+	}
+	if why == ReadOnly {
+		newName = false // appending is refused too
 	}
 	if old := d.short; old.reason == "" || size <= old.size {
-		d.short = rejection{why, size, naming && why != ReadOnly}
+		d.short = rejection{reason: why, size: size, newName: newName}
 	}
 	d.mu.Unlock()
-	d.tell()
+	d.reportChange()
 }
 
-// WentWell records a successful write of size bytes; named says that it made a new file. That clears the
+// WentWell records a successful write of size bytes; newFile says that it made a new file. That clears the
 // recorded rejection if the write was at least as large, and made a file if a file had been refused.
-func (d *Disk) WentWell(size int64, named bool) {
+func (d *Disk) WentWell(size int64, newFile bool) {
 	d.mu.Lock()
-	short := d.short
-	resolved := short.reason != "" && size >= short.size && (named || !short.naming)
+	refused := d.short
+	sameKind := newFile || !refused.newName
+	resolved := refused.reason != "" && size >= refused.size && sameKind
 	if resolved {
 		d.short = rejection{}
 	}
 	d.mu.Unlock()
 	if resolved {
-		d.tell()
+		d.reportChange()
 	}
 }
 
-// lacks tells why the disk takes no file of size bytes, or "" if it takes one. The caller holds mu.
-func (d *Disk) lacks(size int64) Reason {
+// obstacleFor tells why the disk takes no file of size bytes, or "" if it takes one. The caller holds mu.
+func (d *Disk) obstacleFor(size int64) Reason {
 	switch {
 	case d.failure != nil:
 		return Broken
@@ -118,18 +119,18 @@ func (d *Disk) lacks(size int64) Reason {
 	return ""
 }
 
-// hasFiles tells whether so many files can be made, when those in the trash are
-// given up: under the lock.
+// hasFiles tells whether there are inodes for count new files. Files in the trash count as free. The caller
+// holds mu.
 func (d *Disk) hasFiles(count int64) bool {
 	return !d.figures.CountsFiles || d.figures.Files+d.trash.count() >= count
 }
 
-// Obstacle tells why the disk takes no file, however small, and the error to say it
-// with: "" and nil when it does.
+// Obstacle tells why the disk takes not even a file of Config.Smallest bytes, both as a Reason and as an error.
+// It returns "" and nil if the disk takes such a file.
 func (d *Disk) Obstacle() (Reason, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	why := d.lacks(d.config.Smallest)
+	why := d.obstacleFor(d.config.Smallest)
 	switch why {
 	case "":
 		return "", nil
@@ -143,8 +144,8 @@ func (d *Disk) Obstacle() (Reason, error) {
 	return why, d.trouble()
 }
 
-// trouble tells why nobody should rely on the disk, however full it is: under the
-// lock. A file system becomes read-only, as a rule, when its disk has failed.
+// trouble is Steady for a caller that holds mu. Being read-only counts as trouble, because a file system
+// usually becomes read-only when its disk has failed.
 func (d *Disk) trouble() error {
 	if err := d.blocked(); err != nil {
 		return err
@@ -162,28 +163,31 @@ func (d *Disk) Steady() error {
 	return d.trouble()
 }
 
-// announce tells the owner that there is news that should not wait.
+// announce calls Config.Alarm, if it is set.
 func (d *Disk) announce() {
 	if d.config.Alarm != nil {
 		d.config.Alarm()
 	}
 }
 
-// tell logs a change in whether the directory takes chunks, and calls Config.Alarm. A change from one obstacle
-// to another is logged at most once in tellInterval.
-func (d *Disk) tell() {
+// reportChange logs a change in whether the directory takes chunks, and calls Config.Alarm. A change from one
+// obstacle to another is reported at most once in reportInterval.
+func (d *Disk) reportChange() {
 	d.mu.Lock()
-	why := d.lacks(d.config.Smallest)
-	if why == d.told || d.gone || time.Since(d.toldAt) < tellInterval && d.told != "" && why != "" {
+	before := d.lastObstacle
+	why := d.obstacleFor(d.config.Smallest)
+	tooSoon := before != "" && why != "" && time.Since(d.reportedAt) < reportInterval
+	if why == before || d.gone || tooSoon {
 		d.mu.Unlock()
 		return
 	}
-	before := d.told
-	d.told, d.toldAt = why, time.Now()
+	d.lastObstacle = why
+	d.reportedAt = time.Now()
 	free, files := d.figures.Available, d.figures.Files
 	d.mu.Unlock()
+	recovered := why == "" && (before == Broken || before == Unresponsive)
 	switch {
-	case why == Broken, why == Unresponsive, why == "" && (before == Broken || before == Unresponsive): // which is logged where it is found
+	case why == Broken, why == Unresponsive, recovered: // Fail, Task.GiveUp and Task.End log these changes
 	case why == "":
 		d.Log.Info("the disk takes chunks again", "after", before)
 	default:
@@ -204,17 +208,17 @@ type Status struct {
 	Failure     error  // why it takes no files, however full it is; nil when all is well
 	Gone        bool   // out of service: what lies there does not count
 	Obstacle    Reason // why it takes no files, full or not; "" when it takes some
-	CountsFiles bool   // or else their number is not limited
+	CountsFiles bool   // the file system limits the number of files
 	FreeFiles   int64  // that can still be made; those in the trash count as free
 }
 
-// Status tells how the disk is doing. It never waits for it.
+// Status tells how the disk is doing, from remembered figures. It does no I/O.
 func (d *Disk) Status() Status {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	status := Status{
 		Dir: d.Dir, TrashBytes: d.trash.bytes, TrashFiles: d.trash.count(),
-		Failure: d.trouble(), Gone: d.gone, Obstacle: d.lacks(d.config.Smallest),
+		Failure: d.trouble(), Gone: d.gone, Obstacle: d.obstacleFor(d.config.Smallest),
 		CountsFiles: d.figures.CountsFiles, FreeFiles: max(0, d.figures.Files+d.trash.count()),
 	}
 	if !d.gone {

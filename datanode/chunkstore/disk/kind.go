@@ -24,34 +24,42 @@ func SplitKind(path string) (dir string, kind Kind) {
 		if !has || dir == "" {
 			continue
 		}
-		if _, err := os.Lstat(path); err != nil {
+		if !exists(path) {
 			return dir, kind
 		}
 	}
 	return path, ""
 }
 
-// CheckSuffix refuses a path from SplitKind that does not exist, and whose end seems to be meant as a kind.
+// CheckSuffix returns an error if a path from SplitKind seems to end in a mistyped kind, as "/data:SSD" does.
+// A path that exists is taken literally.
 func CheckSuffix(path string) error {
 	colon := strings.LastIndex(path, ":")
-	if _, err := os.Lstat(path); err == nil || colon <= 0 || strings.Contains(path[colon:], "/") {
+	hasSuffix := colon > 0 && !strings.Contains(path[colon:], "/")
+	if exists(path) || !hasSuffix {
 		return nil
 	}
 	dir, suffix := path[:colon], path[colon:]
-	if _, err := os.Lstat(dir); err != nil && !slices.Contains([]string{":ssd", ":hdd", ":nvme"}, strings.ToLower(suffix)) {
-		return nil
+	looksLikeKind := slices.Contains([]string{":ssd", ":hdd", ":nvme"}, strings.ToLower(suffix))
+	if exists(dir) || looksLikeKind {
+		return fmt.Errorf("%.40q is not a kind of disk; use :ssd or :hdd, or create the directory if that is part of its name", suffix)
 	}
-	return fmt.Errorf("%.40q is not a kind of disk; use :ssd or :hdd, or create the directory if that is part of its name", suffix)
+	return nil
 }
 
-// An SSD beside hard disks would fill up long before them. If a NameNode keeps its log there, it
-// is preferred for small chunks only below the first of these percentages, and is full at the second.
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// An SSD beside hard disks would fill up long before them. If a NameNode keeps its log on that SSD, these limits
+// on the used share of the SSD keep space free for the log.
 const (
-	metaPreferredPercent = 70
-	metaFullPercent      = 85
+	metaPreferredPercent = 70 // from here on, the SSD is no longer preferred for small chunks
+	metaFullPercent      = 85 // from here on, it counts as full
 )
 
-// Kind is what was set, or else what the kernel has said by the first Measure.
+// Kind returns the kind that was given to SetKind, or else the kind that Measure has learnt from the kernel.
 func (d *Disk) Kind() Kind {
 	if kind := d.kind.Load(); kind != nil && *kind != "" {
 		return *kind
@@ -62,20 +70,20 @@ func (d *Disk) Kind() Kind {
 	return SSD
 }
 
-// SetKind overrides what the kernel says; "" does not.
+// SetKind overrides the kind that the kernel reports. With "", the kernel's answer counts.
 func (d *Disk) SetKind(kind Kind) { d.kind.Store(&kind) }
 
 // SetBesideHDD notes whether the owner has a hard disk. It counts from the next Measure.
 func (d *Disk) SetBesideHDD(beside bool) { d.besideHDD.Store(beside) }
 
-// protectsMeta tells whether the limits for an SSD with the meta-dir apply.
+// protectsMeta tells whether metaPreferredPercent and metaFullPercent apply to this disk.
 func (d *Disk) protectsMeta() bool {
 	m := d.mounted.Load()
 	return m != nil && m.hasMeta && d.besideHDD.Load() && d.Kind() == SSD
 }
 
-// rotates asks Linux about a block device. A partition has the queue of its disk. File systems
-// without one device, like btrfs and ZFS, are not found.
+// rotates tells whether sysfs lists a block device as rotational. For a partition it looks at the parent disk.
+// It returns false for file systems that have no single device, like btrfs and ZFS.
 func rotates(sysfs string, device uint64) bool {
 	dir := blockDir(sysfs, device)
 	for _, queue := range []string{"/queue", "/../queue"} {

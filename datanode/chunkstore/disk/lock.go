@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TakeLock takes the directory for this process, until close.
+// TakeLock locks the directory for this process, until Close. It fails with Conflict if another process has it.
 func (d *Disk) TakeLock() error {
 	lock, err := d.openLock()
 	if err != nil {
@@ -28,8 +28,7 @@ func (d *Disk) TakeLock() error {
 	return nil
 }
 
-// openLock opens the lock file, which may be missing, and nothing else under its
-// name.
+// openLock opens the lock file, and creates it if it is missing. It fails if the name is not a regular file.
 func (d *Disk) openLock() (*os.File, error) {
 	path := filepath.Join(d.Dir, "lock")
 	f, err := OpenRegular(path, os.O_RDWR)

@@ -14,7 +14,7 @@ func (d *Disk) MakeDataDir() error {
 		return err
 	}
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-		return err
+		return err // nil if the directory exists
 	}
 	return d.makeBelow(filepath.Dir(dir), dir)
 }
@@ -51,8 +51,8 @@ func (d *Disk) Settle(dir string) error {
 	return err
 }
 
-// MakeFile makes a file in one of the directories inside. One that somebody has
-// removed is made anew, as long as the data directory itself is there.
+// MakeFile creates a file in a subdirectory of the data directory. If somebody has removed that subdirectory,
+// MakeFile creates it again, as long as the data directory itself is there.
 func (d *Disk) MakeFile(path string) (*os.File, error) {
 	f, err := d.Create(path)
 	if !IsMissing(err) {
@@ -64,7 +64,7 @@ func (d *Disk) MakeFile(path string) (*os.File, error) {
 	return d.Create(path)
 }
 
-// Remake makes a directory anew, and makes that durable.
+// Remake creates a directory that was removed while in use, logs that as an error, and fsyncs its parent.
 func (d *Disk) Remake(dir, parent string) error {
 	d.Log.Error("a directory has been removed while it was in use, and is created again", "path", dir)
 	if err := d.Mkdir(dir); err != nil && !errors.Is(err, fs.ErrExist) {

@@ -11,13 +11,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What lies in a data directory is not believed to be what it was: somebody may
-// have put a named pipe there, a device, or a link to somewhere else. To open a
-// pipe waits for ever, and to open a device may do something. So nothing but a
-// file is opened as one, no link is followed, and no open waits.
+// Somebody may have replaced a file in a data directory by a named pipe, a device, or a symbolic link. Opening a
+// pipe blocks for ever, and opening a device may have side effects. So this package opens only regular files,
+// follows no link to a file, and opens without blocking.
 
-// OpenRegular opens a file that is one. It fails with a damage for anything else
-// under that name, and else like the operating system.
+// OpenRegular opens a regular file. It fails with a Damage if the path is anything else, and otherwise like
+// os.OpenFile.
 func OpenRegular(path string, flag int) (*os.File, error) {
 	info, err := os.Lstat(path)
 	if err != nil {
@@ -30,7 +29,8 @@ func OpenRegular(path string, flag int) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if info, err = f.Stat(); err == nil && !info.Mode().IsRegular() { // exchanged this moment
+	info, err = f.Stat()
+	if err == nil && !info.Mode().IsRegular() { // the file was replaced after the Lstat
 		err = notAFile(info)
 	}
 	if err != nil {
@@ -58,7 +58,7 @@ func notAFile(info fs.FileInfo) error {
 	return Damage("there is " + what + " in its place")
 }
 
-// openDir opens a directory, and does not wait for what is none.
+// openDir opens a directory. If the path is something else, it fails without blocking.
 func openDir(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NONBLOCK, 0)
 }
@@ -77,8 +77,8 @@ func ReadDir(path string) ([]fs.DirEntry, error) {
 	return entries, nil
 }
 
-// Allocated is how many bytes a file takes, at most its length: one with a hole
-// may be longer than the disk.
+// Allocated returns how many bytes of disk space a file takes, but at most its length. The length alone would
+// mislead: a sparse file may be longer than the disk.
 func Allocated(info fs.FileInfo) int64 {
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {

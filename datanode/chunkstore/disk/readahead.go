@@ -13,8 +13,8 @@ const (
 // value does nothing.
 type ReadAhead struct {
 	file      *os.File
-	announced int64 // offset
-	end       int64
+	announced int64 // the offset up to which the kernel has been asked to prefetch
+	end       int64 // of the range that will be read
 }
 
 // NewReadAhead is for a reader who will read a range of a file from front to back.
@@ -25,7 +25,8 @@ func (d *Disk) NewReadAhead(f *os.File, offset, length int64) ReadAhead {
 	return ReadAhead{file: f, announced: offset, end: offset + length}
 }
 
-// Before is to be called before each read. It may wait for the disk.
+// Before prefetches the next window if the coming read goes beyond what has been prefetched. It is to be called
+// before each read, and may wait for the disk.
 func (r *ReadAhead) Before(offset, length int64) {
 	if offset+length <= r.announced {
 		return

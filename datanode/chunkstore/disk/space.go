@@ -20,20 +20,21 @@ type Space struct {
 	Free     int64 // that chunks may still take: what is available beyond the reserves, never negative
 }
 
-// Figures are what a file system said last. A disk that hangs must not hang
-// those who only ask how full it is, so they are remembered.
+// Figures are the last measurement of a file system. A Disk remembers them, so that a caller who only asks how
+// full the disk is does not hang when the disk does.
 type Figures struct {
 	device    uint64 // tells file systems apart
-	lendable  int64  // of the reserve; see Lendable
+	lendable  int64  // bytes of the reserve that CreateInReserve may use
 	crowded   bool   // small chunks had better go elsewhere; see metaPreferredPercent
 	Capacity  int64
-	Available int64 // beyond the reserve; negative when the reserve is not there
+	Available int64 // bytes beyond the reserve; negative when a part of the reserve is in use
 
-	CountsFiles bool  // or else their number is not limited
+	CountsFiles bool  // the file system limits the number of files
 	Files       int64 // that can be made, beyond the reserve
 }
 
-// Measure asks the file system, and remembers what it says.
+// Measure queries the file system, subtracts the reserves, and remembers the Figures. If that changes whether
+// the disk takes chunks, it logs the change and calls Config.Alarm.
 func (d *Disk) Measure() error {
 	f, err := d.Ask(d.Dir)
 	if err != nil {
@@ -50,21 +51,21 @@ func (d *Disk) Measure() error {
 	f.Files -= ReservedFiles
 	d.mu.Lock()
 	if d.protectsMeta() { // an SSD beside hard disks keeps more space free for a NameNode's log
-		f.crowded = f.Available+d.trash.bytes <= f.Capacity/100*(100-metaPreferredPercent)
-		reserve = max(reserve, f.Capacity/100*(100-metaFullPercent))
+		onePercent := f.Capacity / 100
+		f.crowded = f.Available+d.trash.bytes <= onePercent*(100-metaPreferredPercent)
+		reserve = max(reserve, onePercent*(100-metaFullPercent))
 	}
 	f.Available -= reserve
 	d.figures = f
-	changed := d.lacks(d.config.Smallest) != d.told
+	changed := d.obstacleFor(d.config.Smallest) != d.lastObstacle
 	d.mu.Unlock()
 	if changed {
-		d.tell()
+		d.reportChange()
 	}
 	return nil
 }
 
-// askDisk asks the file system of a directory. What it says is available is
-// without a reserve.
+// askDisk returns the raw figures of a directory's file system: no reserve has been subtracted from them.
 func askDisk(dir string) (Figures, error) {
 	var stat unix.Statfs_t
 	if err := unix.Statfs(dir, &stat); err != nil {
@@ -104,7 +105,7 @@ func (d *Disk) free() int64 {
 	return max(0, free)
 }
 
-// freeSpace is free for those without the lock.
+// freeSpace is free for a caller that does not hold mu.
 func (d *Disk) freeSpace() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -116,16 +117,22 @@ func (d *Disk) freeSpace() int64 {
 func (d *Disk) Lendable() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.gone || d.Draining() || d.blocked() != nil || d.short.reason != "" || !d.hasFiles(1) {
+	if d.gone || d.Draining() || d.blocked() != nil {
 		return 0
 	}
-	lent := max(0, -d.figures.Available-d.trash.bytes) // of the reserve, already
-	return max(0, d.figures.lendable-lent)
+	if d.refusesDespiteFreeBytes() {
+		return 0
+	}
+	free := d.figures.Available + d.trash.bytes // negative when a part of the reserve is in use
+	alreadyLent := max(0, -free)
+	return max(0, d.figures.lendable-alreadyLent)
 }
 
-// SpaceOf sums up the disks that serve, as they were when they were asked last.
-// Two directories on one file system count it once, and one that takes no files
-// has no room. An error means that none serves.
+// refusesDespiteFreeBytes tells whether a rejection is recorded or no inode is left. The caller holds mu.
+func (d *Disk) refusesDespiteFreeBytes() bool { return d.short.reason != "" || !d.hasFiles(1) }
+
+// SpaceOf sums up the last measurements of the disks that are in service, and fails if there is no such disk.
+// A file system with several directories counts once. A disk that takes no files adds no free space.
 func SpaceOf(disks []*Disk) (Space, error) {
 	devices := make(map[uint64]*deviceSpace)
 	for _, d := range disks {
@@ -135,53 +142,49 @@ func SpaceOf(disks []*Disk) (Space, error) {
 		return Space{}, dfs.Errorf(dfs.Internal, "no data directory of this DataNode is in service; look at its log")
 	}
 	var sum Space
-	for _, d := range devices {
-		sum.Capacity += d.capacity
-		if d.writable {
-			sum.Free += max(0, min(d.available+d.trash, d.most))
+	for _, device := range devices {
+		sum.Capacity += device.capacity
+		if device.writable {
+			sum.Free += max(0, min(device.available+device.trash, device.freeCap))
 		}
 	}
 	return sum, nil
 }
 
+// deviceSpace is the space of one file system, merged from the data directories on it. Sizes are in bytes.
 type deviceSpace struct {
-	capacity, available, trash int64
-	most                       int64 // a cap on the free bytes, after rejections; MaxInt64 for none
-	writable                   bool
+	capacity  int64
+	writable  bool  // some directory is writable; the fields below count only such directories
+	available int64 // the lowest of their measurements, which were taken at different times
+	trash     int64 // the sum of their trash
+	freeCap   int64 // the most that any of them accepts, given its rejections; MaxInt64 for no limit
 }
 
+// addTo merges the disk's figures into the entry of its file system, unless the disk is gone.
 func (d *Disk) addTo(devices map[uint64]*deviceSpace) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.gone {
 		return
 	}
-	sum := devices[d.figures.device]
-	if sum == nil {
-		sum = &deviceSpace{}
-		devices[d.figures.device] = sum
+	device := devices[d.figures.device]
+	if device == nil {
+		device = &deviceSpace{}
+		devices[d.figures.device] = device
 	}
-	sum.capacity = d.figures.Capacity
+	device.capacity = d.figures.Capacity
 	if d.blocked() != nil || d.Draining() {
 		return
 	}
-	if !sum.writable || d.figures.Available < sum.available {
-		sum.available = d.figures.Available // the careful figure: the other may be older
+	firstWritable := !device.writable
+	if firstWritable || d.figures.Available < device.available {
+		device.available = d.figures.Available
 	}
-	sum.trash += d.trash.bytes
-	sum.writable = true
-	most := d.free()
-	if d.short.reason == "" && d.hasFiles(1) {
-		most = math.MaxInt64 // all that the disk has
+	device.trash += d.trash.bytes
+	device.writable = true
+	freeCap := int64(math.MaxInt64)
+	if d.refusesDespiteFreeBytes() {
+		freeCap = d.free()
 	}
-	sum.most = max(sum.most, most)
-}
-
-// linkAndUnlink renames without replacing, in two steps. A crash between them
-// leaves a second name in tmp, which the next start removes.
-func linkAndUnlink(from, to string) error {
-	if err := os.Link(from, to); err != nil {
-		return err
-	}
-	return os.Remove(from)
+	device.freeCap = max(device.freeCap, freeCap)
 }

@@ -31,8 +31,8 @@ const (
 	OpStat     Op = "stat"      // a data directory, or its identity.json, by a probe
 )
 
-// Hook is called before each operation on the disk. An error is returned
-// instead of doing the operation: this is how tests make a disk fail or hang.
+// Hook is called before each operation on the disk. If it returns an error, the operation is skipped and fails
+// with that error. This is how tests make a disk fail or hang.
 // It may be called by several goroutines at once.
 type Hook func(op Op, path string) error
 
@@ -44,7 +44,7 @@ type System struct {
 	synced  func(took time.Duration)           // nil when nobody measures
 }
 
-// timed makes an fsync, and tells how long it took.
+// timed calls sync on f, and reports the duration to d.synced.
 func (d System) timed(sync func(*os.File) error, f *os.File) error {
 	began := time.Now()
 	err := sync(f)
@@ -88,7 +88,7 @@ func (d System) Mkdir(path string) error {
 	return d.wrote(OpMkdir, 0, err)
 }
 
-// allocate makes size bytes of f its own, so that a full disk is noticed now.
+// allocate reserves disk space for the first size bytes of f, so that a full disk is noticed now.
 func (d System) allocate(f *os.File, size int64) error {
 	err := d.Before(OpAllocate, f.Name())
 	if err == nil {
@@ -97,7 +97,7 @@ func (d System) allocate(f *os.File, size int64) error {
 	return d.wrote(OpAllocate, size, err)
 }
 
-// allocateAhead is allocate for a file that grows into its space.
+// allocateAhead is like allocate, but leaves the length of the file as it is.
 func (d System) allocateAhead(f *os.File, size int64) error {
 	err := d.Before(OpAllocate, f.Name())
 	if err == nil {
@@ -159,6 +159,15 @@ func (d System) Place(from, to string) error {
 	return d.wrote(OpRename, 0, err)
 }
 
+// linkAndUnlink renames without replacing, in two steps. A crash between them
+// leaves a second name in tmp, which the next start removes.
+func linkAndUnlink(from, to string) error {
+	if err := os.Link(from, to); err != nil {
+		return err
+	}
+	return os.Remove(from)
+}
+
 // Replace renames a file to a name that may be taken.
 func (d System) Replace(from, to string) error {
 	err := d.Before(OpRename, to)
@@ -197,8 +206,8 @@ func (d System) Open(path string) (*os.File, error) {
 	return OpenRegular(path, os.O_RDONLY)
 }
 
-// OpenListed is Open for what a listing has just shown to be a regular file. A start after a
-// crash opens millions: it does not look at each twice more, nor write its time of access.
+// OpenListed is a faster Open for a path that a listing has just shown to be a regular file. It saves two stat
+// calls and the update of the access time, because a start after a crash opens millions of files.
 func (d System) OpenListed(path string) (*os.File, error) {
 	if err := d.Before(OpOpen, path); err != nil {
 		return nil, err
@@ -206,7 +215,8 @@ func (d System) OpenListed(path string) (*os.File, error) {
 	if f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|noAccessTime, 0); err == nil {
 		return f, nil
 	}
-	return OpenRegular(path, os.O_RDONLY) // it may be another user's; else this says what is wrong
+	// O_NOATIME is refused for another user's file. After any other failure, OpenRegular gives the better error.
+	return OpenRegular(path, os.O_RDONLY)
 }
 
 // OpenToMark opens an existing file for reading and writing, as package segment needs to mark a record as
@@ -259,8 +269,8 @@ func (d System) ReplaceFile(path string, fill func(*os.File) error) (err error) 
 	}
 	defer func() {
 		if err != nil {
-			_ = f.Close()       // the first error is the one to tell;
-			_ = os.Remove(temp) // what stays is removed by the next attempt
+			_ = f.Close()       // the caller gets the first error
+			_ = os.Remove(temp) // if this fails, the next attempt removes the file
 		}
 	}()
 	if err := fill(f); err != nil {

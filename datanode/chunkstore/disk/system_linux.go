@@ -11,11 +11,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testhook"
 )
 
-// badStructure is what file systems say of damage of their own.
+// badStructure is the error of a file system whose own metadata is damaged.
 const badStructure = unix.EUCLEAN
 
-// allocate is fallocate(2), which makes the file longer. File systems without it
-// find out later.
+// allocate reserves disk space with fallocate(2), and extends the file to size bytes. On a file system without
+// fallocate it does nothing, and a full disk is noticed while writing.
 func allocate(f *os.File, size int64) error { return fallocate(f, 0, size) }
 
 // allocateAhead is allocate that leaves the length of the file as it is.
@@ -47,8 +47,7 @@ func fdatasync(f *os.File) error {
 	}
 }
 
-// readCached reads what is in memory already, and tells whether all of it was:
-// then no disk can hang.
+// readCached fills p from the page cache, and tells whether all of p was cached. It never waits for the disk.
 func readCached(f *os.File, p []byte, offset int64) bool {
 	n, err := unix.Preadv2(int(f.Fd()), [][]byte{p}, offset, unix.RWF_NOWAIT)
 	return err == nil && n == len(p)
@@ -68,13 +67,14 @@ func renameNoReplace(from, to string) error {
 // maxExtents bounds how many parts of a file are looked at for its last data.
 const maxExtents = 4096
 
-// DataEnd is where the last data of a file ends: behind it there is a hole, of which
-// a file may have more than there are disks.
+// DataEnd returns the offset at which the last data of a file ends, so that a reader can skip a trailing hole,
+// which may be huge. It returns size if it cannot find that offset. It moves the file's position.
 func DataEnd(f *os.File, size int64) int64 {
 	fd := int(f.Fd())
-	for end, n := int64(0), 0; n < maxExtents && end < size; n++ {
+	end := int64(0) // of the data found so far
+	for n := 0; n < maxExtents && end < size; n++ {
 		data, err := unix.Seek(fd, end, unix.SEEK_DATA)
-		if errors.Is(err, unix.ENXIO) {
+		if errors.Is(err, unix.ENXIO) { // no more data follows
 			return end
 		}
 		if err == nil {

@@ -20,10 +20,10 @@ func readCached(*os.File, []byte, int64) bool { return false }
 
 func renameNoReplace(from, to string) error { return linkAndUnlink(from, to) }
 
-// badStructure is what file systems say of damage of their own.
+// badStructure is the error of a file system whose own metadata is damaged.
 const badStructure = unix.EIO
 
-// DataEnd is where the last data of a file ends, if that can be told.
+// DataEnd returns size: holes at the end of a file are looked for only on Linux.
 func DataEnd(_ *os.File, size int64) int64 { return size }
 
 // Uncache does nothing where there is no posix_fadvise(2).

@@ -15,11 +15,11 @@ const (
 	// longer written to.
 	HangTimeout = 10 * time.Second
 
-	// WriteTimeout is how long it may take for a step of writing a chunk: an
-	// fsync waits for what others write, too.
+	// WriteTimeout is how long a disk may take for one step of writing a chunk. It is long because an fsync
+	// also waits for the data of other writers.
 	WriteTimeout = time.Minute
 
-	// LoadTimeout is how long it may take at the start for one step, or for the
+	// LoadTimeout is how long a disk may take at the start for one step, or for the
 	// next file while a directory is being read: disks that were asleep need time.
 	LoadTimeout = 30 * time.Second
 )
@@ -31,7 +31,7 @@ type Task struct {
 	disk    *Disk
 	what    string        // for the log and for errors
 	reading bool          // while it is overdue, further reads fail at once
-	moves   atomic.Int64  // signs of life
+	moves   atomic.Int64  // calls of Moved
 	done    chan struct{} // closed by End
 
 	ended   bool  // guarded by disk.mu
@@ -39,7 +39,7 @@ type Task struct {
 	err     error // likewise
 }
 
-// NewTask is a task that has not begun.
+// NewTask returns a task that has not begun. The argument what names it in the log and in errors.
 func (d *Disk) NewTask(what string) *Task {
 	return &Task{disk: d, what: what, done: make(chan struct{})}
 }
@@ -54,7 +54,7 @@ func (d *Disk) NewReading(what string) *Task {
 // Moved records progress in a task of many steps, which makes Wait wait for another timeout.
 func (t *Task) Moved() { t.moves.Add(1) }
 
-// Signs counts the signs of life.
+// Signs returns how often the task has recorded progress with Moved.
 func (t *Task) Signs() int64 { return t.moves.Load() }
 
 // Begin runs do in the background. It returns false, and runs nothing, if the disk is being closed. If the task
@@ -65,7 +65,9 @@ func (t *Task) Begin(do func(*Task) error, late func()) bool {
 	}
 	go func() { // Close waits for it, see Disk.Close
 		defer t.disk.Exit()
-		if t.End(do(t)) && late != nil {
+		err := do(t)
+		wasOverdue := t.End(err)
+		if wasOverdue && late != nil {
 			late()
 		}
 	}()
@@ -79,7 +81,7 @@ func (t *Task) End(err error) (late bool) {
 	defer d.mu.Unlock()
 	t.ended, t.err = true, err
 	if t.overdue {
-		d.count(t, -1)
+		d.countOverdue(t, -1)
 		d.Log.Warn("the disk responds again", "task", t.what)
 	}
 	close(t.done)
@@ -97,7 +99,7 @@ func (t *Task) GiveUp() error {
 	}
 	if !t.overdue { // several may wait for one task
 		t.overdue = true
-		d.count(t, 1)
+		d.countOverdue(t, 1)
 		if d.overdue == 1 {
 			d.Log.Error("the disk does not respond; no chunk is written to it until it does", "task", t.what)
 		}
@@ -105,11 +107,11 @@ func (t *Task) GiveUp() error {
 	return &NoResponse{t.what}
 }
 
-// count is called under the lock.
-func (d *Disk) count(t *Task, change int) {
+// countOverdue adds change to the counts of overdue tasks. The caller holds mu.
+func (d *Disk) countOverdue(t *Task, change int) {
 	d.overdue += change
 	if t.reading {
-		d.unread += change
+		d.overdueReads += change
 	}
 }
 
@@ -127,17 +129,18 @@ func (t *Task) Run(timeout time.Duration, do func(*Task) error, late func()) err
 func (t *Task) Wait(timeout time.Duration) error {
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
-	for before := int64(0); ; {
+	movesBefore := int64(0)
+	for {
 		select {
 		case <-t.done:
-			return t.GiveUp()
+			return t.GiveUp() // the task has ended, so this only returns its result
 		case <-timer.C:
 		}
 		moves := t.moves.Load()
-		if moves == before {
+		if moves == movesBefore { // no progress for a whole timeout
 			return t.GiveUp()
 		}
-		before = moves
+		movesBefore = moves
 		timer.Reset(timeout)
 	}
 }
@@ -147,16 +150,17 @@ func (d *Disk) Within(timeout time.Duration, what string, do func() error) error
 	return d.NewTask(what).Run(timeout, func(*Task) error { return do() }, nil)
 }
 
-// OnEach runs a task on all disks that respond, in parallel, and waits at most HangTimeout for them. So one
-// disk does not hold up the others, and a disk that hangs has at most one task of each kind. It returns the
-// results of the tasks that began; they are not indexed by disk.
+// OnEach runs do on all disks in parallel, and waits at most HangTimeout, so that a disk that hangs does not hold
+// up the others. It skips disks that do not respond, so that repeated calls do not pile up tasks there. It returns
+// the results of the tasks that began; they are not indexed by disk.
 func OnEach(disks []*Disk, what string, do func(*Disk) error) []error {
 	ctx, cancel := context.WithTimeout(context.Background(), HangTimeout)
 	defer cancel()
 	var begun []*Task
 	for _, d := range disks {
 		t := d.NewTask(what)
-		if d.Responds() && t.Begin(func(*Task) error { return do(d) }, nil) {
+		work := func(*Task) error { return do(d) }
+		if d.Responds() && t.Begin(work, nil) {
 			begun = append(begun, t)
 		}
 	}
@@ -166,7 +170,7 @@ func OnEach(disks []*Disk, what string, do func(*Disk) error) []error {
 		case <-t.done:
 		case <-ctx.Done():
 		}
-		results = append(results, t.GiveUp())
+		results = append(results, t.GiveUp()) // the task's result, or NoResponse
 	}
 	return results
 }
@@ -191,13 +195,14 @@ func (d *Disk) Exit() {
 	d.finish()
 }
 
-// Close refuses new tasks. When the running ones have ended, it calls last, unlocks the directory, and closes
+// Close refuses new tasks. When the running ones have ended, it calls cleanUp, unlocks the directory, and closes
 // the returned channel.
-func (d *Disk) Close(last func() error) <-chan struct{} {
+func (d *Disk) Close(cleanUp func() error) <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.closed {
-		d.closed, d.last = true, last
+		d.closed = true
+		d.cleanUp = cleanUp
 		d.finish()
 	}
 	return d.idle
@@ -206,9 +211,9 @@ func (d *Disk) Close(last func() error) <-chan struct{} {
 // finish completes Close if no task is running. The caller holds mu.
 func (d *Disk) finish() {
 	if d.closed && d.busy == 0 {
-		d.unlocked = d.last()
+		d.closeErr = d.cleanUp()
 		if d.lock != nil {
-			d.unlocked = errors.Join(d.unlocked, owner.UnlockAndClose(d.lock))
+			d.closeErr = errors.Join(d.closeErr, owner.UnlockAndClose(d.lock))
 			d.lock = nil
 		}
 		close(d.idle)
@@ -219,14 +224,14 @@ func (d *Disk) finish() {
 func (d *Disk) CloseError() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.unlocked
+	return d.closeErr
 }
 
 // Reads tells whether the disk has no overdue read.
 func (d *Disk) Reads() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.unread == 0
+	return d.overdueReads == 0
 }
 
 // Unresponsive returns an Unavailable error for a reader of a chunk while the disk has an overdue read, and

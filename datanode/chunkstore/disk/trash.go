@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// trashSpell is how long one EmptyTrash goes on removing: the rest has time.
-const trashSpell = 2 * time.Second
+// maxEmptyingTime is how long one call of EmptyTrash removes files. A later call removes the rest.
+const maxEmptyingTime = 2 * time.Second
 
 // trash is the files that wait to be removed from one disk, the oldest first.
 type trash struct {
 	files []trashed
-	first int   // those before it have been removed
+	first int   // index of the oldest file that still waits; the entries before it have been taken
 	bytes int64 // of all files
 }
 
@@ -30,21 +30,22 @@ func (t *trash) add(file trashed) {
 	t.bytes += file.size
 }
 
-// take returns the oldest file, if it is not younger than before.
-func (t *trash) take(before time.Time) (trashed, bool) {
-	if t.count() == 0 || t.files[t.first].since.After(before) {
+// take removes the oldest file from the list and returns it, unless the file came into the trash after cutoff.
+func (t *trash) take(cutoff time.Time) (trashed, bool) {
+	if t.count() == 0 || t.files[t.first].since.After(cutoff) {
 		return trashed{}, false
 	}
 	file := t.files[t.first]
 	t.first++
 	t.bytes -= file.size
 	if t.first > len(t.files)/2 { // most of the slice is dead, so free it
-		t.files, t.first = append([]trashed(nil), t.files[t.first:]...), 0
+		t.files = append([]trashed(nil), t.files[t.first:]...)
+		t.first = 0
 	}
 	return file, true
 }
 
-// putBack takes a file up again that was taken last and is still there.
+// putBack undoes take for a file that could not be removed.
 func (t *trash) putBack(file trashed) {
 	t.files = append([]trashed{file}, t.files[t.first:]...)
 	t.first = 0
@@ -58,31 +59,32 @@ func (d *Disk) mayRemove() bool {
 	return d.blocked() == nil && d.short.reason != ReadOnly
 }
 
-// TrashDir is where what has been removed lies for a while.
+// TrashDir returns the directory in which removed chunk files are kept for a while.
 func (d *Disk) TrashDir() string { return filepath.Join(d.Dir, "trash") }
 
-// EmptyTrash removes what has been in the trash since before a moment, or as much
-// of it as can be done in a few seconds.
-func (d *Disk) EmptyTrash(before time.Time) {
-	for began := time.Now(); d.mayRemove() && time.Since(began) < trashSpell; {
-		if !d.removeOldest(before) {
+// EmptyTrash removes the files that came into the trash no later than cutoff, or as many of them as it can in a
+// few seconds.
+func (d *Disk) EmptyTrash(cutoff time.Time) {
+	began := time.Now()
+	for d.mayRemove() && time.Since(began) < maxEmptyingTime {
+		if !d.removeOldest(cutoff) {
 			break
 		}
 	}
 }
 
-// removeOldest removes the oldest file from the trash, unless that is younger than before. It tells whether the
+// removeOldest removes the oldest file from the trash, unless it came there after cutoff. It tells whether the
 // trash has become shorter, which is also so if a file that cannot be removed was dropped from the list.
-func (d *Disk) removeOldest(before time.Time) bool {
+func (d *Disk) removeOldest(cutoff time.Time) bool {
 	d.mu.Lock()
-	file, ok := d.trash.take(before)
+	file, ok := d.trash.take(cutoff)
 	d.mu.Unlock()
 	if !ok {
 		return false
 	}
 	err := d.Remove(filepath.Join(d.TrashDir(), file.name))
 	if isReadOnly(err) {
-		d.learn(OpRemove, 0, err)
+		d.recordRejection(OpRemove, 0, err)
 		d.mu.Lock()
 		d.trash.putBack(file)
 		d.mu.Unlock()
@@ -99,31 +101,33 @@ func (d *Disk) removeOldest(before time.Time) bool {
 	return true
 }
 
-// AddTrash takes up a file that has just been moved into the trash.
+// AddTrash records a file that the caller has just moved into TrashDir.
 func (d *Disk) AddTrash(name string, size int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.trash.add(trashed{name: name, size: size, since: time.Now()})
 }
 
-// DiscardTrash removes what lies in the trash before anything is known of it,
-// when the disk is so full that this node could not begin otherwise. It tells
-// whether there was something.
-func (d *Disk) DiscardTrash() (some bool) {
+// DiscardTrash removes all files in TrashDir, and tells whether it removed any. It is for a disk so full that the
+// node cannot start, and works before FindTrash has listed the trash.
+func (d *Disk) DiscardTrash() (removedAny bool) {
 	entries, err := ReadDir(d.TrashDir())
 	if err != nil {
 		return false
 	}
 	for _, e := range entries {
-		if e.Type().IsRegular() && d.Remove(filepath.Join(d.TrashDir(), e.Name())) == nil {
-			some = true
+		if !e.Type().IsRegular() {
+			continue
+		}
+		if err := d.Remove(filepath.Join(d.TrashDir(), e.Name())); err == nil {
+			removedAny = true
 		}
 	}
 	d.Log.Warn("the trash is emptied, because the disk is full and the identity could not be written")
-	return some
+	return removedAny
 }
 
-// FindTrash takes over what an earlier process left. Its time begins anew.
+// FindTrash records the files that an earlier process left in TrashDir, as if they had been moved there just now.
 func (d *Disk) FindTrash() error {
 	entries, err := ReadDir(d.TrashDir())
 	if err != nil {

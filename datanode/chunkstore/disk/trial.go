@@ -24,12 +24,13 @@ const probeSize = 512 // bytes
 // before it is taken for dead. One bad sector is one chunk.
 const MaxBadReads = 3
 
-// MaxUnresponsive is for how many probes on end a disk may not answer before what it
-// holds is taken for lost, so that it is copied from elsewhere: five minutes.
+// MaxUnresponsive is how many probes in a row (five minutes) must find a disk stalled before its chunks count as
+// lost, and are copied from other replicas.
 const MaxUnresponsive = 60
 
-// StillUnresponsive counts the probes for which a disk has not answered, and tells
-// whether they are too many. A process that was stopped counts none meanwhile.
+// StillUnresponsive is called once for each probe. It counts the probes in a row that find the disk stalled, and
+// tells whether they have reached MaxUnresponsive. It counts probes rather than time, so that a pause of the
+// whole process does not count against the disk.
 func (d *Disk) StillUnresponsive() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -51,7 +52,8 @@ func (d *Disk) SeemsWritable() bool {
 }
 
 // TryWriting writes a test file the way a chunk is written, and removes it. After a rejection it allocates the
-// refused size, up to Config.Usual, and success clears the rejection. What names the operation that failed.
+// refused size, up to Config.Usual, and success clears the rejection. The result what names the operation that
+// failed.
 func (d *Disk) TryWriting() (what string, err error) {
 	d.mu.Lock()
 	size := min(max(probeSize, d.short.size), d.config.Usual)
@@ -60,17 +62,20 @@ func (d *Disk) TryWriting() (what string, err error) {
 		what, err = d.tryFile(size)
 		return err
 	})
-	if err == nil {
+	if err == nil { // claim a new file of any size, which clears any rejection
 		d.WentWell(math.MaxInt64, true)
 	}
 	if isReadOnly(err) && strings.HasPrefix(what, "fsync") {
-		return what, dfs.Errorf(dfs.Internal, "the file system has become read-only meanwhile") // and what it has kept is not known
+		// A failed fsync may have lost data. Hide the EROFS, or the caller would take it for a passing Scarcity
+		// and not fail the disk.
+		return what, dfs.Errorf(dfs.Internal, "the file system has become read-only meanwhile")
 	}
 	return what, err
 }
 
+// tryFile creates, writes, fsyncs and removes one test file. It returns the first failure, and names its operation.
 func (d *Disk) tryFile(size int64) (what string, err error) {
-	path := filepath.Join(d.Dir, TempDir, fmt.Sprintf("probe-%d", d.tried.Add(1)))
+	path := filepath.Join(d.Dir, TempDir, fmt.Sprintf("probe-%d", d.testFiles.Add(1)))
 	f, err := d.MakeFile(path)
 	if err != nil {
 		return "create a file", err
@@ -84,11 +89,11 @@ func (d *Disk) tryFile(size int64) (what string, err error) {
 	if err == nil {
 		what, err = "fsync of a file", d.SyncFile(f)
 	}
-	if closed := f.Close(); err == nil && closed != nil {
-		what, err = "close", closed
+	if closeErr := f.Close(); err == nil && closeErr != nil {
+		what, err = "close", closeErr
 	}
-	if removed := d.Remove(path); err == nil && removed != nil {
-		what, err = "remove a file", removed
+	if removeErr := d.Remove(path); err == nil && removeErr != nil {
+		what, err = "remove a file", removeErr
 	}
 	return what, err
 }
@@ -116,8 +121,8 @@ func (d *Disk) ReadFailed(at Spot, err error) (dead bool) {
 	return len(d.badReads) >= MaxBadReads
 }
 
-// ReadWell notes that the disk did read the data of a chunk: a footer may come from
-// memory although the disk is dead.
+// ReadWell records a successful read, which resets the count of ReadFailed. Call it only after reading the data
+// of a chunk: a footer may come from the page cache although the disk is dead.
 func (d *Disk) ReadWell() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -131,7 +136,13 @@ const maxForbidden = 8
 // MayPassOver tells whether loading may skip a file that failed with err, and serve the other files. It counts
 // the files that lack read permission.
 func (d *Disk) MayPassOver(err error) bool {
-	return IsUnreadable(err) || IsForbidden(err) && d.forbidden.Add(1) <= maxForbidden
+	switch {
+	case IsUnreadable(err):
+		return true
+	case IsForbidden(err):
+		return d.forbidden.Add(1) <= maxForbidden
+	}
+	return false
 }
 
 // HasForbidden tells whether there were files that this user may not read.
