@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// This file frees the space of removed chunks. A removed record first counts as trash ("waiting"), and its
+// This file frees the space of removed chunks. A removed record first counts as trash, and its
 // segment is not compacted meanwhile. After Expire the record is dead. Compact copies the live records of a
 // segment with enough dead bytes to the last segment, and deletes the old file.
 
@@ -22,11 +22,10 @@ const (
 	// would save nothing if a segment could stay half dead.
 	deadShareLong = 4
 
-	// compactSpell is how long one call of Compact goes on with segments that have long records.
-	compactSpell = 10 * time.Second
+	// maxCompactTime is how long one call of Compact goes on with segments that have long records.
+	maxCompactTime = 10 * time.Second
 
-	// deadTail is how much of the segment that is written to must be dead, unless
-	// nothing lives in it.
+	// deadTail is how much of the tail must be dead for it to be compacted, unless nothing in it is live.
 	deadTail = 1 << 20 // bytes
 
 	// compactRate is how much is copied in a second at most, and compactStep
@@ -34,20 +33,21 @@ const (
 	compactRate = 16 << 20 // bytes
 	compactStep = 1 << 20  // bytes
 
-	// packedTrash is how much longer than asked for a removed chunk may stay in
-	// the trash: those that are removed within that time wait together.
-	packedTrash = time.Second
+	// trashWindow keeps the trash list short: consecutive removals from one segment within this time share a
+	// trashEntry. So a chunk may stay in the trash this much longer than was asked for.
+	trashWindow = time.Second
 )
 
-// waiting is removed chunks of one segment that are kept for a while.
-type waiting struct {
+// trashEntry counts removed records of one segment that are kept for a while.
+type trashEntry struct {
 	segment uint32
 	chunks  int64
-	bytes   int64 // of their records
-	since   time.Time
+	bytes   int64     // of their records
+	since   time.Time // when the first of them was removed
 }
 
-// ThrowAway removes the record of a chunk that is not held any more.
+// ThrowAway marks the record of a chunk that is not held any more as removed. If keep is positive, the record
+// stays in the trash until Expire. Otherwise it is dead at once.
 func (g *Segments) ThrowAway(at Location, size uint32, keep time.Duration) error {
 	one := &Removal{Location: at, Size: size}
 	g.ThrowAwayAll([]*Removal{one}, keep, func() {})
@@ -55,66 +55,72 @@ func (g *Segments) ThrowAway(at Location, size uint32, keep time.Duration) error
 }
 
 // ThrowAwayAll is ThrowAway for many records, sorted by segment and offset. It sets Err in each removal, and
-// calls moved after each segment to show progress.
-func (g *Segments) ThrowAwayAll(removals []*Removal, keep time.Duration, moved func()) {
-	for rest := removals; len(rest) > 0; moved() {
+// calls progress after each segment.
+func (g *Segments) ThrowAwayAll(removals []*Removal, keep time.Duration, progress func()) {
+	for rest := removals; len(rest) > 0; {
+		number := rest[0].Segment
 		n := 1
-		for n < len(rest) && rest[n].Segment == rest[0].Segment {
+		for n < len(rest) && rest[n].Segment == number {
 			n++
 		}
-		some := rest[:n]
+		inSegment := rest[:n]
 		rest = rest[n:]
-		g.mark(some[0].Segment, some)
-		gone := waiting{segment: some[0].Segment, since: time.Now()}
-		for _, r := range some {
+		g.mark(number, inSegment)
+		marked := trashEntry{segment: number, since: time.Now()}
+		for _, r := range inSegment {
 			if r.Err == nil {
-				gone.chunks++
-				gone.bytes += r.length()
+				marked.chunks++
+				marked.bytes += r.length()
 			}
 		}
-		if keep > 0 && gone.chunks > 0 {
-			g.await(gone) // before Count, or compaction could delete the segment with its trash
+		if keep > 0 && marked.chunks > 0 {
+			g.addTrash(marked) // before Count, or compaction could delete the segment with its trash
 		}
-		g.Count(gone.segment, -gone.bytes, 0)
+		g.Count(number, -marked.bytes, 0)
+		progress()
 	}
 }
 
-// await puts removed records into the trash.
-func (g *Segments) await(w waiting) {
+// addTrash puts removed records into the trash.
+func (g *Segments) addTrash(entry trashEntry) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	seg := g.known[w.segment]
+	seg := g.known[entry.segment]
 	if seg == nil {
 		return
 	}
-	seg.waiting += w.bytes
-	g.trashed += w.bytes
-	g.trashedChunks += w.chunks
+	seg.trashed += entry.bytes
+	g.trashedBytes += entry.bytes
+	g.trashedChunks += entry.chunks
 	if n := len(g.trash); n > 0 {
 		last := &g.trash[n-1]
-		if last.segment == w.segment && w.since.Sub(last.since) < packedTrash {
-			last.chunks += w.chunks
-			last.bytes += w.bytes
+		if last.segment == entry.segment && entry.since.Sub(last.since) < trashWindow {
+			last.chunks += entry.chunks
+			last.bytes += entry.bytes
 			return
 		}
 	}
-	g.trash = append(g.trash, w)
+	g.trash = append(g.trash, entry)
 }
 
-// Expire gives up what has been in the trash since before a moment.
-func (g *Segments) Expire(before time.Time) {
+// Expire takes the records that were removed before cutoff out of the trash, so that they count as dead.
+func (g *Segments) Expire(cutoff time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	n := 0
-	for ; n < len(g.trash) && !g.trash[n].since.Add(packedTrash).After(before); n++ {
-		w := g.trash[n]
-		g.trashed -= w.bytes
-		g.trashedChunks -= w.chunks
-		if seg := g.known[w.segment]; seg != nil {
-			seg.waiting -= w.bytes
+	expired := 0
+	for _, entry := range g.trash {
+		latestRemoval := entry.since.Add(trashWindow)
+		if latestRemoval.After(cutoff) {
+			break
 		}
+		g.trashedBytes -= entry.bytes
+		g.trashedChunks -= entry.chunks
+		if seg := g.known[entry.segment]; seg != nil {
+			seg.trashed -= entry.bytes
+		}
+		expired++
 	}
-	g.trash = append([]waiting(nil), g.trash[n:]...)
+	g.trash = append([]trashEntry(nil), g.trash[expired:]...)
 }
 
 // Status is what the segments take, in bytes.
@@ -129,7 +135,7 @@ type Status struct {
 func (g *Segments) Status() Status {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	s := Status{Trashed: g.trashed, Chunks: g.trashedChunks}
+	s := Status{Trashed: g.trashedBytes, Chunks: g.trashedChunks}
 	for _, seg := range g.known {
 		s.Bytes += seg.length - headSize
 		s.Dead += seg.dead()
@@ -138,60 +144,76 @@ func (g *Segments) Status() Status {
 }
 
 // dead is how many bytes of a segment nobody needs.
-func (seg *segment) dead() int64 { return seg.length - headSize - seg.live - seg.waiting }
+func (seg *segment) dead() int64 { return seg.length - headSize - seg.live - seg.trashed }
 
-// Compact gives back the space of removed chunks: that of the segment with the most to give, if that
-// is enough. What lives in it is copied to another. Long records fill a segment with few chunks, so
-// after such a segment Compact takes the next. It ends with ctx.
+// Compact frees the space of removed chunks. It compacts the segment with the largest share of dead bytes, if
+// that share is large enough. Long records fill a segment with few chunks, so after such a segment Compact
+// continues with the next one, for up to maxCompactTime. It stops early when ctx ends.
 func (g *Segments) Compact(ctx context.Context) {
-	for began := time.Now(); time.Since(began) < compactSpell; {
-		seg := g.worst(g.disk.IsShort())
+	for began := time.Now(); time.Since(began) < maxCompactTime; {
+		diskFull := g.disk.IsShort()
+		if diskFull { // give up the whole trash; the cutoff is late enough for its newest entry
+			g.Expire(time.Now().Add(trashWindow))
+		}
+		seg := g.worst(diskFull)
 		if seg == nil {
 			return
 		}
 		err := g.compact(ctx, seg)
-		if err != nil && ctx.Err() == nil && dfs.CodeOf(err) != dfs.NoSpace {
-			g.disk.Log.Warn("a segment could not be compacted", "segment", seg.segmentName, "error", err)
+		if err != nil {
+			expected := ctx.Err() != nil || dfs.CodeOf(err) == dfs.NoSpace
+			if !expected {
+				g.disk.Log.Warn("a segment could not be compacted", "segment", seg.segmentName, "error", err)
+			}
+			return
 		}
-		// Continue only if the segment is gone and had long records.
-		if err != nil || g.lookup(seg.number) != nil || !seg.long { // nobody changes a segment that is gone
+		if g.lookup(seg.number) != nil { // the segment could not be deleted yet
+			return
+		}
+		if !seg.long { // needs no lock: nobody changes a segment that is gone
 			return
 		}
 	}
 }
 
-// worst returns the segment with the largest share of dead bytes among those worth compacting, or nil. When the
-// disk is full, it first expires the whole trash.
-func (g *Segments) worst(full bool) *segment {
-	if full {
-		g.Expire(time.Now().Add(packedTrash)) // late enough for all of it
-	}
+// worst returns the segment with the largest share of dead bytes among those worth compacting, or nil.
+func (g *Segments) worst(diskFull bool) *segment {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	var best *segment
+	var worst *segment
 	for _, seg := range g.known {
-		if !seg.worthCompacting(full) {
+		if !seg.worthCompacting(diskFull) {
 			continue
 		}
-		// Compare dead/length without dividing. Of equal shares, more dead bytes win.
-		if best == nil || cmp.Or(cmp.Compare(seg.dead()*best.length, best.dead()*seg.length), cmp.Compare(seg.dead(), best.dead())) > 0 {
-			best = seg
+		if worst == nil || seg.moreDeadThan(worst) {
+			worst = seg
 		}
 	}
-	return best
+	return worst
+}
+
+// moreDeadThan tells whether a larger share of seg is dead than of other. Of equal shares, more dead bytes win.
+func (seg *segment) moreDeadThan(other *segment) bool {
+	byShare := cmp.Compare(seg.dead()*other.length, other.dead()*seg.length) // dead/length, without dividing
+	if byShare != 0 {
+		return byShare > 0
+	}
+	return seg.dead() > other.dead()
 }
 
 // worthCompacting tells whether enough of a segment is dead. A segment that is still written to also needs
 // deadTail dead bytes, unless nothing in it is live. The caller holds Segments.mu.
-func (seg *segment) worthCompacting(full bool) bool {
+func (seg *segment) worthCompacting(diskFull bool) bool {
 	share := int64(deadShare)
-	if full {
+	if diskFull {
 		share = deadShareFull
 	} else if seg.long {
 		share = deadShareLong
 	}
 	switch {
-	case seg.failed, seg.waiting > 0, !seg.sealed && seg.length == headSize: // set aside, has trash, or is new and empty
+	case seg.noCompaction, seg.trashed > 0:
+		return false
+	case !seg.sealed && seg.length == headSize: // a new tail that awaits its first record
 		return false
 	case seg.live == 0:
 		return true
@@ -201,19 +223,21 @@ func (seg *segment) worthCompacting(full bool) bool {
 	return seg.dead()*share >= seg.length
 }
 
-// compact copies what lives in a segment, and unlinks it when nothing does.
+// compact copies the live records of a segment to the tail, and unlinks the segment. It also returns nil if the
+// segment has to stay, because the disk is stalled or some records are still needed.
 func (g *Segments) compact(ctx context.Context, seg *segment) error {
 	d := g.disk
-	if task, err := g.End(seg.number); err != nil || task.Wait(disk.WriteTimeout) != nil { // seals the tail
-		return errors.Join(err, d.Failure())
+	sealing, err := g.End(seg.number) // in case seg is the tail
+	if err != nil || sealing.Wait(disk.WriteTimeout) != nil {
+		return errors.Join(err, d.Failure()) // nil after a mere timeout, which the disk logs
 	}
 	var records []Record
-	err := d.Within(disk.LoadTimeout, "read an index", func() (err error) {
+	err = d.Within(disk.LoadTimeout, "read an index", func() (err error) {
 		records, err = g.recordsOf(seg)
 		return err
 	})
 	if err != nil {
-		if !isPassing(err) {
+		if !isTemporary(err) {
 			g.setAside(seg)
 		}
 		return err
@@ -221,21 +245,15 @@ func (g *Segments) compact(ctx context.Context, seg *segment) error {
 	var moved []*Removal // in order
 	defer func() { g.markMoved(seg, moved) }()
 	for rest := records; len(rest) > 0; {
-		began, n, size := time.Now(), 0, int64(0)
-		for n < len(rest) && size < compactStep {
-			size += rest[n].length()
-			n++
-		}
-		some, err := g.moveRecords(seg.number, rest[:n])
-		if moved = append(moved, some...); err != nil {
+		began := time.Now()
+		n := countForStep(rest)
+		justMoved, err := g.moveRecords(seg.number, rest[:n])
+		moved = append(moved, justMoved...)
+		if err != nil {
 			return err
 		}
-		copied := int64(0)
-		for _, r := range some {
-			copied += r.length()
-		}
 		rest = rest[n:]
-		due := began.Add(time.Duration(float64(copied) / compactRate * float64(time.Second))) // keeps to compactRate
+		due := began.Add(timeAtCompactRate(justMoved))
 		if dfs.Sleep(ctx, time.Until(due)) != nil {
 			return ctx.Err()
 		}
@@ -253,8 +271,27 @@ func (g *Segments) compact(ctx context.Context, seg *segment) error {
 	})
 }
 
+// countForStep returns how many leading records it takes to reach compactStep bytes, or else len(records).
+func countForStep(records []Record) (n int) {
+	size := int64(0)
+	for n < len(records) && size < compactStep {
+		size += records[n].length()
+		n++
+	}
+	return n
+}
+
+// timeAtCompactRate returns how long it takes to copy the moved records at compactRate.
+func timeAtCompactRate(moved []*Removal) time.Duration {
+	copied := int64(0)
+	for _, r := range moved {
+		copied += r.length()
+	}
+	return time.Duration(float64(copied) / compactRate * float64(time.Second))
+}
+
 // markMoved marks the old records of moved chunks as removed if their segment is still there.
-// Otherwise the next start would bring back those that are removed in their new place.
+// Without the mark, a chunk that is later removed from its new place would come back at the next start.
 func (g *Segments) markMoved(seg *segment, moved []*Removal) {
 	if len(moved) == 0 || g.lookup(seg.number) == nil || !g.disk.Responds() {
 		return
@@ -274,21 +311,21 @@ func (g *Segments) markMoved(seg *segment, moved []*Removal) {
 func (g *Segments) isEmpty(seg *segment) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return seg.live == 0 && seg.waiting == 0
+	return seg.live == 0 && seg.trashed == 0
 }
 
 // setAside excludes a segment from compaction until the next start.
 func (g *Segments) setAside(seg *segment) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	seg.failed = true
+	seg.noCompaction = true
 }
 
-// moveRecords copies those of some records that are held. It returns the old places of those that
-// are durable in a new one, also with an error.
+// moveRecords copies the held chunks among records to the tail. It returns the old locations of the chunks whose
+// copies are durable, and may do so together with an error.
 func (g *Segments) moveRecords(segment uint32, records []Record) (moved []*Removal, err error) {
 	var writes []*Write
-	var last *disk.Task
+	var lastTask *disk.Task
 	for _, r := range records {
 		var w *Write
 		if w, err = g.owner.Move(segment, r); err != nil {
@@ -299,30 +336,34 @@ func (g *Segments) moveRecords(segment uint32, records []Record) (moved []*Remov
 		}
 		var task *disk.Task
 		if task, err = g.Write(w); err != nil {
-			w.Done()
+			w.Done() // Write does not call it for a write that it has not queued
 			break
 		}
-		writes, last = append(writes, w), task
+		writes = append(writes, w)
+		lastTask = task
 	}
-	if last != nil { // they end in order
-		if err := last.Wait(disk.WriteTimeout); err != nil {
+	// Wait for the queued writes even after an error. Batches end in order, so the last task stands for all.
+	if lastTask != nil {
+		if err := lastTask.Wait(disk.WriteTimeout); err != nil {
 			return nil, err
 		}
 	}
 	for _, w := range writes {
 		if w.Err == nil {
 			moved = append(moved, &Removal{Location: w.From, Size: uint32(len(w.Data))})
-		} else if dfs.CodeOf(w.Err) != dfs.NotFound { // removed meanwhile
+		} else if dfs.CodeOf(w.Err) != dfs.NotFound { // NotFound is no failure: the chunk was removed meanwhile
 			err = cmp.Or(err, w.Err)
 		}
 	}
 	return moved, err
 }
 
-// isPassing tells whether err is temporary and not the segment's fault, so that compaction can try again later.
-func isPassing(err error) bool { return disk.IsShortage(err) || errors.As(err, new(*disk.NoResponse)) }
+// isTemporary tells whether err is not the segment's fault, so that compaction can try again later.
+func isTemporary(err error) bool {
+	return disk.IsShortage(err) || errors.As(err, new(*disk.NoResponse))
+}
 
-// recordsOf lists what a sealed segment had when it was sealed.
+// recordsOf lists the records of a sealed segment, removed ones too: from its index, or else from memory.
 func (g *Segments) recordsOf(seg *segment) ([]Record, error) {
 	seg.marking.Lock()
 	defer seg.marking.Unlock()

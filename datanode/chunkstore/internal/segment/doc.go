@@ -19,9 +19,8 @@
 // compacted (compact.go): what lives is written anew, by the log writer, and the
 // file goes. Until then the bytes of a removed chunk are what they were.
 //
-// A chunk of one block is read wholly, and checked (read.go). What is in memory is read at once;
-// what is not is a disk.Task like any other. A long record has several blocks, with a checksum
-// each, and is read like a chunk file.
+// A record of one block is always read and checked as a whole (read.go): at once if it is in the page cache, and
+// else in a disk.Task. A long record has several blocks, with a checksum each, and is read like a chunk file.
 //
 // # Crashes
 //
@@ -30,12 +29,14 @@
 // get the error, and nothing is appended to it again. A process appends only to segments
 // that it began.
 //
-// Each record says how far the segment was durable when it was written. What is broken
-// before the last such point is damage: it is quarantined and reported. What is broken after
-// it was never acknowledged: it is cut off, or zeroed where whole records follow. No record
-// vouches for the last fsync before a power cut; if a record of that one rots at the same
-// moment, it is missing from the inventory instead of corrupt, and is replaced all the same.
-// After long records, a commit mark vouches for that fsync. The mark needs no fsync of its own.
+// Each record says up to which offset the segment was durable when the record was written. A broken record
+// before the highest such offset is damage: it is quarantined and reported. A broken record after that offset
+// counts as a torn write: it is cut off, or zeroed if whole records follow.
+//
+// So no record vouches for the last batch before a power cut. If a record of that batch rots, it is taken for
+// torn: its chunk is missing instead of corrupt, and is replaced all the same. After a batch with long records,
+// a commit mark (a header without a chunk) vouches for the batch. The mark needs no fsync of its own.
+//
 // A header's checksum covers its offset and a salt from the segment's name, so a segment
 // that a user stores as a file is not mistaken for records.
 //
@@ -54,7 +55,7 @@
 // # Lock order
 //
 //  1. segment.marking: the records and the index of one segment. Held during I/O.
-//     loading.mu: what is found at the start. Held while the catalog's Take runs, which
+//     loader.mu: what is found at the start. Held while the catalog's Take runs, which
 //     takes no lock.
 //  2. Segments.mu: the list of segments, their open files and counts, and the write
 //     queue. No I/O under it but closing files.

@@ -125,7 +125,7 @@ func TestSegmentsAreWrittenLikeThoseOfTheFirstRelease(t *testing.T) {
 		t.Fatal(err)
 	}
 	remove(records[3])
-	for _, written := range []string{path, g.index(name)} {
+	for _, written := range []string{path, g.indexPath(name)} {
 		want, err := os.ReadFile(filepath.Join(golden, filepath.Base(written)))
 		if err != nil {
 			t.Fatal(err)

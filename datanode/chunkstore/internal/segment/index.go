@@ -22,7 +22,7 @@ const (
 	maxIndex = indexHead + maxSegment/recordHead*indexEntry
 )
 
-// encodeIndex returns the index of a segment with these records, in order, and length used bytes.
+// encodeIndex returns the index of a segment. The records are in order, and length is where the last one ends.
 func (n segmentName) encodeIndex(records []Record, length int64) []byte {
 	b := make([]byte, 0, indexHead+len(records)*indexEntry)
 	b = append(b, indexMagic...)
@@ -54,33 +54,34 @@ func (n segmentName) appendEntry(b []byte, r Record) []byte {
 // indexLength computes from the header of an index how long its file must be, so that a file of another length
 // is rejected without reading it.
 func (n segmentName) indexLength(head []byte) (length int64, ok bool) {
-	if len(head) < indexHead || string(head[:8]) != indexMagic || n.sum(0, head[:36]) != binary.LittleEndian.Uint32(head[36:]) {
+	if !n.isValidHead(head, indexMagic, indexHead) {
 		return 0, false
 	}
-	length = indexHead + int64(binary.LittleEndian.Uint32(head[32:]))*indexEntry
+	count := int64(binary.LittleEndian.Uint32(head[32:]))
+	length = indexHead + count*indexEntry
 	return length, length <= maxIndex
 }
 
-// decodeIndex returns the records and how much of the segment is used. An index
-// in which anything is wrong is of no use.
+// decodeIndex returns the records and how much of the segment is used. It returns false if anything in the index
+// is wrong.
 func (n segmentName) decodeIndex(b []byte) (records []Record, length int64, ok bool) {
-	if len(b) < indexHead || string(b[:8]) != indexMagic || n.sum(0, b[:36]) != binary.LittleEndian.Uint32(b[36:]) ||
-		binary.LittleEndian.Uint32(b[8:]) != indexFormat {
+	if !n.isValidHead(b, indexMagic, indexHead) || binary.LittleEndian.Uint32(b[8:]) != indexFormat {
 		return nil, 0, false
 	}
 	length = int64(binary.LittleEndian.Uint64(b[24:]))
 	count := int64(binary.LittleEndian.Uint32(b[32:]))
-	if length < headSize || length > maxSegment || int64(len(b)) != indexHead+count*indexEntry {
+	possibleLength := length >= headSize && length <= maxSegment
+	if !possibleLength || int64(len(b)) != indexHead+count*indexEntry {
 		return nil, 0, false
 	}
 	records = make([]Record, 0, count)
-	end := int64(headSize)
+	previousEnd := int64(headSize)
 	for b = b[indexHead:]; len(b) > 0; b = b[indexEntry:] {
 		r, ok := n.decodeEntry(b)
-		if !ok || int64(r.At) < end || r.end() > length {
+		if !ok || int64(r.At) < previousEnd || r.end() > length {
 			return nil, 0, false
 		}
-		end = r.end()
+		previousEnd = r.end()
 		records = append(records, r)
 	}
 	return records, length, true
@@ -95,21 +96,29 @@ func (n segmentName) decodeEntry(b []byte) (Record, bool) {
 	}
 	sum, want := binary.LittleEndian.Uint32(b[20:]), n.sum(r.At, b[:20])
 	r.Removed = sum == ^want
-	return r, (sum == want || r.Removed) && r.ID != 0 && r.Size >= 1 && r.Size <= MaxData && r.At%recordAlign == 0
+	sumMatches := sum == want || r.Removed
+	aligned := r.At%recordAlign == 0
+	return r, sumMatches && aligned && r.plausible()
 }
 
-// findEntry searches entries from to count-1 of an index for the record at offset at, and returns the record
-// and the offset of its entry. With from == 0 it is a binary search. Otherwise it probes near from first, in
-// doubling steps, because a caller that looks up many records in order passes the entry after its last match.
-func (n segmentName) findEntry(at uint32, from, count int64, read func(b []byte, offset int64) error) (r Record, offset int64, err error) {
+// indexReader fills b from an offset of an index file.
+type indexReader func(b []byte, offset int64) error
+
+// findEntry searches an index with count entries for the record that begins at recordAt. It returns the record,
+// and the offset of its entry in the index. It ignores the entries before number first.
+//
+// A caller that looks up many records in order passes the entry after its last match as first. The next match is
+// usually close to that entry, so the search gallops: it probes forwards in doubling steps, but never beyond the
+// middle of the remaining range. With first == 0 it is a plain binary search.
+func (n segmentName) findEntry(recordAt uint32, first, count int64, read indexReader) (Record, int64, error) {
 	b := make([]byte, indexEntry)
 	step := int64(0)
-	if from == 0 {
-		step = count
+	if first == 0 {
+		step = count // so large that each probe is the middle
 	}
-	for low, high := from, count; low < high; step = 2*step + 1 {
-		middle := min(low+step, (low+high)/2)
-		offset = indexHead + middle*indexEntry
+	for low, high := first, count; low < high; step = 2*step + 1 {
+		probe := min(low+step, (low+high)/2)
+		offset := indexHead + probe*indexEntry
 		if err := read(b, offset); err != nil {
 			return Record{}, 0, err
 		}
@@ -117,28 +126,28 @@ func (n segmentName) findEntry(at uint32, from, count int64, read func(b []byte,
 		switch {
 		case !ok:
 			return Record{}, 0, disk.Damage("an entry of the index is damaged")
-		case r.At == at:
+		case r.At == recordAt:
 			return r, offset, nil
-		case r.At < at:
-			low = middle + 1
+		case r.At < recordAt:
+			low = probe + 1
 		default:
-			high = middle
+			high = probe
 		}
 	}
-	return Record{}, 0, disk.Damagef("the index does not have the record at byte %d", at)
+	return Record{}, 0, disk.Damagef("the index does not have the record at byte %d", recordAt)
 }
 
-// nearby wraps read with a cache of one page of an index that has count entries. Consecutive lookups are
-// usually close together.
-func nearby(count int64, read func(b []byte, offset int64) error) func(b []byte, offset int64) error {
+// withPageCache wraps the reader of an index that has count entries with a cache of one page. Consecutive
+// lookups are usually close together.
+func withPageCache(count int64, read indexReader) indexReader {
 	const page = 4096
-	end := indexHead + count*indexEntry
+	fileSize := indexHead + count*indexEntry
 	buffer := make([]byte, page+indexEntry) // the last entry of a page may end in the next
 	var start, length int64                 // of what is in the buffer
 	return func(b []byte, offset int64) error {
 		if offset < start || offset+int64(len(b)) > start+length {
 			start = offset - offset%page
-			length = min(int64(len(buffer)), end-start)
+			length = min(int64(len(buffer)), fileSize-start)
 			if err := read(buffer[:length], start); err != nil {
 				length = 0
 				return err

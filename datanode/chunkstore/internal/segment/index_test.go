@@ -21,7 +21,7 @@ func TestFindEntryFromAnywhere(t *testing.T) {
 	count := int64(len(records))
 	for from := int64(0); from <= count; from += 7 {
 		reads := 0
-		read := nearby(count, func(b []byte, offset int64) error {
+		read := withPageCache(count, func(b []byte, offset int64) error {
 			if offset+int64(len(b)) > int64(len(index)) {
 				t.Fatalf("%d bytes at %d of %d are read", len(b), offset, len(index))
 			}
@@ -46,7 +46,7 @@ func TestFindEntryFromAnywhere(t *testing.T) {
 			}
 		}
 	}
-	broken := nearby(count, func([]byte, int64) error { return syscall.EIO })
+	broken := withPageCache(count, func([]byte, int64) error { return syscall.EIO })
 	if _, _, err := testSegment.findEntry(records[5].At, 0, count, broken); !errors.Is(err, syscall.EIO) {
 		t.Errorf("%v", err)
 	}

@@ -23,65 +23,65 @@ import (
 // (scan.go). It quarantines damage, cuts off what a crash has torn, and writes a missing index. Start at Load.
 
 const (
-	// loaders is how many segments are examined at once.
-	loaders = 4
+	// parallelLoads is how many segments are examined at once.
+	parallelLoads = 4
 
 	maxEstimate = 16 << 20 // chunks
 )
 
 // catalog takes in what is found in segments.
 type catalog interface {
-	// Expect says about how many chunks will come.
+	// Expect is told about how many chunks will come.
 	Expect(chunks int64)
-	// Take is told what a segment has, removed records too, and which of its chunks
-	// were damaged. It is called by one at a time.
+	// Take is given the whole records of a segment, including removed ones, and its damaged records. It is not
+	// called concurrently.
 	Take(segment uint32, records, damaged []Record)
 }
 
-// loading is what is found in the segments at the start.
-type loading struct {
+// loader is the state of one call of Load.
+type loader struct {
 	g       *Segments
-	restore map[dfs.ChunkID]struct{} // removed chunks to bring back
+	restore map[dfs.ChunkID]struct{} // the restore list (restore.go); nil if there is none
 
-	mu      sync.Mutex // guards what follows
-	into    catalog
-	back    map[string]struct{}      // directories that have got restored chunks, and need an fsync
-	full    bool                     // the disk has no room for all of them
-	missing map[dfs.ChunkID]struct{} // those of restore that were not found
+	mu           sync.Mutex // guards what follows
+	into         catalog
+	dirsToSync   map[string]struct{}      // directories that have got restored chunks
+	restoreAgain bool                     // the disk was full or read-only, so some chunks could not be restored
+	missing      map[dfs.ChunkID]struct{} // the chunks on the restore list that have not been found
 }
 
-// Load finds out what the segments hold. Where there is a good index the
-// segment is not read.
-func (g *Segments) Load(ctx context.Context, into catalog, moved func()) error {
+// Load reads the segments at the start, and passes their records to a catalog. Where there is a good index, the
+// records themselves are not read. Load calls progress after each step, to show that the disk does not hang.
+func (g *Segments) Load(ctx context.Context, into catalog, progress func()) error {
 	names, err := g.list()
 	if err != nil {
 		return err
 	}
-	l := &loading{g: g, into: into, back: make(map[string]struct{})}
-	l.restore, err = g.wanted()
+	l := &loader{g: g, into: into, dirsToSync: make(map[string]struct{})}
+	l.restore, err = g.readRestoreList()
 	if dfs.CodeOf(err) == dfs.Invalid {
-		return err // it says all
+		return err // it tells the operator what to do already
 	}
 	if err != nil {
 		return disk.Unreadable(g.disk.Dir, err)
 	}
 	l.missing = maps.Clone(l.restore)
-	// What the last process has unlinked must not come back: its number may be
-	// used again.
+	// Make the unlinks of the previous process durable. This process may reuse the number of an unlinked
+	// segment, so that segment must not come back after a power cut.
 	if err := disk.UnlessReadOnly(g.disk.SyncDir(g.Dir())); err != nil {
 		return disk.Unreadable(g.disk.Dir, err)
 	}
 	into.Expect(g.estimate(names))
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(loaders)
+	group.SetLimit(parallelLoads)
 	for i, name := range names {
 		last := i == len(names)-1
 		group.Go(func() error {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			moved()
-			return l.load(name, last, moved)
+			progress()
+			return l.load(name, last, progress)
 		})
 	}
 	if err := group.Wait(); err != nil {
@@ -90,19 +90,19 @@ func (g *Segments) Load(ctx context.Context, into catalog, moved func()) error {
 	return l.endRestoring()
 }
 
-// estimate says how many chunks there may be, by the length of the indexes: to
-// grow a list of millions step by step would take twice the memory.
+// estimate guesses the number of chunks from the sizes of the indexes, so that the catalog can allocate its list
+// once. Growing a list of millions step by step would take twice the memory.
 func (g *Segments) estimate(names []segmentName) (count int64) {
 	for _, name := range names {
-		if info, err := os.Lstat(g.index(name)); err == nil && info.Size() <= maxIndex {
+		if info, err := os.Lstat(g.indexPath(name)); err == nil && info.Size() <= maxIndex {
 			count += disk.Allocated(info) / indexEntry
 		}
 	}
 	return min(count, maxEstimate)
 }
 
-// list returns the segments in the order of their numbers, and removes what
-// does not belong to any.
+// list returns the segments in the order of their numbers, and sets g.lastNumber. It removes half-written indexes,
+// and indexes whose segment is gone.
 func (g *Segments) list() ([]segmentName, error) {
 	entries, err := disk.ReadDir(g.Dir())
 	if err != nil {
@@ -112,21 +112,18 @@ func (g *Segments) list() ([]segmentName, error) {
 	var indexes []segmentName
 	for _, e := range entries {
 		path := filepath.Join(g.Dir(), e.Name())
-		text, suffix := strings.CutSuffix(e.Name(), suffix)
-		name, ok := parseSegmentName(text)
-		if suffix && ok && e.Type().IsRegular() {
+		if name, ok := parseFileName(e.Name(), suffix); ok && e.Type().IsRegular() {
 			names = append(names, name)
-			g.last = max(g.last, name.number)
+			g.lastNumber = max(g.lastNumber, name.number)
 			continue
 		}
-		text, suffix = strings.CutSuffix(strings.TrimSuffix(e.Name(), ".tmp"), indexSuffix)
-		name, ok = parseSegmentName(text)
+		name, isIndex := parseFileName(strings.TrimSuffix(e.Name(), ".tmp"), indexSuffix)
 		switch {
-		case suffix && ok && strings.HasSuffix(e.Name(), ".tmp"): // a half-written index
+		case isIndex && strings.HasSuffix(e.Name(), ".tmp"): // a half-written index
 			g.discard(path)
-		case suffix && ok:
+		case isIndex:
 			indexes = append(indexes, name)
-			g.last = max(g.last, name.number)
+			g.lastNumber = max(g.lastNumber, name.number)
 		case e.Name() != restoreFile:
 			g.disk.Log.Warn("this is not a segment and is left alone", "path", path)
 		}
@@ -140,18 +137,26 @@ func (g *Segments) list() ([]segmentName, error) {
 	}
 	for _, index := range indexes {
 		if !slices.Contains(names, index) { // its segment was given up
-			g.discard(g.index(index))
+			g.discard(g.indexPath(index))
 		}
 	}
 	return names, nil
 }
 
-// load takes in one segment.
-func (l *loading) load(name segmentName, last bool, moved func()) error {
+// parseFileName returns the segment that a file belongs to, if the file's name is a segmentName plus ending.
+func parseFileName(fileName, ending string) (segmentName, bool) {
+	stem, hasEnding := strings.CutSuffix(fileName, ending)
+	name, ok := parseSegmentName(stem)
+	return name, hasEnding && ok
+}
+
+// load reads one segment, quarantines its damage, writes its index if that is missing, and passes its records to
+// the catalog. It unlinks an empty segment. The argument last says that the segment has the highest number.
+func (l *loader) load(name segmentName, last bool, progress func()) error {
 	g, d := l.g, l.g.disk
-	found, err := g.find(name, last, moved)
+	found, err := g.examine(name, last, progress)
 	if err != nil {
-		return l.classify(name, err)
+		return l.skipOrFail(name, err)
 	}
 	seg := &segment{segmentName: name, sealed: true, length: max(found.end, headSize), indexed: found.indexed}
 	seg.long = slices.ContainsFunc(found.records, Record.long)
@@ -173,25 +178,26 @@ func (l *loading) load(name segmentName, last bool, moved func()) error {
 		g.unlink(seg)
 		return nil
 	}
-	kept, err := l.keepDamaged(seg, found, moved)
+	allQuarantined, err := l.quarantineDamage(seg, found, progress)
 	if err != nil {
 		return err
 	}
-	if !found.wasIndexed && kept { // or else the next start is to find it again
+	// While damage remains, write no index: the next start must scan the segment to find that damage again.
+	if !found.wasIndexed && allQuarantined {
 		if err := g.writeIndex(seg, found.records); err != nil {
 			d.Log.Warn("a segment has no index until the next start", "segment", name, "error", err)
 		}
 	}
-	return l.take(seg, found, moved)
+	return l.take(seg, found, progress)
 }
 
-// keepDamaged copies what is damaged in a segment into quarantine, and tells whether all of it is there. When the
-// disk is full or read-only it stays where it is: that is no reason not to serve the rest.
-func (l *loading) keepDamaged(seg *segment, found segmentContent, moved func()) (kept bool, err error) {
+// quarantineDamage copies the damaged records and the gaps of a segment into quarantine, and tells whether all of
+// them are there. A full or read-only disk is no error: the damage stays in place, and the rest is served.
+func (l *loader) quarantineDamage(seg *segment, found segmentContent, progress func()) (complete bool, err error) {
 	g, d := l.g, l.g.disk
-	kept = true
+	complete = true
 	for _, r := range found.damaged {
-		moved()
+		progress()
 		d.Log.Error("a damaged chunk goes into quarantine", "chunk", r.ID, "why", "its record is damaged", "segment", seg.segmentName)
 		err := g.Quarantine(r, seg.number)
 		if err != nil && disk.Scarcity(err) == "" {
@@ -199,27 +205,27 @@ func (l *loading) keepDamaged(seg *segment, found segmentContent, moved func()) 
 		}
 		if err != nil {
 			d.Log.Error("it could not be put there and stays where it is until the next start", "chunk", r.ID, "error", err)
-			kept = false
+			complete = false
 		}
 	}
 	for _, gap := range found.gaps {
-		moved()
-		err := g.keepGap(seg, gap)
+		progress()
+		err := g.quarantineGap(seg, gap)
 		if err != nil && disk.Scarcity(err) == "" {
 			return false, disk.Unreadable(d.Dir, err)
 		}
 		if err != nil {
 			d.Log.Error("it could not be put there and stays where it is until the next start", "segment", seg.segmentName, "error", err)
-			g.setAside(seg)
-			kept = false
+			g.setAside(seg) // as Quarantine does for a record
+			complete = false
 		}
 	}
-	return kept, nil
+	return complete, nil
 }
 
-// keepGap copies a part of a segment of which nothing is known into quarantine.
-// What was there is missing from the inventory.
-func (g *Segments) keepGap(seg *segment, gap gap) error {
+// quarantineGap copies a damaged part of a segment into quarantine. The part has no readable header, so its chunks
+// cannot be reported as corrupt: they are just missing from the inventory.
+func (g *Segments) quarantineGap(seg *segment, gap gap) error {
 	d := g.disk
 	name := fmt.Sprintf("segment-%s-%d", seg.segmentName, gap.from)
 	d.Log.Error("a part of a segment is damaged and its chunks cannot be identified; it goes into quarantine", "file", name, "bytes", gap.to-gap.from)
@@ -245,32 +251,33 @@ func (g *Segments) keepGap(seg *segment, gap gap) error {
 
 // take passes the records of a segment to the catalog. Removed records go into the trash, and those on the
 // restore list are brought back (restore.go).
-func (l *loading) take(seg *segment, s segmentContent, moved func()) error {
-	trash := waiting{segment: seg.number, since: time.Now()}
-	for _, r := range s.records {
-		if _, wanted := l.restore[r.ID]; r.Removed && wanted {
-			moved()
+func (l *loader) take(seg *segment, found segmentContent, progress func()) error {
+	trash := trashEntry{segment: seg.number, since: time.Now()}
+	for _, r := range found.records {
+		if !r.Removed {
+			continue
+		}
+		if _, wanted := l.restore[r.ID]; wanted {
+			progress()
 			if err := l.bringBack(seg, r); err != nil {
 				return err
 			}
 		}
-		if r.Removed {
-			trash.chunks++
-			trash.bytes += r.length()
-		}
+		trash.chunks++
+		trash.bytes += r.length()
 	}
 	if trash.chunks > 0 {
-		l.g.await(trash) // into the trash
+		l.g.addTrash(trash)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.into.Take(seg.number, s.records, s.damaged)
+	l.into.Take(seg.number, found.records, found.damaged)
 	return nil
 }
 
-// classify handles a segment that cannot be read. A damaged or unreadable segment is skipped and stays where it
+// skipOrFail handles a segment that cannot be read. A damaged or unreadable segment is skipped and stays where it
 // is. Other errors fail the whole load.
-func (l *loading) classify(name segmentName, err error) error {
+func (l *loader) skipOrFail(name segmentName, err error) error {
 	d := l.g.disk
 	switch {
 	case errors.Is(err, disk.ErrNewer):
@@ -284,19 +291,20 @@ func (l *loading) classify(name segmentName, err error) error {
 
 // segmentContent is what a segment was found to have.
 type segmentContent struct {
-	scan
-	wasIndexed bool
+	scanResult
+	wasIndexed bool  // the content comes from an index, not from a scan
 	indexed    int64 // records in the index
 }
 
-// find reads the index of a segment, or else the segment.
-func (g *Segments) find(name segmentName, last bool, moved func()) (segmentContent, error) {
+// examine returns the content of a segment from its index. Without a usable index it scans the segment, and
+// repairs what a crash has torn.
+func (g *Segments) examine(name segmentName, last bool, progress func()) (segmentContent, error) {
 	d := g.disk
 	f, err := d.Open(g.path(name))
 	if err != nil {
 		return segmentContent{}, err
 	}
-	defer f.Close() // what was written has been fsynced, or is cut off again at the next start
+	defer f.Close() // only read from
 	stat, err := f.Stat()
 	if err != nil {
 		return segmentContent{}, err
@@ -305,20 +313,23 @@ func (g *Segments) find(name segmentName, last bool, moved func()) (segmentConte
 		return segmentContent{}, err
 	}
 	if records, length, err := g.readIndex(name); err == nil {
-		return known(records, length, stat.Size()), nil
+		return contentOfIndex(records, length, stat.Size()), nil
 	}
-	s, err := name.scan(diskFile{d, f}, disk.DataEnd(f, min(stat.Size(), maxSegment)), !last, moved) // !last: sealed
+	sealed := !last // only the last segment can have been the tail when the previous process ended
+	dataEnd := disk.DataEnd(f, min(stat.Size(), maxSegment))
+	scanned, err := name.scan(diskFile{d, f}, dataEnd, sealed, progress)
 	if err != nil {
 		return segmentContent{}, err
 	}
-	return segmentContent{scan: s}, disk.UnlessReadOnly(g.settle(name, s, last))
+	err = g.repair(name, scanned, last)
+	return segmentContent{scanResult: scanned}, disk.UnlessReadOnly(err)
 }
 
-// known returns the content that an index lists. Live records that end beyond the file's size count as damaged.
-func known(records []Record, length, size int64) segmentContent {
+// contentOfIndex returns the content that an index lists. Live records that end beyond fileSize count as damaged.
+func contentOfIndex(records []Record, length, fileSize int64) segmentContent {
 	c := segmentContent{end: length, wasIndexed: true, indexed: int64(len(records))}
 	for _, r := range records {
-		if r.end() > size && !r.Removed {
+		if r.end() > fileSize && !r.Removed {
 			c.damaged = append(c.damaged, r)
 		} else {
 			c.records = append(c.records, r)
@@ -327,17 +338,18 @@ func known(records []Record, length, size int64) segmentContent {
 	return c
 }
 
-// settle fsyncs a scanned segment, because its writer may have died before it could. It zeroes torn writes
-// between whole records, and cuts them off the end of the last segment, so that a later scan does not take them
-// for damage.
-func (g *Segments) settle(name segmentName, s scan, last bool) error {
+// repair erases the torn writes of a scanned segment, so that a later scan does not take them for damage. It
+// zeroes those between whole records, and cuts off those at the end of the last segment. Then it fsyncs the
+// segment, because its writer may have died before it could.
+func (g *Segments) repair(name segmentName, s scanResult, last bool) error {
 	d := g.disk
 	f, err := d.OpenToMark(g.path(name))
 	if err != nil {
 		return err
 	}
 	for _, torn := range s.torn {
-		err = errors.Join(err, d.WriteAt(f, make([]byte, torn.to-torn.from), torn.from))
+		zeros := make([]byte, torn.to-torn.from)
+		err = errors.Join(err, d.WriteAt(f, zeros, torn.from))
 	}
 	if last && err == nil {
 		err = d.Truncate(f, s.end)
@@ -348,6 +360,7 @@ func (g *Segments) settle(name segmentName, s scan, last bool) error {
 	return errors.Join(err, f.Close())
 }
 
+// checkHead reads the header of a segment, and fails if the format is newer. A damaged header is only logged.
 func (g *Segments) checkHead(name segmentName, f *os.File, size int64) error {
 	head := make([]byte, min(size, headSize))
 	if err := g.disk.ReadWhole(f, head, 0); err != nil {
@@ -361,9 +374,10 @@ func (g *Segments) checkHead(name segmentName, f *os.File, size int64) error {
 	return err
 }
 
-// readIndex fails with a damage when the index is of no use.
+// readIndex returns the records in a segment's index, and the used length of the segment. It fails with a
+// disk.Damage if the index is invalid.
 func (g *Segments) readIndex(name segmentName) ([]Record, int64, error) {
-	f, err := g.disk.Open(g.index(name))
+	f, err := g.disk.Open(g.indexPath(name))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -382,7 +396,8 @@ func (g *Segments) readIndex(name segmentName) ([]Record, int64, error) {
 	if length, ok := name.indexLength(head); !ok || length != stat.Size() {
 		return nil, 0, disk.Damage("the index is damaged")
 	}
-	content := append(make([]byte, 0, stat.Size()), head...)[:stat.Size()]
+	content := make([]byte, stat.Size())
+	copy(content, head)
 	if _, err := io.ReadFull(f, content[indexHead:]); err != nil {
 		return nil, 0, err
 	}

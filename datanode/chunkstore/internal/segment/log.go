@@ -19,7 +19,7 @@ import (
 const logBuffer = 1 << 20 // bytes
 
 // A write of up to smallWrite bytes that makes its segment longer is followed by zerosAhead bytes
-// of zeros. The next ones overwrite those, so their fdatasync commits neither a size nor an
+// of zeros. Later writes overwrite the zeros, so their fdatasync need not commit a new file size or
 // extent. For larger writes the zeros would cost more than they save.
 const (
 	smallWrite = 32 << 10
@@ -32,7 +32,7 @@ type Write struct {
 	Data   []byte
 	CRC32C dfs.Checksum
 	From   Location // of a chunk that is moved: where it was
-	Done   func()   // called when it has come to an end, if not nil
+	Done   func()   // called when the write has succeeded or failed; may be nil
 
 	At  Location // where it lies; set when Err is nil
 	Err error    // set before the batch's task ends
@@ -42,8 +42,8 @@ func (w *Write) length() int64 { return RecordSize(int64(len(w.Data))) }
 
 func (w *Write) long() bool { return IsLong(int64(len(w.Data))) }
 
-// Moves tells whether the chunk is held already. Such a write may use the
-// reserve: it is what gives space back.
+// Moves tells whether the write copies a held chunk out of another segment. Such a write may use the disk's
+// reserve, because compaction frees space in the end.
 func (w *Write) Moves() bool { return w.From.Packed() }
 
 // batch is what is made durable together.
@@ -71,7 +71,8 @@ func (g *Segments) Write(writes ...*Write) (*disk.Task, error) { return g.enqueu
 // End queues the sealing of a segment, if it is the tail. Its results are like those of Write.
 func (g *Segments) End(number uint32) (*disk.Task, error) { return g.enqueue(nil, g.lookup(number)) }
 
-func (g *Segments) enqueue(writes []*Write, ending *segment) (*disk.Task, error) {
+// enqueue adds writes, or a segment to seal, to the next batch, and starts the log writer unless it is running.
+func (g *Segments) enqueue(writes []*Write, toSeal *segment) (*disk.Task, error) {
 	if !g.disk.Enter() {
 		return nil, disk.ErrClosed()
 	}
@@ -79,17 +80,18 @@ func (g *Segments) enqueue(writes []*Write, ending *segment) (*disk.Task, error)
 	if g.next == nil {
 		g.next = &batch{task: g.disk.NewTask("write small chunks")}
 	}
-	b, starts := g.next, !g.writing // starts: no log writer is running
+	b := g.next
 	b.writes = append(b.writes, writes...)
-	g.writing = true
-	if ending != nil {
-		g.ending = ending
+	if toSeal != nil {
+		g.toSeal = toSeal
 	}
+	wasRunning := g.writing
+	g.writing = true
 	g.mu.Unlock()
-	if starts {
-		go g.run() // Close waits for it, see disk.Disk.Close
+	if wasRunning {
+		g.disk.Exit() // the running log writer has an Enter of its own
 	} else {
-		g.disk.Exit()
+		go g.run() // it takes over this Enter, so disk.Disk.Close waits for it
 	}
 	return b.task, nil
 }
@@ -100,40 +102,46 @@ func (g *Segments) run() {
 	defer g.disk.Exit()
 	for {
 		g.mu.Lock()
-		b, ending := g.next, g.ending
-		g.next, g.ending = nil, nil
+		b, toSeal := g.next, g.toSeal
+		g.next, g.toSeal = nil, nil
 		g.writing = b != nil
 		g.mu.Unlock()
 		if b == nil {
 			return
 		}
-		if ending != nil && ending == g.log.tail {
+		if toSeal != nil && toSeal == g.log.tail {
 			g.seal()
 		}
 		for rest := b.writes; len(rest) > 0; {
 			n, err := g.writeSome(rest)
-			if err == nil {
-				g.owner.Hold(rest[:n])
-				g.leave(rest[:n])
-			}
-			for _, w := range rest[:n] {
-				if err != nil {
-					w.Err = g.failed(w.ID, err)
-				}
-				if w.Done != nil {
-					w.Done()
-				}
-			}
+			g.complete(rest[:n], err)
 			rest = rest[n:]
 			b.task.Moved()
 		}
-		b.task.End(nil)
-		runtime.Gosched() // those who were served may have more to write
+		b.task.End(nil) // each write has its own Err
+		// Yield, so that the writers who were just woken can add their next chunks to the next batch.
+		runtime.Gosched()
 	}
 }
 
-// leave subtracts moved chunks from the live bytes of their old segments.
-func (g *Segments) leave(writes []*Write) {
+// complete ends writes that are durable, or that have all failed with err.
+func (g *Segments) complete(writes []*Write, err error) {
+	if err == nil {
+		g.owner.Hold(writes)
+		g.deductMoved(writes)
+	}
+	for _, w := range writes {
+		if err != nil {
+			w.Err = errorForSender(w.ID, err)
+		}
+		if w.Done != nil {
+			w.Done()
+		}
+	}
+}
+
+// deductMoved subtracts moved chunks from the live bytes of their old segments.
+func (g *Segments) deductMoved(writes []*Write) {
 	for _, w := range writes {
 		if w.Moves() && w.Err == nil {
 			g.Count(w.From.Segment, -w.length(), 0)
@@ -141,16 +149,16 @@ func (g *Segments) leave(writes []*Write) {
 	}
 }
 
-// failed converts a disk fault into an error for the sender of a chunk.
-func (g *Segments) failed(id dfs.ChunkID, err error) error {
+// errorForSender converts a disk fault into an error for the sender of a chunk. Other errors pass unchanged.
+func errorForSender(id dfs.ChunkID, err error) error {
 	if fault, ok := errors.AsType[*disk.Fault](err); ok {
 		return fault.ForChunk(id)
 	}
 	return err
 }
 
-// writeSome makes as many records durable as fit into one segment, at least one,
-// and returns how many. An error is that of all of them.
+// writeSome makes the first n writes durable: as many as can be appended to one segment together, and at least
+// one. If it returns an error, all n writes have failed.
 func (g *Segments) writeSome(writes []*Write) (n int, err error) {
 	if err := g.disk.Failure(); err != nil {
 		return len(writes), err
@@ -170,29 +178,35 @@ func (g *Segments) writeSome(writes []*Write) (n int, err error) {
 // writes to append together and their size. Moves and new chunks are never appended together, because only
 // moves may use the disk's reserve. The first long record starts a new segment, which has longFormat.
 func (g *Segments) prepare(writes []*Write) (n int, size int64, err error) {
-	l := &g.log
-	firstLong := !l.long && slices.ContainsFunc(writes, (*Write).long)
-	// Seal the tail if the format changes, the next record does not fit, or the tail has too many records.
-	if l.tail != nil && (firstLong || l.tail.length+writes[0].length() > g.Limit || len(l.tail.records) >= maxRecords) {
-		g.seal()
-	}
-	l.long = l.long || firstLong
-	if l.tail == nil {
-		if err := g.begin(writes[0]); err != nil {
-			return 1, 0, err
+	l, first := &g.log, writes[0]
+	formatChanges := !l.long && slices.ContainsFunc(writes, (*Write).long)
+	if l.tail != nil {
+		tailFull := l.tail.length+first.length() > g.Limit || len(l.tail.records) >= maxRecords
+		if tailFull || formatChanges {
+			g.seal()
 		}
 	}
-	for _, w := range writes {
-		if n > 0 && l.tail.length+size+w.length() > g.Limit || w.Moves() != writes[0].Moves() {
+	if formatChanges {
+		l.long = true
+	}
+	if l.tail == nil {
+		if err := g.begin(first); err != nil {
+			return 1, 0, err // only the first write fails; the next write tries again
+		}
+	}
+	n, size = 1, first.length()
+	for _, w := range writes[1:] {
+		fits := l.tail.length+size+w.length() <= g.Limit
+		if !fits || w.Moves() != first.Moves() {
 			break
 		}
 		size += w.length()
 		n++
 	}
-	err = g.allocate(writes[0], l.tail.length+size)
+	err = g.allocate(first, l.tail.length+size)
 	if n > 1 && dfs.CodeOf(err) == dfs.NoSpace {
-		n, size = 1, writes[0].length() // one may still fit
-		err = g.allocate(writes[0], l.tail.length+size)
+		n, size = 1, first.length() // a single write may still fit
+		err = g.allocate(first, l.tail.length+size)
 	}
 	return n, size, err
 }
@@ -214,31 +228,34 @@ func (g *Segments) allocate(first *Write, end int64) error {
 	return nil
 }
 
-// begin makes a new segment. It is durable, with its name, when it returns.
+// begin makes a new tail with space for the first write, and makes the segment's header and name durable.
 func (g *Segments) begin(first *Write) (err error) {
 	l, d := &g.log, g.disk
-	if err := g.disk.HasSpace(first.ID, headSize+first.length(), disk.FilesOfASegment); err != nil && !first.Moves() {
-		return err // and no file was made in vain
+	// Check the space first, so that no file is made in vain. A move goes ahead anyway: it may use the reserve.
+	if err := d.HasSpace(first.ID, headSize+first.length(), disk.FilesOfASegment); err != nil && !first.Moves() {
+		return err
 	}
 	g.mu.Lock()
-	g.last++
-	name := segmentName{g.last, rand.Uint64()}
+	g.lastNumber++
+	name := segmentName{number: g.lastNumber, salt: rand.Uint64()}
 	g.mu.Unlock()
 	var f *os.File
-	err = g.disk.WithSpace(func() (err error) {
-		f, err = g.disk.MakeFile(g.path(name))
+	err = d.WithSpace(func() (err error) {
+		f, err = d.MakeFile(g.path(name))
 		return err
 	})
 	if err != nil {
 		return &disk.Fault{What: "create a file", Err: err}
 	}
-	l.tail, l.file, l.allocated = &segment{segmentName: name, file: f, length: headSize}, f, 0
+	l.tail = &segment{segmentName: name, file: f, length: headSize}
+	l.file = f
+	l.allocated = 0
 	g.mu.Lock()
 	g.known[name.number] = l.tail
-	g.open++
+	g.openFiles++
 	g.mu.Unlock()
 	if err := g.allocate(first, headSize+first.length()); err != nil {
-		g.giveUpTail()
+		g.giveUpTail() // writeSome does this only after a disk.Fault, and err may be NoSpace
 		return err
 	}
 	format := uint32(shortFormat)
@@ -257,39 +274,23 @@ func (g *Segments) begin(first *Write) (err error) {
 	return nil
 }
 
-// append writes records behind the others, and makes them durable.
+// append adds the records of writes, which have size bytes together, to the tail, and makes them durable.
 func (g *Segments) append(writes []*Write, size int64) error {
 	l, d := &g.log, g.disk
-	durable := l.tail.length
-	at, from := durable, durable // of the next record, of the buffer
-	buffer := slices.Grow(l.buffer[:0], int(min(size, logBuffer+RecordSize(MaxData))))
-	records := make([]Record, 0, len(writes))
-	for _, w := range writes {
-		r := Record{ID: w.ID, At: uint32(at), Size: uint32(len(w.Data)), CRC32C: w.CRC32C}
-		buffer = l.tail.appendRecord(buffer, r, uint32(durable), w.Data)
-		at = r.end()
-		records = append(records, r)
-		w.At = Location{l.tail.number, r.At}
-		if at == durable+size && at > l.written && size <= smallWrite { // the last record; see smallWrite
-			ahead := min(zerosAhead, l.allocated-at, g.Limit-at) // only space that is the segment's already
-			buffer = append(buffer, make([]byte, max(0, ahead))...)
-		}
-		if len(buffer) >= logBuffer || at == durable+size {
-			if err := d.WriteAt(l.file, buffer, from); err != nil {
-				return &disk.Fault{What: "write", Err: err}
-			}
-			l.written = max(l.written, from+int64(len(buffer)))
-			buffer, from = buffer[:0], at
-		}
+	start := l.tail.length
+	end := start + size
+	records, err := g.writeRecords(writes, size)
+	if err != nil {
+		return err
 	}
-	l.buffer = buffer
 	if err := d.SyncData(l.file); err != nil {
 		return &disk.Fault{What: "fsync of a file", Err: err, OfSync: true}
 	}
-	// Without the mark, a start would take damage in these records for a torn tail, and cut off their good blocks.
-	long := slices.ContainsFunc(records, Record.long)
-	if long && at+recordHead <= l.allocated {
-		if err := d.WriteAt(l.file, l.tail.commitMark(uint32(at)), at); err != nil {
+	// Put a commit mark after long records, if there is space for it. Without the mark, a start would take
+	// damage in these records for a torn write, and cut off their good blocks. The next append overwrites it.
+	hasLong := slices.ContainsFunc(records, Record.long)
+	if hasLong && end+recordHead <= l.allocated {
+		if err := d.WriteAt(l.file, l.tail.commitMark(uint32(end)), end); err != nil {
 			return &disk.Fault{What: "write", Err: err}
 		}
 	}
@@ -299,14 +300,52 @@ func (g *Segments) append(writes []*Write, size int64) error {
 	g.mu.Lock()
 	l.tail.length += size
 	l.tail.live += size
-	l.tail.long = l.tail.long || long
+	if hasLong {
+		l.tail.long = true
+	}
 	g.mu.Unlock()
-	g.disk.WentWell(size, durable == headSize) // the first append counts as a new file
+	newFile := start == headSize // the first append to a segment counts as making its file
+	d.WentWell(size, newFile)
 	return nil
 }
 
-// seal ends a segment that is full. That it has no index is no harm: the next
-// start makes one.
+// writeRecords encodes the records for append, and writes them after the durable part of the tail, about
+// logBuffer bytes at a time. It sets At in each write. It does not fsync.
+func (g *Segments) writeRecords(writes []*Write, size int64) ([]Record, error) {
+	l := &g.log
+	durable := l.tail.length
+	at := durable       // the offset of the next record
+	bufferAt := durable // the offset at which the buffer will be written
+	maxBuffered := logBuffer + RecordSize(MaxData)
+	buffer := slices.Grow(l.buffer[:0], int(min(size, maxBuffered)))
+	records := make([]Record, 0, len(writes))
+	for _, w := range writes {
+		r := Record{ID: w.ID, At: uint32(at), Size: uint32(len(w.Data)), CRC32C: w.CRC32C}
+		buffer = l.tail.appendRecord(buffer, r, uint32(durable), w.Data)
+		at = r.end()
+		records = append(records, r)
+		w.At = Location{l.tail.number, r.At}
+		isLast := at == durable+size
+		extendsFile := at > l.written
+		if isLast && extendsFile && size <= smallWrite {
+			zeros := min(zerosAhead, l.allocated-at, g.Limit-at) // only space that is the segment's already
+			buffer = append(buffer, make([]byte, max(0, zeros))...)
+		}
+		if isLast || len(buffer) >= logBuffer {
+			if err := g.disk.WriteAt(l.file, buffer, bufferAt); err != nil {
+				return nil, &disk.Fault{What: "write", Err: err}
+			}
+			l.written = max(l.written, bufferAt+int64(len(buffer)))
+			buffer = buffer[:0]
+			bufferAt = at
+		}
+	}
+	l.buffer = buffer
+	return records, nil
+}
+
+// seal cuts the tail to the end of its records, writes its index, and ends it. Failures are only logged: the
+// next start scans a segment that has no index.
 func (g *Segments) seal() {
 	l, d := &g.log, g.disk
 	if err := d.Truncate(l.file, l.tail.length); err != nil {
@@ -318,8 +357,8 @@ func (g *Segments) seal() {
 	g.endTail()
 }
 
-// giveUpTail cuts off what was not acknowledged, and appends nothing to that
-// segment again: what a failed write or fsync has left in it is not known.
+// giveUpTail ends the tail after a failure, and cuts off the records that were not acknowledged. Nothing is
+// appended to that segment again, because it is unknown what a failed write or fsync has left in it.
 func (g *Segments) giveUpTail() {
 	l, d := &g.log, g.disk
 	if l.tail == nil {
@@ -332,7 +371,7 @@ func (g *Segments) giveUpTail() {
 		g.unlink(seg)
 	case d.Failure() == nil: // the disk still takes writes
 		g.seal()
-		g.settleEnd(seg)
+		g.syncTruncation(seg)
 	default:
 		if err := d.Truncate(l.file, seg.length); err != nil {
 			d.Log.Warn("chunks that were refused may stay on the disk", "segment", seg.segmentName, "error", err)
@@ -341,9 +380,9 @@ func (g *Segments) giveUpTail() {
 	}
 }
 
-// settleEnd fsyncs a segment after its failed writes were cut off. If a power cut brought them back, they would
-// be reported as damage, which is only a false alarm.
-func (g *Segments) settleEnd(seg *segment) {
+// syncTruncation fsyncs a segment after its failed writes were cut off. If a power cut brought them back, they
+// would be reported as damage. That would only be a false alarm, so a failure here is just logged.
+func (g *Segments) syncTruncation(seg *segment) {
 	_, f, err := g.acquire(seg.number)
 	if err == nil {
 		err = g.disk.SyncFile(f)
@@ -354,19 +393,21 @@ func (g *Segments) settleEnd(seg *segment) {
 	}
 }
 
+// endTail marks the tail as sealed, so that the next write begins a new segment. The file stays open for readers.
 func (g *Segments) endTail() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.log.tail.sealed = true
-	g.log.tail, g.log.file, g.log.allocated, g.log.written = nil, nil, 0, 0
+	g.log.tail, g.log.file = nil, nil
+	g.log.allocated, g.log.written = 0, 0
 }
 
-// writeIndex writes the index of a segment that is sealed. It is checked when it
-// is read, so nothing needs to be fsynced.
+// writeIndex writes the index of a segment that takes no more records, and drops seg.records from memory. An
+// index is checked when it is read, so it needs no fsync.
 func (g *Segments) writeIndex(seg *segment, records []Record) error {
 	seg.marking.Lock()
 	defer seg.marking.Unlock()
-	temp := g.index(seg.segmentName) + ".tmp"
+	temp := g.indexPath(seg.segmentName) + ".tmp"
 	f, err := g.disk.Create(temp)
 	if err != nil {
 		return err
@@ -374,7 +415,7 @@ func (g *Segments) writeIndex(seg *segment, records []Record) error {
 	err = g.disk.Write(f, seg.encodeIndex(records, seg.length))
 	err = errors.Join(err, f.Close())
 	if err == nil {
-		err = g.disk.Replace(temp, g.index(seg.segmentName))
+		err = g.disk.Replace(temp, g.indexPath(seg.segmentName))
 	}
 	if err != nil {
 		_ = os.Remove(temp) // or the next start does

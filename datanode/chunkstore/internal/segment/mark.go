@@ -13,12 +13,11 @@ import (
 // To mark a record as removed is to overwrite its checksum with the complement: in the index if the segment has
 // one, and else in the record's header. The mark keeps the next start from holding the chunk again.
 
-// headersAtOnce is how many headers are marked at a time in a segment without an
-// index: the log writer may wait for it.
+// headersAtOnce is how many headers are marked under one hold of segment.marking in a segment without an index.
+// It is small because that segment may be the tail, whose lock the log writer needs.
 const headersAtOnce = 16
 
-// Removal is a packed chunk that is not held any more, and what comes of the
-// removal of its record.
+// Removal is a request to mark the record of a chunk as removed. Err receives the result.
 type Removal struct {
 	Location
 	Size uint32 // bytes of data
@@ -42,7 +41,8 @@ func (g *Segments) mark(number uint32, removals []*Removal) {
 		return
 	}
 	for rest := removals; len(rest) > 0; {
-		rest = rest[g.markSome(seg, rest):]
+		n := g.markSome(seg, rest)
+		rest = rest[n:]
 	}
 }
 
@@ -55,41 +55,43 @@ func (g *Segments) markSome(seg *segment, removals []*Removal) (n int) {
 		g.markIndex(seg, removals)
 	} else {
 		removals = removals[:min(len(removals), headersAtOnce)]
-		failAll(removals, disk.Damage("there is no index")) // sends them to markHeaders below
+		failAll(removals, disk.Damage("there is no index")) // as if the index were damaged
 	}
-	var scanned []*Removal // what the next start finds by scanning the segment
+	var notInIndex []*Removal
 	for _, r := range removals {
 		if disk.IsDamage(r.Err) || disk.IsMissing(r.Err) {
-			scanned = append(scanned, r)
+			notInIndex = append(notInIndex, r)
 		}
 	}
-	if len(scanned) > 0 {
-		g.markHeaders(seg, scanned)
+	if len(notInIndex) > 0 {
+		g.markHeaders(seg, notInIndex) // overwrites their Err
 	}
-	for _, r := range scanned {
-		if disk.IsDamage(r.Err) {
+	for _, r := range notInIndex {
+		if disk.IsDamage(r.Err) { // the header is damaged too, so no scan will find the record
 			r.Err = nil
 		}
 	}
 	return len(removals)
 }
 
+// markIndex marks the index entries of records, and sets Err in each removal. The caller holds seg.marking.
 func (g *Segments) markIndex(seg *segment, removals []*Removal) {
 	d := g.disk
-	f, err := d.OpenToMark(g.index(seg.segmentName))
+	f, err := d.OpenToMark(g.indexPath(seg.segmentName))
 	if err != nil {
 		failAll(removals, err)
 		return
 	}
-	read := nearby(seg.indexed, func(b []byte, offset int64) error { return d.ReadWhole(f, b, offset) })
-	next := int64(0) // entry to be looked at
+	read := withPageCache(seg.indexed, func(b []byte, offset int64) error { return d.ReadWhole(f, b, offset) })
+	next := int64(0) // the entry after the last match
 	for _, one := range removals {
 		r, offset, err := seg.findEntry(one.At, next, seg.indexed, read)
 		if err == nil {
 			next = (offset-indexHead)/indexEntry + 1
 			r.Removed = true
-			last := indexEntry - checksumSize // only the entry's checksum changes
-			err = d.WriteAt(f, seg.appendEntry(nil, r)[last:], offset+int64(last))
+			entry := seg.appendEntry(nil, r)
+			const sumAt = indexEntry - checksumSize // only the entry's checksum changes
+			err = d.WriteAt(f, entry[sumAt:], offset+sumAt)
 		}
 		one.Err = err
 	}
@@ -100,6 +102,8 @@ func (g *Segments) markIndex(seg *segment, removals []*Removal) {
 	}
 }
 
+// markHeaders marks records in their headers and in seg.records, and sets Err in each removal. The caller holds
+// seg.marking.
 func (g *Segments) markHeaders(seg *segment, removals []*Removal) {
 	f, err := g.disk.OpenToMark(g.path(seg.segmentName))
 	if err != nil {
@@ -109,15 +113,16 @@ func (g *Segments) markHeaders(seg *segment, removals []*Removal) {
 	for _, one := range removals {
 		one.Err = g.markHeader(seg, f, one.At)
 	}
-	err = f.Close()
+	closeErr := f.Close()
+	byOffset := func(r Record, at uint32) int { return cmp.Compare(r.At, at) }
 	for _, one := range removals {
-		one.Err = errors.Join(one.Err, err)
+		one.Err = errors.Join(one.Err, closeErr)
 		if one.Err != nil && !disk.IsDamage(one.Err) {
 			continue
 		}
-		// Also of a header that is damaged: the index, when there is one, must not
-		// have the record.
-		i, found := slices.BinarySearchFunc(seg.records, one.At, func(r Record, at uint32) int { return cmp.Compare(r.At, at) })
+		// The index will be written from seg.records. It must list the record as removed, even if the header
+		// was too damaged to be marked.
+		i, found := slices.BinarySearchFunc(seg.records, one.At, byOffset)
 		if found {
 			seg.records[i].Removed = true
 		}

@@ -16,10 +16,10 @@ var ErrNotCached = errors.New("not in memory")
 // Buffer has room for any record that is not long, without its padding.
 type Buffer [recordHead + dfs.BlockSize]byte
 
-// Data is where so many bytes of data will be.
+// Data returns the part of the buffer that receives the data of a chunk of size bytes.
 func (b *Buffer) Data(size uint32) []byte { return b[recordHead:][:size] }
 
-// record is where a record with so many bytes of data will be.
+// record returns the part of the buffer that receives the header and the data of a chunk of size bytes.
 func (b *Buffer) record(size uint32) []byte { return b[:recordHead+int(size)] }
 
 // ReadInto reads the record of a chunk into a buffer, and checks all of it. It fails
@@ -33,7 +33,7 @@ func (g *Segments) ReadInto(want Record, number uint32, b *Buffer) error {
 func (g *Segments) ReadNow(want Record, number uint32, buffer *Buffer) error {
 	b := buffer.record(want.Size)
 	seg := g.lookup(number)
-	if seg == nil || !g.use(seg) {
+	if seg == nil || !g.acquireIfOpen(seg) {
 		return ErrNotCached
 	}
 	defer g.release(seg)
@@ -43,8 +43,8 @@ func (g *Segments) ReadNow(want Record, number uint32, buffer *Buffer) error {
 	return seg.check(want, b)
 }
 
-// use is acquire for a file that is open already.
-func (g *Segments) use(seg *segment) bool {
+// acquireIfOpen is acquire without I/O: it returns false if the segment's file is not open already.
+func (g *Segments) acquireIfOpen(seg *segment) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if seg.file == nil || g.closed {
@@ -83,8 +83,8 @@ func (g *Segments) ReadData(want Record, number uint32) ([]byte, error) {
 	return b[want.dataOffset():], err
 }
 
-// Remains reads what is left of a chunk that may be damaged. It fails with ErrGone, or with the error
-// of the disk; a bad sector costs a long record only the blocks in it.
+// Remains returns the checksums and the data of a chunk that may be damaged, without checking them. It fails with
+// ErrGone, or with the error of the disk. If a long record has a bad sector, Remains returns the other blocks.
 func (g *Segments) Remains(want Record, number uint32) (chunkfile.Footer, []byte, error) {
 	seg, f, err := g.acquire(number)
 	if err != nil {
@@ -95,13 +95,15 @@ func (g *Segments) Remains(want Record, number uint32) (chunkfile.Footer, []byte
 	head, data := b[:want.dataOffset()], b[want.dataOffset():]
 	err = g.disk.ReadWhole(f, b, int64(want.At))
 	if disk.IsUnreadable(err) && want.long() {
+		// Read block by block, and ignore errors: a block that is not read will fail its checksum.
 		err = nil
-		_ = g.disk.ReadAt(f, head, int64(want.At)) // what is not read fails its checksum
+		_ = g.disk.ReadAt(f, head, int64(want.At))
 		for at := 0; at < len(data); at += dfs.BlockSize {
-			_ = g.disk.ReadAt(f, data[at:min(at+dfs.BlockSize, len(data))], want.DataAt()+int64(at)) // likewise
+			block := data[at:min(at+dfs.BlockSize, len(data))]
+			_ = g.disk.ReadAt(f, block, want.DataAt()+int64(at))
 		}
 	}
-	if disk.IsDamage(err) { // the segment has become shorter
+	if disk.IsDamage(err) { // the segment has become shorter: return the part that was read
 		err = nil
 	}
 	return want.footer(head), data, err
@@ -110,7 +112,7 @@ func (g *Segments) Remains(want Record, number uint32) (chunkfile.Footer, []byte
 // Quarantine copies what can be read of a chunk to a chunk file in quarantine, and removes the record. If that
 // fails, the segment is excluded from compaction, because it has the only copy of the damaged bytes.
 func (g *Segments) Quarantine(want Record, number uint32) error {
-	err := g.copyAway(want, number)
+	err := g.moveToQuarantine(want, number)
 	if errors.Is(err, ErrGone) {
 		return nil
 	}
@@ -120,7 +122,8 @@ func (g *Segments) Quarantine(want Record, number uint32) error {
 	return disk.QuarantineError(want.ID, err)
 }
 
-func (g *Segments) copyAway(want Record, number uint32) error {
+// moveToQuarantine copies the chunk into quarantine, unless it is unreadable, and marks its record as removed.
+func (g *Segments) moveToQuarantine(want Record, number uint32) error {
 	foot, data, err := g.Remains(want, number)
 	switch {
 	case err == nil:
@@ -132,16 +135,17 @@ func (g *Segments) copyAway(want Record, number uint32) error {
 	default:
 		return err
 	}
-	return g.ThrowAway(Location{number, want.At}, want.Size, 0)
+	const noTrash = 0
+	return g.ThrowAway(Location{number, want.At}, want.Size, noTrash)
 }
 
-// Audit compares what is counted as alive in each segment with what is held of it, and
-// the number of open files with its bound. It is for tests, while nothing goes on.
+// Audit checks the bookkeeping of idle segments, for tests. It fails if too many files are open, or if a
+// segment's count of live bytes differs from live, which has the held bytes by segment number.
 func (g *Segments) Audit(live map[uint32]int64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.open > maxOpenSegments+1 {
-		return fmt.Errorf("%d files are open", g.open)
+	if g.openFiles > maxOpenSegments+1 { // +1: beginning a new tail closes no other file
+		return fmt.Errorf("%d files are open", g.openFiles)
 	}
 	for number, seg := range g.known {
 		if seg.live != live[number] || seg.dead() < 0 {

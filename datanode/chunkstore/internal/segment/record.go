@@ -24,22 +24,22 @@ const (
 
 const (
 	magic    = "DFSSEGMT"
-	headSize = 32 // bytes
+	headSize = 32 // bytes of a segment's header
 	suffix   = ".seg"
 
 	recordMagic = "DFSR"
-	recordHead  = 32 // bytes
+	recordHead  = 32 // bytes of a record's header
 	recordAlign = 8
 
 	checksumSize = 4 // bytes
 
-	// maxSegment is the length beyond which a file cannot be a segment: places
+	// maxSegment is the length beyond which a file cannot be a segment: offsets
 	// in it have 32 bits.
 	maxSegment = 1 << 31
 )
 
-// segmentName says which segment it is. The salt is random: it makes the
-// checksums of one segment worthless in any other, and in any chunk.
+// segmentName identifies a segment. The salt is random and goes into the checksum of each header, so that a
+// header is not valid in another segment, nor inside the data of a chunk.
 type segmentName struct {
 	number uint32 // from 1, never used again in its directory
 	salt   uint64
@@ -66,7 +66,8 @@ func parseSegmentName(text string) (segmentName, bool) {
 	return name, n > 0 && name.String() == text
 }
 
-// sum is the checksum of what lies in the segment at some place.
+// sum returns the checksum of a header or index entry p. It also covers the salt, and the offset in the segment
+// that p belongs to.
 func (n segmentName) sum(at uint32, p []byte) uint32 {
 	var place [12]byte
 	binary.LittleEndian.PutUint64(place[:], n.salt)
@@ -84,10 +85,20 @@ func (n segmentName) head(format uint32) []byte {
 	return binary.LittleEndian.AppendUint32(b, n.sum(0, b))
 }
 
+// isValidHead tells whether b begins with an intact header of a segment or an index. Such a header has size
+// bytes, begins with wantMagic, and ends with its checksum.
+func (n segmentName) isValidHead(b []byte, wantMagic string, size int) bool {
+	if len(b) < size || string(b[:len(wantMagic)]) != wantMagic {
+		return false
+	}
+	sumAt := size - checksumSize
+	return n.sum(0, b[:sumAt]) == binary.LittleEndian.Uint32(b[sumAt:])
+}
+
 // checkHead validates the header of a segment. It fails with disk.ErrNewer, or with a disk.Damage, which is
 // harmless because the file's name has the same number and salt.
 func (n segmentName) checkHead(b []byte) error {
-	if len(b) < headSize || string(b[:8]) != magic || n.sum(0, b[:28]) != binary.LittleEndian.Uint32(b[28:]) {
+	if !n.isValidHead(b, magic, headSize) {
 		return disk.Damage("its first bytes are not those of this segment")
 	}
 	if format := binary.LittleEndian.Uint32(b[8:]); format != shortFormat && format != longFormat {
@@ -96,8 +107,8 @@ func (n segmentName) checkHead(b []byte) error {
 	return nil
 }
 
-// Location is where the bytes of a chunk are. It tells them from others that were,
-// or will be, held under the same ID.
+// Location is where the bytes of a chunk are. It also distinguishes this copy of the chunk from earlier and later
+// copies with the same ID.
 type Location struct {
 	Segment uint32 // 0 for a chunk that is in none
 	At      uint32 // where in the segment the record begins
@@ -112,24 +123,25 @@ type Record struct {
 	At      uint32 // of the header
 	Size    uint32 // bytes of data
 	CRC32C  dfs.Checksum
-	Removed bool // the checksum is the complement of what it was
+	Removed bool // marked as removed: the checksum of its header or index entry is complemented
 }
 
-// RecordSize is how long a record with so many bytes of data is, rounded up to recordAlign.
+// RecordSize returns the length of a record with size bytes of data, including its header and padding.
 func RecordSize(size int64) int64 {
 	return (dataOffset(size) + size + recordAlign - 1) / recordAlign * recordAlign
 }
 
-// IsLong tells whether a record with so many bytes of data has several blocks. Their checksums then
+// IsLong tells whether a record with size bytes of data has several blocks. Their checksums then
 // follow its header.
 func IsLong(size int64) bool { return size > dfs.BlockSize }
 
-// dataOffset is where the data begins in a record that has so many bytes of it.
+// dataOffset returns where the data begins within a record that has size bytes of data.
 func dataOffset(size int64) int64 {
 	if !IsLong(size) {
 		return recordHead
 	}
-	return recordHead + (size+dfs.BlockSize-1)/dfs.BlockSize*checksumSize
+	blocks := (size + dfs.BlockSize - 1) / dfs.BlockSize
+	return recordHead + blocks*checksumSize
 }
 
 func (r Record) long() bool { return IsLong(int64(r.Size)) }
@@ -142,19 +154,21 @@ func (r Record) DataAt() int64 { return int64(r.At) + r.dataOffset() }
 // unpadded is the length of the record up to the end of its data.
 func (r Record) unpadded() int64 { return r.dataOffset() + int64(r.Size) }
 
-// footer is that of the file which the chunk would have. Head is the record up to its data.
+// footer returns the footer that the chunk would have as a chunk file. The argument head has the bytes of the
+// record, at least up to its data.
 func (r Record) footer(head []byte) chunkfile.Footer {
 	foot := chunkfile.Footer{ID: r.ID, Size: int64(r.Size), CRC32C: r.CRC32C}
 	if !r.long() {
 		foot.Blocks = []dfs.Checksum{r.CRC32C}
 	}
-	for sum := range slices.Chunk(head[recordHead:r.dataOffset()], checksumSize) {
+	blockSums := head[recordHead:r.dataOffset()] // empty unless the record is long
+	for sum := range slices.Chunk(blockSums, checksumSize) {
 		foot.Blocks = append(foot.Blocks, dfs.Checksum(binary.LittleEndian.Uint32(sum)))
 	}
 	return foot
 }
 
-// intact tells whether the data in the bytes of the record has all its checksums.
+// intact tells whether the data in b, the record without its padding, matches all its checksums.
 func (r Record) intact(b []byte) bool {
 	data := b[r.dataOffset():]
 	if !r.long() {
@@ -175,8 +189,9 @@ func (r Record) length() int64 { return RecordSize(int64(r.Size)) }
 
 func (r Record) end() int64 { return int64(r.At) + r.length() }
 
-// appendRecord appends the header and the data of a record. Durable is how much of the segment has been fsynced. The
-// header's offsets: magic 0, size 4, chunk ID 8, CRC-32C 16, durable 20, zeros 24, checksum 28.
+// appendRecord encodes a record, with its padding, at the end of b. The argument durable is the offset up to which
+// the segment has been fsynced. The header's offsets: magic 0, size 4, chunk ID 8, CRC-32C 16, durable 20,
+// zeros 24, checksum 28.
 func (n segmentName) appendRecord(b []byte, r Record, durable uint32, data []byte) []byte {
 	from := len(b)
 	b = append(b, recordMagic...)
@@ -196,12 +211,13 @@ func (n segmentName) appendRecord(b []byte, r Record, durable uint32, data []byt
 	return b
 }
 
-// commitMark is a header without a chunk. It says that the segment is durable up to its place.
+// commitMark returns a record header without a chunk, which says that the segment is durable up to its offset.
 func (n segmentName) commitMark(at uint32) []byte {
 	return n.appendRecord(nil, Record{At: at}, at, nil)
 }
 
-// decodeHeader reads the header of the record at a place, if there is one.
+// decodeHeader decodes b as the header of a record at offset at. It also returns how far the segment was durable
+// when the record was written. It returns false for anything else, including a commit mark.
 func (n segmentName) decodeHeader(b []byte, at uint32) (r Record, durable uint32, ok bool) {
 	if len(b) < recordHead || string(b[:4]) != recordMagic {
 		return Record{}, 0, false
@@ -214,11 +230,15 @@ func (n segmentName) decodeHeader(b []byte, at uint32) (r Record, durable uint32
 		CRC32C:  dfs.Checksum(binary.LittleEndian.Uint32(b[16:])),
 		Removed: sum == ^want,
 	}
-	if sum != want && !r.Removed || r.ID == 0 || r.Size < 1 || r.Size > MaxData {
+	sumMatches := sum == want || r.Removed
+	if !sumMatches || !r.plausible() {
 		return Record{}, 0, false
 	}
 	return r, binary.LittleEndian.Uint32(b[20:]), true
 }
 
-// sumOffset is where in a header its checksum is.
+// plausible tells whether the ID and the size of a decoded record are possible.
+func (r Record) plausible() bool { return r.ID != 0 && r.Size >= 1 && r.Size <= MaxData }
+
+// sumOffset is where in a record's header its checksum is.
 const sumOffset = recordHead - checksumSize

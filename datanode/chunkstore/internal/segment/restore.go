@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -21,8 +20,8 @@ const (
 	maxRestoreFile = 16 << 20 // bytes
 )
 
-// wanted reads the restore list. It returns nil if there is none.
-func (g *Segments) wanted() (map[dfs.ChunkID]struct{}, error) {
+// readRestoreList returns the IDs on the restore list. It returns nil if there is no list.
+func (g *Segments) readRestoreList() (map[dfs.ChunkID]struct{}, error) {
 	f, err := disk.OpenRegular(filepath.Join(g.Dir(), restoreFile), os.O_RDONLY)
 	if disk.IsDamage(err) {
 		return nil, disk.Strange(filepath.Join(g.Dir(), restoreFile), err)
@@ -67,15 +66,14 @@ func (g *Segments) wanted() (map[dfs.ChunkID]struct{}, error) {
 
 // bringBack makes a chunk file of a removed record. The store finds that file because it loads the chunk
 // directories after the segments.
-func (l *loading) bringBack(seg *segment, r Record) error {
+func (l *loader) bringBack(seg *segment, r Record) error {
 	d := l.g.disk
 	l.mu.Lock()
 	delete(l.missing, r.ID)
 	l.mu.Unlock()
 	record := make([]byte, r.unpadded())
 	err := l.g.readRecord(r, seg.number, record)
-	var bad disk.Damage
-	if errors.As(err, &bad) || disk.IsUnreadable(err) { // no reason not to serve the rest
+	if disk.IsDamage(err) || disk.IsUnreadable(err) { // one lost chunk must not stop the start
 		d.Log.Error("a removed chunk cannot be brought back", "chunk", r.ID, "error", err)
 		return nil
 	}
@@ -86,7 +84,7 @@ func (l *loading) bringBack(seg *segment, r Record) error {
 	if disk.Scarcity(err) != "" {
 		d.Log.Error("a removed chunk cannot be brought back now, and the list stays for the next start", "chunk", r.ID, "error", err)
 		l.mu.Lock()
-		l.full = true
+		l.restoreAgain = true
 		l.mu.Unlock()
 		return nil
 	}
@@ -94,7 +92,7 @@ func (l *loading) bringBack(seg *segment, r Record) error {
 		return disk.Unreadable(d.Dir, err)
 	}
 	l.mu.Lock()
-	l.back[l.g.files.ShardOf(r.ID)] = struct{}{}
+	l.dirsToSync[l.g.files.ShardOf(r.ID)] = struct{}{}
 	l.mu.Unlock()
 	d.Log.Warn("a removed chunk has been brought back", "chunk", r.ID)
 	return nil
@@ -102,15 +100,15 @@ func (l *loading) bringBack(seg *segment, r Record) error {
 
 // endRestoring fsyncs the restored chunks, and only then deletes the list, so that a crash repeats the restore.
 // The list stays if the disk was too full for some chunks.
-func (l *loading) endRestoring() error {
+func (l *loader) endRestoring() error {
 	d := l.g.disk
-	if l.restore == nil || l.full {
+	if l.restore == nil || l.restoreAgain {
 		return nil
 	}
 	if n := len(l.missing); n > 0 {
-		d.Log.Warn("some chunks in the restore list are not among the removed chunks of this directory", "count", n, "one of them", first(l.missing))
+		d.Log.Warn("some chunks in the restore list are not among the removed chunks of this directory", "count", n, "one of them", lowestID(l.missing))
 	}
-	for dir := range l.back {
+	for dir := range l.dirsToSync {
 		if err := d.SyncDir(dir); err != nil {
 			return disk.Unreadable(d.Dir, err)
 		}
@@ -121,8 +119,8 @@ func (l *loading) endRestoring() error {
 	return nil
 }
 
-// first returns the lowest ID.
-func first(set map[dfs.ChunkID]struct{}) (lowest dfs.ChunkID) {
+// lowestID returns the lowest ID in a set.
+func lowestID(set map[dfs.ChunkID]struct{}) (lowest dfs.ChunkID) {
 	for id := range set {
 		if lowest == 0 || id < lowest {
 			lowest = id

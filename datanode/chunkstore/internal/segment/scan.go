@@ -8,62 +8,63 @@ import (
 
 const scanWindow = 2 * MaxData // bytes; any record fits
 
-// scan is what was found by reading a segment from its beginning to its end.
-type scan struct {
-	records []Record // whole ones, in order
-	damaged []Record // were durable once, and their data is not what was written
-	gaps    []gap    // were durable once, and it cannot be told what they were
-	torn    []gap    // were never durable, and lie before the end
-	end     int64    // of the last that is whole, or was durable once: what follows is of no use
+// scanResult is what was found by reading a segment from its beginning to its end.
+type scanResult struct {
+	records []Record // whole records, in order
+	damaged []Record // live records that were durable once, and whose data is wrong now
+	gaps    []gap    // parts that were durable once, and have no readable header now
+	torn    []gap    // parts before end that were never durable
+	end     int64    // where the last of records, damaged and gaps ends; the bytes after it are of no use
 }
 
-// gap is a part of a segment.
+// gap is a range of offsets in a segment that holds no whole record.
 type gap struct{ from, to int64 }
 
 // scan reads the first size bytes of a segment and finds its records. It must tell damage, which was durable
 // once, from a torn write, which never was. If sealed is set, the whole segment was durable. Otherwise the
 // durable part ends at the highest offset that a record header or a commit mark declares durable, and what is
-// broken beyond that is torn. It fails only when reading fails.
-func (n segmentName) scan(r io.ReaderAt, size int64, sealed bool, moved func()) (scan, error) {
-	s := scan{end: headSize}
-	w := &window{r: r, size: size, moved: moved}
+// broken beyond that is torn. It calls progress after each read, and fails only when reading fails.
+func (n segmentName) scan(r io.ReaderAt, size int64, sealed bool, progress func()) (scanResult, error) {
+	s := scanResult{end: headSize}
+	w := &window{r: r, size: size, progress: progress}
 	durable := int64(headSize)
 	if sealed {
 		durable = size
 	}
-	var broken []Record
-	var gaps []gap
-	known := int64(headSize) // the end of the last header that is one
+	var broken []Record // have a valid header, but wrong or missing data
+	var gaps []gap      // have no valid header
+	lastHeaderEnd := int64(headSize)
 	for at := int64(headSize); at+recordHead <= size; {
 		head, err := w.read(at, recordHead)
 		if err != nil {
-			return scan{}, err
+			return scanResult{}, err
 		}
-		rec, declaredDurable, ok := n.decodeHeader(head, uint32(at))
 		if zeros := w.zeros(at); zeros > 0 { // a hole, or what was allocated and never written
 			at += zeros
 			continue
 		}
-		if !ok && string(head[:len(recordMagic)]) == recordMagic && bytes.Equal(head, n.commitMark(uint32(at))) {
+		rec, declaredDurable, isRecord := n.decodeHeader(head, uint32(at))
+		if !isRecord && n.isCommitMark(head, uint32(at)) {
 			durable = max(durable, at)
 			at += recordHead
 			continue
 		}
-		if !ok { // no header here: try the next aligned offset
+		if !isRecord { // try the next aligned offset
 			at += recordAlign
-			gaps = widen(gaps, head, known, at)
+			gaps = addToGaps(gaps, lastHeaderEnd, at)
 			continue
 		}
-		known = int64(rec.At) + recordHead
-		durable = max(durable, min(int64(declaredDurable), int64(rec.At)))
+		lastHeaderEnd = int64(rec.At) + recordHead
+		vouched := min(int64(declaredDurable), int64(rec.At)) // a header can only vouch for bytes before it
+		durable = max(durable, vouched)
 		if rec.end() > size {
 			broken = append(broken, rec)
-			at += recordHead // something may lie in what is said to be its data
+			at += recordHead // its data is incomplete, so look for other records in that place
 			continue
 		}
 		whole, err := w.read(at, int(rec.unpadded()))
 		if err != nil {
-			return scan{}, err
+			return scanResult{}, err
 		}
 		if rec.intact(whole) {
 			s.records = append(s.records, rec)
@@ -77,61 +78,67 @@ func (n segmentName) scan(r io.ReaderAt, size int64, sealed bool, moved func()) 
 	return s, nil
 }
 
-// classify tells what was durable, and is damage, from what is torn.
-func (s *scan) classify(broken []Record, gaps []gap, durable, size int64) {
+// isCommitMark tells whether head is the commit mark for offset at. The test of the magic spares it from
+// encoding a mark for every offset of a damaged part.
+func (n segmentName) isCommitMark(head []byte, at uint32) bool {
+	return string(head[:len(recordMagic)]) == recordMagic && bytes.Equal(head, n.commitMark(at))
+}
+
+// classify sorts broken records and gaps into damage (s.damaged, s.gaps), which lies before the offset durable,
+// and torn writes (s.torn), which lie after it. It extends s.end to cover the damage.
+func (s *scanResult) classify(broken []Record, gaps []gap, durable, size int64) {
 	for _, rec := range broken {
+		start := int64(rec.At)
+		isTorn := start >= durable // then it becomes a gap, which the loops below pass on to s.torn
 		switch {
-		case int64(rec.At) >= durable && rec.end() > size: // others may lie where its data should
-			gaps = append(gaps, gap{int64(rec.At), int64(rec.At) + recordHead})
-		case int64(rec.At) >= durable: // never durable, so torn
-			gaps = append(gaps, gap{int64(rec.At), rec.end()})
-		case !rec.Removed: // durable once and still wanted, so damaged
+		case isTorn && rec.end() > size: // only its header: other records may lie in place of its data
+			gaps = append(gaps, gap{start, start + recordHead})
+		case isTorn:
+			gaps = append(gaps, gap{start, rec.end()})
+		case !rec.Removed: // damage in a removed record does not matter
 			s.damaged = append(s.damaged, rec)
 			s.end = max(s.end, min(rec.end(), size))
 		}
 	}
-	var behind []gap // the parts of gaps beyond durable
-	for _, g := range gaps {
+	var neverDurable []gap
+	for _, g := range gaps { // split each gap at durable
 		if g.from < durable {
 			s.gaps = append(s.gaps, gap{g.from, min(g.to, durable)})
 			s.end = max(s.end, min(g.to, durable))
 		}
 		if g.to > durable {
-			behind = append(behind, gap{max(g.from, durable), g.to})
+			neverDurable = append(neverDurable, gap{max(g.from, durable), g.to})
 		}
 	}
-	for _, g := range behind {
-		if g.to <= s.end {
+	for _, g := range neverDurable {
+		if g.to <= s.end { // a torn write beyond s.end is cut off, and need not be listed
 			s.torn = append(s.torn, g)
 		}
 	}
 }
 
-// widen adds the 8 bytes before end, with which head begins, to the gaps, unless they are zeros, which were
-// never written. All such bytes after known, the end of the last valid header, form one gap; otherwise data
-// with many zeros would make thousands of gaps.
-func widen(gaps []gap, head []byte, known, end int64) []gap {
-	if binary.LittleEndian.Uint64(head) == 0 {
-		return gaps
-	}
-	if n := len(gaps); n > 0 && gaps[n-1].from >= known {
+// addToGaps adds the recordAlign bytes before offset end to the gaps. It extends the last gap if no valid header
+// has come since that gap began. Otherwise data with many runs of zeros, which scan skips, would make thousands
+// of gaps.
+func addToGaps(gaps []gap, lastHeaderEnd, end int64) []gap {
+	if n := len(gaps); n > 0 && gaps[n-1].from >= lastHeaderEnd {
 		gaps[n-1].to = end
 		return gaps
 	}
 	return append(gaps, gap{end - recordAlign, end})
 }
 
-// window reads a file forwards, much at a time.
+// window reads a file forwards through a buffer of scanWindow bytes.
 type window struct {
-	r      io.ReaderAt
-	size   int64
-	moved  func()
-	buffer []byte
-	from   int64
+	r        io.ReaderAt
+	size     int64
+	progress func()
+	buffer   []byte
+	from     int64 // the offset of buffer in the file
 }
 
-// read returns n bytes, at most scanWindow, that are there. They hold until the
-// next call.
+// read returns the n bytes at offset at, which must lie within the file; n is at most scanWindow. The bytes are
+// valid until the next call.
 func (w *window) read(at int64, n int) ([]byte, error) {
 	if at < w.from || at+int64(n) > w.from+int64(len(w.buffer)) {
 		if w.buffer == nil {
@@ -143,7 +150,7 @@ func (w *window) read(at int64, n int) ([]byte, error) {
 			w.buffer = nil
 			return nil, err
 		}
-		w.moved()
+		w.progress()
 	}
 	return w.buffer[at-w.from:][:n], nil
 }

@@ -31,7 +31,7 @@ func makeSegment(groups ...[]int) (content []byte, records []Record) {
 	return content, records
 }
 
-func scanAll(t *testing.T, content []byte, sealed bool) scan {
+func scanAll(t *testing.T, content []byte, sealed bool) scanResult {
 	t.Helper()
 	s, err := testSegment.scan(bytes.NewReader(content), int64(len(content)), sealed, func() {})
 	if err != nil {

@@ -13,10 +13,9 @@ import (
 )
 
 const (
-	// maxLength is how long a segment gets, and step how much of it is
-	// allocated at a time.
-	maxLength = 64 << 20
-	step      = 1 << 20
+	// The defaults of Segments.Limit and Segments.Step, in bytes.
+	defaultLimit = 64 << 20
+	defaultStep  = 1 << 20
 
 	// maxRecords is how many records make a segment full, however small they
 	// are: their list is in memory while it is written to.
@@ -37,17 +36,17 @@ type Segments struct {
 	files *chunkfile.Files // for chunks that leave their segment
 	owner Owner
 
-	mu      sync.Mutex // guards what follows; never held during I/O
-	known   map[uint32]*segment
-	last    uint32   // the highest number that was ever used
-	next    *batch   // takes what is to be written; nil when nothing is
-	ending  *segment // to be sealed, if it is being written to; nil when none is
-	writing bool     // the log writer is at work
-	open    int      // files
-	closed  bool
-	trash   []waiting // the oldest first
+	mu         sync.Mutex          // guards what follows; never held during I/O
+	known      map[uint32]*segment // by number
+	lastNumber uint32              // the highest segment number that was ever used
+	next       *batch              // the queued writes, which the log writer takes next; nil if none are queued
+	toSeal     *segment            // End has asked the log writer to seal this segment; nil if there is none
+	writing    bool                // the log writer's goroutine is running
+	openFiles  int
+	closed     bool
+	trash      []trashEntry // the oldest first
 
-	trashed, trashedChunks int64 // bytes and chunks in trash
+	trashedBytes, trashedChunks int64 // the totals of trash
 
 	log logWriter // owned by the log writer's goroutine
 }
@@ -56,38 +55,41 @@ type Segments struct {
 type segment struct {
 	segmentName
 
-	marking iolock.Mutex // one removal at a time, and none while the index is written; guards records and indexed
-	records []Record     // of the one that is written to, in order
-	indexed int64        // records in the index file; 0 while there is none
+	// marking guards records and indexed. It is held while records are marked as removed, and while the index
+	// is written, so that no mark is lost.
+	marking iolock.Mutex
+	records []Record // in order; kept in memory only until the index is written
+	indexed int64    // records in the index file; 0 while there is none
 
 	// Guarded by Segments.mu.
-	file    *os.File // nil when it is not open
-	users   int      // of file
-	sealed  bool     // nothing is appended any more
-	gone    bool     // unlinked
-	failed  bool     // something in it cannot be read: it is not compacted
-	long    bool     // it has long records
-	length  int64    // bytes up to the end of the last durable record
-	live    int64    // bytes of records that are not removed
-	waiting int64    // bytes of removed records in the trash
+	file         *os.File // nil when it is not open
+	users        int      // of file
+	sealed       bool     // nothing is appended any more
+	gone         bool     // unlinked
+	noCompaction bool     // it could not be read, emptied or removed, and is left alone until the next start
+	long         bool     // it has long records
+	length       int64    // bytes up to the end of the last durable record
+	live         int64    // bytes of records that are not removed
+	trashed      int64    // bytes of removed records in the trash
 }
 
 // Owner knows which chunks are held, and where. The segments do not.
 type Owner interface {
-	// Hold takes in records that are durable now. It sets the error of those that it
-	// does not take, and of those that were to be moved and are not held any more.
+	// Hold is given the writes that have just become durable, and lists their chunks as held. It sets Err in
+	// each write that it rejects, such as the move of a chunk that has been removed meanwhile.
 	Hold(writes []*Write)
-	// Move claims and reads a chunk of a segment that is to be written to another, and
-	// returns nil when there is nothing to be moved: it is not held there, or cannot be
-	// read.
+	// Move claims and reads the chunk of a record, and returns the Write that copies it to another segment.
+	// It returns nil if the chunk is not held at that record, or cannot be read.
 	Move(segment uint32, r Record) (*Write, error)
-	// Held tells whether any of some records of a segment is held.
+	// Held tells whether a chunk is held at any of the given records of a segment.
 	Held(segment uint32, records []Record) bool
 }
 
 // New returns the segments on a disk. It does no I/O.
 func New(d *disk.Disk, files *chunkfile.Files, o Owner) *Segments {
-	return &Segments{Limit: maxLength, Step: step, disk: d, files: files, owner: o, known: make(map[uint32]*segment)}
+	return &Segments{
+		Limit: defaultLimit, Step: defaultStep, disk: d, files: files, owner: o, known: make(map[uint32]*segment),
+	}
 }
 
 // Dir is the directory of the segments.
@@ -97,7 +99,7 @@ func (g *Segments) path(n segmentName) string {
 	return filepath.Join(g.Dir(), n.String()+suffix)
 }
 
-func (g *Segments) index(n segmentName) string {
+func (g *Segments) indexPath(n segmentName) string {
 	return filepath.Join(g.Dir(), n.String()+indexSuffix)
 }
 
@@ -110,7 +112,7 @@ func (g *Segments) lookup(number uint32) *segment {
 	return g.known[number]
 }
 
-// Locate returns the file of a segment. Known is false when the segment has been given up.
+// Locate returns the path of a segment's file, or false if the segment no longer exists.
 func (g *Segments) Locate(number uint32) (path string, known bool) {
 	seg := g.lookup(number)
 	if seg == nil {
@@ -119,8 +121,8 @@ func (g *Segments) Locate(number uint32) (path string, known bool) {
 	return g.path(seg.segmentName), true
 }
 
-// acquire opens the file of a segment, or finds it open. Who acquires must
-// release.
+// acquire returns a segment and its shared file, which it opens if necessary. After a success the caller must
+// call release.
 func (g *Segments) acquire(number uint32) (*segment, *os.File, error) {
 	g.mu.Lock()
 	seg := g.known[number]
@@ -135,38 +137,41 @@ func (g *Segments) acquire(number uint32) (*segment, *os.File, error) {
 		return seg, f, nil
 	}
 	f, err := g.disk.Open(g.path(seg.segmentName))
-	g.mu.Lock()
-	spare := f
-	if err == nil && seg.file == nil {
-		spare, seg.file = nil, f
-		g.open++
-	}
-	if err == nil {
-		f = seg.file // somebody else may have been quicker
-	}
-	g.mu.Unlock()
-	if spare != nil {
-		_ = spare.Close() // only read from
-	}
 	if err != nil {
 		g.release(seg)
-		if errors.Is(err, fs.ErrNotExist) && g.lookup(number) != seg {
+		if errors.Is(err, fs.ErrNotExist) && g.lookup(number) != seg { // compacted meanwhile
 			err = ErrGone
 		}
 		return nil, nil, err
 	}
-	return seg, f, nil
+	return seg, g.shareFile(seg, f), nil
 }
 
-// release closes what nobody needs: the file of a segment that is gone, and any
-// when too many are open.
+// shareFile makes a newly opened file the shared file of a segment, and returns it. If another goroutine has
+// opened the segment meanwhile, shareFile closes the new file and returns the earlier one.
+func (g *Segments) shareFile(seg *segment, opened *os.File) *os.File {
+	g.mu.Lock()
+	if seg.file == nil {
+		seg.file = opened
+		g.openFiles++
+	}
+	shared := seg.file
+	g.mu.Unlock()
+	if shared != opened {
+		_ = opened.Close() // only read from
+	}
+	return shared
+}
+
+// release ends a use of a segment's file. The last user closes the file if the segment is gone or Close was
+// called. Otherwise, if too many files are open, release closes the idle file of any one segment.
 func (g *Segments) release(seg *segment) {
 	g.mu.Lock()
 	seg.users--
 	var idle *os.File
 	if seg.gone || g.closed {
 		idle = g.takeIdle(seg)
-	} else if g.open > maxOpenSegments {
+	} else if g.openFiles > maxOpenSegments {
 		for _, other := range g.known {
 			if idle = g.takeIdle(other); idle != nil {
 				break
@@ -179,18 +184,20 @@ func (g *Segments) release(seg *segment) {
 	}
 }
 
-// takeIdle takes the file of a segment if nobody uses it: under the lock.
+// takeIdle detaches the file of a segment and returns it for the caller to close. It returns nil if the file is
+// not open, or is in use. The caller holds mu.
 func (g *Segments) takeIdle(seg *segment) *os.File {
-	if seg.users > 0 || seg.file == nil || !seg.sealed && !g.closed {
+	usedByLogWriter := !seg.sealed && !g.closed
+	if seg.file == nil || seg.users > 0 || usedByLogWriter {
 		return nil
 	}
 	f := seg.file
 	seg.file = nil
-	g.open--
+	g.openFiles--
 	return f
 }
 
-// Close closes all files, those that are being read when that has ended.
+// Close closes all idle files. A file that is being read is closed when its last reader releases it.
 func (g *Segments) Close() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -204,8 +211,9 @@ func (g *Segments) Close() error {
 	return err
 }
 
-// unlink removes a segment in which nothing is worth keeping. If its file cannot be
-// removed, it is set aside with its index, which says what has been removed from it.
+// unlink removes a segment that has nothing worth keeping, and its index. If the segment's file cannot be removed,
+// the segment stays known but is excluded from compaction. Its index stays too, because that has the marks of the
+// removed records.
 func (g *Segments) unlink(seg *segment) {
 	g.mu.Lock()
 	delete(g.known, seg.number)
@@ -218,10 +226,12 @@ func (g *Segments) unlink(seg *segment) {
 	if !g.discard(g.path(seg.segmentName)) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.known[seg.number], seg.gone, seg.failed = seg, false, true
+		g.known[seg.number] = seg
+		seg.gone = false
+		seg.noCompaction = true
 		return
 	}
-	g.discard(g.index(seg.segmentName)) // the next start removes one that is alone
+	g.discard(g.indexPath(seg.segmentName)) // if this fails, the next start removes the orphaned index
 }
 
 // discard removes a file that nobody needs, and tells whether it is gone.
@@ -248,7 +258,7 @@ func (g *Segments) readRecord(want Record, number uint32, b []byte) error {
 	return seg.check(want, b)
 }
 
-// check compares a record that was read with what it should be.
+// check returns a disk.Damage unless b has the header of want, and data that matches its checksums.
 func (n segmentName) check(want Record, b []byte) error {
 	err := n.checkHeader(want, b)
 	if err == nil && !want.intact(b) {
@@ -257,8 +267,8 @@ func (n segmentName) check(want Record, b []byte) error {
 	return err
 }
 
-// checkHeader compares the header of a record with want. It ignores a mark of removal, because that does not
-// decide what is held.
+// checkHeader returns a disk.Damage unless b begins with the header of want. It ignores a mark of removal,
+// because the Owner decides what is held.
 func (n segmentName) checkHeader(want Record, b []byte) error {
 	got, _, ok := n.decodeHeader(b, want.At)
 	got.Removed = want.Removed
@@ -271,12 +281,12 @@ func (n segmentName) checkHeader(want Record, b []byte) error {
 	return nil
 }
 
-// Count adds to the live and the waiting (trashed) bytes of a segment. The amounts may be negative.
-func (g *Segments) Count(number uint32, live, waiting int64) {
+// Count adds to the live and the trashed bytes of a segment. The amounts may be negative.
+func (g *Segments) Count(number uint32, live, trashed int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if seg := g.known[number]; seg != nil {
 		seg.live += live
-		seg.waiting += waiting
+		seg.trashed += trashed
 	}
 }
