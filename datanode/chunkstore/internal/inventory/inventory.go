@@ -33,14 +33,14 @@ type Inventory struct {
 	held    table
 	used    int64                          // bytes of data
 	digest  dfs.Digest                     // a fingerprint of the held IDs, which the NameNodes compare with theirs
-	on      [disk.MaxDisks]Tally           // what each volume has of it
+	on      [disk.MaxDisks]Tally           // the held chunks, summed up by volume
 	pending btree.Map[dfs.ChunkID, change] // chunks whose state is still to be reported
 
-	// The set as the last acknowledged report left it.
+	// The count and digest of the held chunks, as the NameNodes know them from the last acknowledged report.
 	reportedCount  int64
 	reportedDigest dfs.Digest
 
-	open *Report // sent, neither acknowledged nor put back
+	unacknowledged *Report // the last report, until it is acknowledged or put back
 }
 
 // Tally sums up what one volume has.
@@ -67,20 +67,20 @@ func (inv *Inventory) On(volume uint8) Tally { return inv.on[volume] }
 // Get returns what is known of a chunk, if it is held.
 func (inv *Inventory) Get(id dfs.ChunkID) (Entry, bool) { return inv.held.Get(id) }
 
-// Ascend calls yield for the chunks from an ID on, in order, until it says no.
+// Ascend calls yield for the chunks from an ID on, in order, until yield returns false.
 func (inv *Inventory) Ascend(from dfs.ChunkID, yield func(dfs.ChunkID, Entry) bool) {
 	inv.held.Ascend(from, yield)
 }
 
-// Begin counts all chunks held so far as reported: the NameNodes know what the node had when it stopped, and
-// the digest reveals any difference. It forgets earlier reports, which were empty.
+// Begin is called once the chunks have been loaded at the start. It drops all queued changes, and counts the held
+// chunks as wasHeld: the NameNodes know what the node had when it stopped, and the digest reveals any difference.
 func (inv *Inventory) Begin() {
 	inv.pending.Clear()
-	inv.open = nil
+	inv.unacknowledged = nil
 	inv.reportedCount, inv.reportedDigest = int64(inv.held.Len()), inv.digest
 }
 
-// Add notes a chunk as held, in place of what was known of it.
+// Add records a chunk as held, replacing any entry that it had, and queues the chunk for the next report.
 func (inv *Inventory) Add(id dfs.ChunkID, e Entry) {
 	old, had := inv.held.Set(id, e)
 	inv.used += int64(e.Size) - int64(old.Size)
@@ -90,7 +90,7 @@ func (inv *Inventory) Add(id dfs.ChunkID, e Entry) {
 		inv.digest = inv.digest.Add(id)
 	}
 	inv.tally(e, 1)
-	inv.record(id, change{reported: had})
+	inv.queueChange(id, change{wasHeld: had})
 }
 
 // Load adds a chunk that was found at the start. Unlike Add, it queues nothing for the next report.
@@ -126,12 +126,14 @@ func (inv *Inventory) Replace(id dfs.ChunkID, e Entry) bool {
 	return true
 }
 
+// tally adds an entry to the sums of its volume if sign is 1, and subtracts it if sign is -1.
 func (inv *Inventory) tally(e Entry, sign int64) {
 	t := &inv.on[e.Volume]
-	t.Count, t.Used = t.Count+sign, t.Used+sign*int64(e.Size)
+	t.Count += sign
+	t.Used += sign * int64(e.Size)
 }
 
-// RemoveAll removes what is on a volume, and returns how much that was.
+// RemoveAll calls Remove for all chunks on a volume, and returns their number.
 func (inv *Inventory) RemoveAll(volume uint8) int {
 	var list []dfs.ChunkID
 	inv.held.Scan(func(id dfs.ChunkID, e Entry) bool {
@@ -146,12 +148,12 @@ func (inv *Inventory) RemoveAll(volume uint8) int {
 	return len(list)
 }
 
-// Remove notes that a chunk is not held any more, and tells whether it was.
-func (inv *Inventory) Remove(id dfs.ChunkID) bool { return inv.drop(id, change{reported: true}) }
+// Remove drops a chunk, and queues it to be reported as removed. It returns false if the chunk was not held.
+func (inv *Inventory) Remove(id dfs.ChunkID) bool { return inv.drop(id, change{wasHeld: true}) }
 
-// Condemn removes a chunk because it is damaged.
+// Condemn is Remove for a damaged chunk, which is reported as corrupt.
 func (inv *Inventory) Condemn(id dfs.ChunkID) bool {
-	return inv.drop(id, change{reported: true, corrupt: true})
+	return inv.drop(id, change{wasHeld: true, corrupt: true})
 }
 
 func (inv *Inventory) drop(id dfs.ChunkID, c change) bool {
@@ -160,19 +162,19 @@ func (inv *Inventory) drop(id dfs.ChunkID, c change) bool {
 		inv.used -= int64(e.Size)
 		inv.tally(e, -1)
 		inv.digest = inv.digest.Remove(id)
-		inv.record(id, c)
+		inv.queueChange(id, c)
 	}
 	return had
 }
 
-// Lost notes a chunk that was found damaged before it was ever counted.
-func (inv *Inventory) Lost(id dfs.ChunkID) { inv.record(id, change{corrupt: true}) }
+// Lost queues a chunk to be reported as corrupt that was found damaged at the start, and so was never held.
+func (inv *Inventory) Lost(id dfs.ChunkID) { inv.queueChange(id, change{corrupt: true}) }
 
-// record queues a change for the next report. Of several changes to one chunk it keeps the first value of
-// reported, which is what the NameNodes still believe.
-func (inv *Inventory) record(id dfs.ChunkID, c change) {
+// queueChange queues a change for the next report. If the chunk has a queued change already, the wasHeld of that
+// earlier change is kept, because it is what the NameNodes still believe.
+func (inv *Inventory) queueChange(id dfs.ChunkID, c change) {
 	if earlier, ok := inv.pending.Get(id); ok {
-		c.reported = earlier.reported
+		c.wasHeld = earlier.wasHeld
 	}
 	inv.pending.Set(id, c)
 }

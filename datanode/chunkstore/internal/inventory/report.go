@@ -16,8 +16,8 @@ type Page struct {
 }
 
 // Report is what has changed since the last acknowledged report. Count and Digest describe the set of chunks
-// that the reader (the NameNodes) knows after this report. They leave out changes that did not fit; otherwise
-// the reader could not tell a backlog from a lost report.
+// that the NameNodes know after this report. So they leave out the changes that did not fit; otherwise the
+// NameNodes could not tell a backlog from a lost report.
 type Report struct {
 	Added   []dfs.ChunkID
 	Removed []dfs.ChunkID
@@ -34,8 +34,8 @@ type Report struct {
 // change is kept even for a chunk that was added and removed between two reports, because its writer may have
 // told the NameNodes that the chunk is here.
 type change struct {
-	reported bool // the last report before this change had the chunk as held
-	corrupt  bool // if it is not held: because it was damaged
+	wasHeld bool // the chunk was held according to the last report before this change
+	corrupt bool // the chunk was dropped because it was damaged; ignored if it is held again
 }
 
 type pendingChange struct {
@@ -43,65 +43,66 @@ type pendingChange struct {
 	change
 }
 
-// Report takes up to limit changes. A report that was not acknowledged is put
-// back first, so its changes are part of this one unless newer ones undid them.
+// Report returns the next report, with up to limit queued changes. If the previous report was not acknowledged,
+// its changes are queued again first.
 func (inv *Inventory) Report(limit int) *Report {
 	inv.putBack()
 	r := inv.newReport()
 	inv.takeRest(r, limit)
-	inv.open = r
+	inv.unacknowledged = r
 	return r
 }
 
-// ReportPage is Report with the inventory page of up to limit chunks above
-// after. Changes inside the page's range are told by the page itself, however
-// many there are.
+// ReportPage is like Report, and adds a Page with up to limit held chunks whose IDs are greater than after. The
+// page settles all queued changes in its range, however many there are. The limit must be positive.
 func (inv *Inventory) ReportPage(after uint64, limit int) *Report {
 	inv.putBack()
 	r := inv.newReport()
 	r.Page = inv.page(after, limit)
 	inv.takeRange(r, r.Page, limit)
 	inv.takeRest(r, limit)
-	inv.open = r
+	inv.unacknowledged = r
 	return r
 }
 
-// Acknowledge makes r the last thing that the reader knows.
+// Acknowledge records that the NameNodes have received r. It ignores any report but the latest.
 func (inv *Inventory) Acknowledge(r *Report) {
-	if inv.open == r && r != nil {
-		inv.open = nil
+	if inv.unacknowledged == r && r != nil {
+		inv.unacknowledged = nil
 		inv.reportedCount, inv.reportedDigest = r.Count, r.Digest
 	}
 }
 
-// putBack undoes the open report. The reader may or may not have it; telling
-// the current state of its chunks again is right in both cases.
+// putBack queues the changes of the unacknowledged report again. The NameNodes may or may not have received that
+// report; reporting the current state of its chunks is right in both cases.
 func (inv *Inventory) putBack() {
-	if inv.open == nil {
+	if inv.unacknowledged == nil {
 		return
 	}
-	for _, old := range inv.open.changes {
+	for _, old := range inv.unacknowledged.changes {
 		c := old.change
-		if newer, ok := inv.pending.Get(old.id); ok {
+		if newer, ok := inv.pending.Get(old.id); ok { // merge: the older wasHeld, and the newer corrupt
 			c.corrupt = newer.corrupt
 		}
 		inv.pending.Set(old.id, c)
 	}
-	inv.open = nil
+	inv.unacknowledged = nil
 }
 
 func (inv *Inventory) newReport() *Report {
 	return &Report{Count: inv.reportedCount, Digest: inv.reportedDigest}
 }
 
+// page lists up to limit held chunks whose IDs are greater than after. The last page extends to the highest ID.
 func (inv *Inventory) page(after uint64, limit int) *Page {
 	p := &Page{After: after, Through: math.MaxUint64, Last: true, Chunks: []dfs.ChunkID{}}
 	if after == math.MaxUint64 {
 		return p
 	}
 	inv.held.Ascend(dfs.ChunkID(after+1), func(id dfs.ChunkID, _ Entry) bool {
-		if len(p.Chunks) == limit {
-			p.Last, p.Through = false, uint64(p.Chunks[limit-1])
+		if len(p.Chunks) == limit { // the page is full, and another chunk follows
+			p.Last = false
+			p.Through = uint64(p.Chunks[limit-1])
 			return false
 		}
 		p.Chunks = append(p.Chunks, id)
@@ -147,10 +148,12 @@ func (inv *Inventory) take(r *Report, taken []pendingChange, limit int) {
 		r.changes = append(r.changes, c)
 		_, held := inv.held.Get(c.id)
 		switch {
-		case held && !c.reported: // new to the reader
-			r.Count, r.Digest = r.Count+1, r.Digest.Add(c.id)
-		case !held && c.reported: // the reader believed that it was held
-			r.Count, r.Digest = r.Count-1, r.Digest.Remove(c.id)
+		case held && !c.wasHeld:
+			r.Count++
+			r.Digest = r.Digest.Add(c.id)
+		case !held && c.wasHeld:
+			r.Count--
+			r.Digest = r.Digest.Remove(c.id)
 		}
 		list := &r.Removed
 		if held {
@@ -158,7 +161,8 @@ func (inv *Inventory) take(r *Report, taken []pendingChange, limit int) {
 		} else if c.corrupt {
 			list = &r.Corrupt
 		}
-		if len(*list) < limit { // beyond it the page tells enough
+		// Only takeRange can exceed the limit. Its changes need not be listed: the page shows which chunks are held.
+		if len(*list) < limit {
 			*list = append(*list, c.id)
 		}
 	}

@@ -10,9 +10,9 @@ import (
 // pageSize is how many chunks a page of a table has at most.
 const pageSize = 512
 
-// table is what is known of many chunks, in the order of their IDs. It is made
-// for millions: sorted pages without pointers, which are full when chunks come
-// in the order of their IDs, as they nearly always do.
+// table is an ordered map from chunk IDs to entries, made for millions of chunks. It is a list of sorted pages,
+// whose arrays have no pointers for the garbage collector to scan. The pages are completely full if chunks are
+// added in the order of their IDs, as they nearly always are.
 type table struct {
 	pages []*page
 	count int
@@ -47,7 +47,7 @@ func (p *page) cut(n int) *page {
 // Len returns how many chunks there are.
 func (t *table) Len() int { return t.count }
 
-// pageOf returns the first page whose last ID is not below id.
+// pageOf returns the index of the first page whose last ID is at least id, or len(t.pages) if there is none.
 func (t *table) pageOf(id dfs.ChunkID) int {
 	return sort.Search(len(t.pages), func(i int) bool { return t.pages[i].last() >= id })
 }
@@ -72,14 +72,16 @@ func (t *table) Set(id dfs.ChunkID, e Entry) (old Entry, had bool) {
 	p := t.pages[i]
 	at, found := slices.BinarySearch(p.ids, id)
 	if found {
-		old, p.entries[at] = p.entries[at], e
+		old = p.entries[at]
+		p.entries[at] = e
 		return old, true
 	}
 	if len(p.ids) == pageSize {
 		rest := p.cut(pageSize / 2)
 		t.pages = slices.Insert(t.pages, i+1, rest)
-		if at > len(p.ids) {
-			p, at = rest, at-len(p.ids)
+		if at > len(p.ids) { // the chunk belongs in the second half
+			at -= len(p.ids)
+			p = rest
 		}
 	}
 	p.insert(at, id, e)
@@ -87,7 +89,7 @@ func (t *table) Set(id dfs.ChunkID, e Entry) (old Entry, had bool) {
 	return Entry{}, false
 }
 
-// push adds a chunk behind all others.
+// push adds a chunk whose ID is higher than all others.
 func (t *table) push(id dfs.ChunkID, e Entry) {
 	if len(t.pages) == 0 || len(t.pages[len(t.pages)-1].ids) == pageSize {
 		t.pages = append(t.pages, newPage())
@@ -115,14 +117,15 @@ func (t *table) Delete(id dfs.ChunkID) (old Entry, had bool) {
 	if len(p.ids) == 0 {
 		t.pages = slices.Delete(t.pages, i, i+1)
 	} else {
-		t.join(i-1, i)
-		t.join(i, i+1)
+		t.joinWithNext(i - 1)
+		t.joinWithNext(i) // if the first call has joined, these are two later pages, which does no harm
 	}
 	return old, true
 }
 
-// join makes one of two neighbours that are nearly empty.
-func (t *table) join(i, j int) {
+// joinWithNext merges page i and the next page, if both exist and together fill at most half a page.
+func (t *table) joinWithNext(i int) {
+	j := i + 1
 	if i < 0 || j >= len(t.pages) {
 		return
 	}
@@ -135,7 +138,7 @@ func (t *table) join(i, j int) {
 	t.pages = slices.Delete(t.pages, j, j+1)
 }
 
-// Ascend calls yield for the chunks from an ID on, in order, until it says no.
+// Ascend calls yield for the chunks from an ID on, in order, until yield returns false.
 func (t *table) Ascend(from dfs.ChunkID, yield func(dfs.ChunkID, Entry) bool) {
 	for i := t.pageOf(from); i < len(t.pages); i++ {
 		p := t.pages[i]
