@@ -32,10 +32,10 @@ const keysLife = time.Hour
 // cluster encrypts. The other DataNodes learn its new URL with their next heartbeats.
 const plainGrace = 10 * time.Second
 
-// InProcess is the remote address of callers in the DataNode's own process. Nothing of theirs crosses a network.
+// InProcess is the remote address of callers in the DataNode's own process. Their requests need no TLS.
 const InProcess = "this process"
 
-// Config is a DataNode, as far as its enrolment needs it.
+// Config is what the enrolment needs to know of its DataNode.
 type Config struct {
 	ID       dfs.NodeID
 	Hosts    []string              // under which it is known
@@ -46,30 +46,32 @@ type Config struct {
 	Logger   hclog.Logger
 }
 
-// Enrolment is that of one DataNode. TLSIdentity and Admit may be called concurrently; the other
-// methods belong to the goroutine that sends heartbeats.
+// Enrolment is the security state of one DataNode. Ensure and Heard belong to the goroutine that sends
+// heartbeats; the other methods may be called concurrently.
 type Enrolment struct {
 	config      Config
 	key         *ecdsa.PrivateKey // nil without a secret
 	failures    *prometheus.CounterVec
 	tlsIdentity atomic.Pointer[credential.TLSIdentity]
 	keys        atomic.Pointer[keys]
-	// tlsFrom is when plain requests end; nil unless the cluster encrypts its chunk traffic. It need
-	// not be kept: no access token counts before the enrolment that tells it.
+	// tlsFrom is the time from which plain HTTP is refused; nil unless the cluster encrypts its chunk traffic.
+	// It need not be saved: after a restart no access token is valid until an enrolment, which also sets it.
 	tlsFrom atomic.Pointer[time.Time]
 
-	trust   dfs.Trust // the node's key, and which secrets it trusts
-	stamp   string    // "" when it has to enrol
-	problem string    // the last failure to enrol that was logged
+	trust       dfs.Trust // the node's key, and which secrets it trusts
+	stamp       string    // from the last enrolment; "" when the node has to enrol
+	lastProblem string    // the last failure to enrol that was logged
 }
 
+// keys are the keys for access tokens. They are empty until the first enrolment of this process.
 type keys struct {
 	accesstoken.Ring
 	confirmed time.Time // when a leader last vouched for them; see keysLife
 }
 
-// Open makes the DataNode's key, if it has a secret file and no key yet. Errors:
-// dfs.Invalid when a secured DataNode has no secret file, dfs.Corrupt, those of Keep.
+// Open returns the state of a DataNode that has not enrolled yet. With a secret file, it loads or makes the
+// DataNode's key, and saves it with Config.Keep. Errors: dfs.Invalid when a secured DataNode has no secret file,
+// dfs.Corrupt for a damaged key, and those of Keep.
 func Open(config Config) (*Enrolment, error) {
 	mode, err := dfs.ModeOf(len(config.Secrets.Joins) > 0, config.Insecure, config.Kept)
 	if err != nil {
@@ -95,31 +97,34 @@ func Open(config Config) (*Enrolment, error) {
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Corrupt, "the key of this DataNode in identity.json is damaged (%w); put back the file that was there, or choose another -data-dir (on a server, give it up with --drop-data-dir)", err)
 	}
-	// NameNodes know a DataNode by its key, so until one has certified it any CA will do.
-	nobody := credential.Issuer{Secrets: []credential.Secret{credential.NewSecret()}, Now: time.Now()}
-	chain, err := nobody.Certify(credential.Identity{Role: dfs.RoleDataNode, ID: config.ID}, e.key.Public())
+	// TLS needs a certificate before the first enrolment. NameNodes know a DataNode by its key, so any CA will do.
+	throwawayCA := credential.Issuer{Secrets: []credential.Secret{credential.NewSecret()}, Now: time.Now()}
+	chain, err := throwawayCA.Certify(credential.Identity{Role: dfs.RoleDataNode, ID: config.ID}, e.key.Public())
 	if err != nil {
 		return nil, err
 	}
-	e.show(chain)
+	e.updateTLSIdentity(chain)
 	config.Logger.Info("this DataNode is known by its key", "key", credential.FingerprintOf(e.key).Short())
 	return e, config.Keep(e.trust)
 }
 
-// show makes new connections present this certificate chain and use the current trust settings.
-func (e *Enrolment) show(chain [][]byte) {
-	tlsIdentity := &credential.TLSIdentity{Mode: e.TLSIdentity().Mode, Certificate: &tls.Certificate{Certificate: chain, PrivateKey: e.key}}
+// updateTLSIdentity makes new connections present this certificate chain and use the current trust settings. If
+// the cluster requires credentials, it also switches to dfs.ModeSecured.
+func (e *Enrolment) updateTLSIdentity(chain [][]byte) {
+	certificate := &tls.Certificate{Certificate: chain, PrivateKey: e.key}
+	tlsIdentity := &credential.TLSIdentity{Mode: e.TLSIdentity().Mode, Certificate: certificate}
 	if e.trust.Required && tlsIdentity.Mode != dfs.ModeSecured {
 		tlsIdentity.Mode = dfs.ModeSecured
 		edge.LogMode(e.config.Logger, tlsIdentity.Mode)
 	}
-	tlsIdentity.Believed = slices.DeleteFunc(slices.Concat(e.trust.Believed, e.config.Secrets.Fingerprints()), func(f dfs.Fingerprint) bool {
-		return slices.Contains(e.trust.Dropped, f)
-	})
+	// Trust the secrets that the cluster names and those in the secret file, unless the cluster has dropped them.
+	secrets := slices.Concat(e.trust.Believed, e.config.Secrets.Fingerprints())
+	isDropped := func(f dfs.Fingerprint) bool { return slices.Contains(e.trust.Dropped, f) }
+	tlsIdentity.Believed = slices.DeleteFunc(secrets, isDropped)
 	e.tlsIdentity.Store(tlsIdentity)
 }
 
-// TLSIdentity returns what this DataNode shows and whom it believes.
+// TLSIdentity returns this DataNode's current mode, its certificate, and the secrets that it trusts.
 func (e *Enrolment) TLSIdentity() *credential.TLSIdentity { return e.tlsIdentity.Load() }
 
 // Key returns the fingerprint of this DataNode's key, "" if it has none. It may be called concurrently.
@@ -150,32 +155,43 @@ func (e *Enrolment) Ensure(ctx context.Context, nameNodes Caller) (stamp string,
 		request.Proofs = append(request.Proofs, join.Proof(e.config.ID, credential.FingerprintOf(e.key)))
 	}
 	var reply protocol.EnrollReply
-	if err = nameNodes.Do(ctx, protocol.Enroll, leader.Request{Body: request, Out: &reply}); err == nil {
-		err = e.take(reply)
+	err = nameNodes.Do(ctx, protocol.Enroll, leader.Request{Body: request, Out: &reply})
+	if err == nil {
+		err = e.apply(reply)
 	}
-	if err == nil || e.TLSIdentity().Mode == dfs.ModeSecured && e.keys.Load().Keys == nil {
-		return e.stamp, err
+	if err == nil {
+		return e.stamp, nil
 	}
-	if e.problem != err.Error() {
-		e.problem = err.Error()
+	if e.TLSIdentity().Mode == dfs.ModeSecured && e.neverEnrolled() {
+		return "", err
+	}
+	if e.lastProblem != err.Error() {
+		e.lastProblem = err.Error()
 		e.config.Logger.Warn("this DataNode cannot enrol at the moment, and continues unchanged", "error", err)
 	}
 	return "", nil
 }
 
-// take applies the leader's response to an enrolment, and saves the trust settings.
-func (e *Enrolment) take(reply protocol.EnrollReply) error {
-	chain, badChain := fromBase64(reply.Chain)
-	ring, badKeys := fromBase64(reply.Keys)
-	if err := cmp.Or(badChain, badKeys); err != nil {
+// neverEnrolled tells whether no enrolment of this process has succeeded yet.
+func (e *Enrolment) neverEnrolled() bool { return e.keys.Load().Keys == nil }
+
+// apply puts the leader's response to an enrolment into effect, and saves the trust settings.
+func (e *Enrolment) apply(reply protocol.EnrollReply) error {
+	chain, chainErr := fromBase64(reply.Chain)
+	tokenKeys, keysErr := fromBase64(reply.Keys)
+	if err := cmp.Or(chainErr, keysErr); err != nil {
 		return dfs.Errorf(dfs.Unavailable, "the enrolment response cannot be read: %w", err)
 	}
-	e.trust.Required, e.trust.Believed = e.trust.Required || reply.Required, reply.Believed
-	// A cluster that was restored may have forgotten what it has dropped.
-	e.trust.Dropped = slices.Compact(slices.Sorted(slices.Values(slices.Concat(e.trust.Dropped, reply.Dropped))))
-	e.followTraffic(reply.EncryptTraffic)
-	e.keys.Store(&keys{accesstoken.Ring{Keys: ring, Epoch: reply.Epoch}, time.Now()})
-	e.show(chain)
+	if reply.Required { // once required, credentials stay required
+		e.trust.Required = true
+	}
+	e.trust.Believed = reply.Believed
+	// Keep the secrets that were dropped earlier: a cluster that was restored from a backup may have forgotten them.
+	dropped := slices.Concat(e.trust.Dropped, reply.Dropped)
+	e.trust.Dropped = slices.Compact(slices.Sorted(slices.Values(dropped)))
+	e.setEncryption(reply.EncryptTraffic) // before the keys are stored, because it asks neverEnrolled
+	e.keys.Store(&keys{Ring: accesstoken.Ring{Keys: tokenKeys, Epoch: reply.Epoch}, confirmed: time.Now()})
+	e.updateTLSIdentity(chain)
 	e.stamp = reply.Stamp
 	if err := e.config.Keep(e.trust); err != nil { // a node with full disks still serves what it has
 		e.config.Logger.Warn("the cluster's security settings cannot be saved; retrying in the next epoch", "error", err)
@@ -183,15 +199,14 @@ func (e *Enrolment) take(reply protocol.EnrollReply) error {
 	return nil
 }
 
-// followTraffic sets when plain HTTP requests end: never without encryption, at once on the first enrolment,
-// and after plainGrace when a running DataNode learns that the cluster encrypts.
-func (e *Enrolment) followTraffic(encrypted bool) {
+// setEncryption records whether the cluster encrypts its chunk traffic, and so from when plain HTTP is refused.
+func (e *Enrolment) setEncryption(encrypted bool) {
 	switch {
 	case !encrypted:
 		e.tlsFrom.Store(nil)
-	case e.keys.Load().Keys == nil: // it has served nobody yet
+	case e.neverEnrolled(): // the node has served nobody yet, so the zero time refuses plain HTTP at once
 		e.tlsFrom.Store(new(time.Time))
-	case !e.Encrypts():
+	case !e.Encrypts(): // encryption has just been turned on
 		e.tlsFrom.Store(new(time.Now().Add(plainGrace)))
 	}
 }
@@ -223,11 +238,11 @@ func (e *Enrolment) Heard(stamp string) (hurry bool) {
 		return false
 	}
 	if stamp == e.stamp {
-		e.keys.Store(&keys{e.keys.Load().Ring, time.Now()})
+		e.keys.Store(&keys{Ring: e.keys.Load().Ring, confirmed: time.Now()})
 		return false
 	}
 	e.stamp = ""
-	return stamp != ""
+	return stamp != "" // hurry after new settings, but not after a refusal
 }
 
 // Pass is what Admit has found out about a request.
@@ -244,51 +259,59 @@ func (e *Enrolment) Admit(r *http.Request, route *protocol.Route) (Pass, error) 
 	case dfs.ModeOpen: // no secret, and -insecure
 		return Pass{}, e.admitOpenly(r, route)
 	case dfs.ModeLocal: // no secret: only this machine is served
-		return Pass{}, e.count("not_local", edge.CheckLocal(r, e.config.Hosts))
+		return Pass{}, e.countIfRejected("not_local", edge.CheckLocal(r, e.config.Hosts))
 	}
-	// The metrics name no file, bucket or key, and must be readable while no NameNode is.
+	// Public routes need neither TLS nor a token. Nor do the metrics on this machine: they name no file, bucket or
+	// key, and must be readable while all NameNodes are down.
 	localMetrics := *route == protocol.Metrics && edge.CheckLocal(r, e.config.Hosts) == nil
-	// A cluster that encrypts refuses plain HTTP, except within this process, for public routes, and for local
-	// metrics.
-	if r.TLS == nil && r.RemoteAddr != InProcess && e.refusesPlain() && route.Permission != protocol.Public && !localMetrics {
-		return Pass{}, e.count("no_tls", dfs.Errorf(dfs.Unauthenticated, "this cluster encrypts its chunk traffic: use https://"))
+	exempt := route.Permission == protocol.Public || localMetrics
+	plainHTTP := r.TLS == nil && r.RemoteAddr != InProcess
+	if plainHTTP && !exempt && e.refusesPlain() {
+		return Pass{}, e.countIfRejected("no_tls", dfs.Errorf(dfs.Unauthenticated, "this cluster encrypts its chunk traffic: use https://"))
 	}
 	var chunk dfs.ChunkID
 	if text := r.PathValue("id"); text != "" {
-		chunk, _ = dfs.ParseChunkID(text) // no access token is for what is no ID
+		chunk, _ = dfs.ParseChunkID(text) // a malformed ID needs no error here: no token names such a chunk
 	}
 	signature, err := e.ring().Check(r, accesstoken.OperationOf(route), chunk)
 	switch {
+	case err == nil:
+		return Pass{Signature: signature}, nil
 	case errors.Is(err, accesstoken.ErrExpired):
-		return Pass{}, e.count("expired_ticket", err)
-	case !errors.Is(err, accesstoken.ErrMissing): // a token was shown: valid if err is nil
-		return Pass{Signature: signature}, e.count("bad_ticket", err)
+		return Pass{}, e.countIfRejected("expired_ticket", err)
+	case !errors.Is(err, accesstoken.ErrMissing): // a token was shown, but is invalid
+		return Pass{}, e.countIfRejected("bad_ticket", err)
 	case mode == dfs.ModeMixed: // no token, but -insecure
 		return Pass{}, e.admitOpenly(r, route)
-	case route.Permission == protocol.Public, localMetrics:
+	case exempt:
 		return Pass{Stranger: true}, nil
 	}
-	return Pass{}, e.count("no_credentials", err)
+	return Pass{}, e.countIfRejected("no_credentials", err)
 }
 
-// admitOpenly authorizes a request without an access token while the cluster is open.
+// admitOpenly authorizes a request without an access token while the cluster is open. It serves private routes
+// only to this machine, and all other routes to everybody.
 func (e *Enrolment) admitOpenly(r *http.Request, route *protocol.Route) error {
 	if !route.Is(protocol.Private) {
 		return nil
 	}
-	return e.count("not_local", edge.CheckPrivate(r, e.config.Hosts))
+	return e.countIfRejected("not_local", edge.CheckPrivate(r, e.config.Hosts))
 }
 
 // AdmitItem authorizes one chunk of a batch whose request has passed Admit. Errors: dfs.Unauthenticated.
 func (e *Enrolment) AdmitItem(proof string, operation accesstoken.Operation, chunk dfs.ChunkID, data []byte) error {
-	if mode := e.TLSIdentity().Mode; !mode.HasSecret() || mode == dfs.ModeMixed && proof == "" {
+	mode := e.TLSIdentity().Mode
+	if !mode.HasSecret() {
+		return nil
+	}
+	if mode == dfs.ModeMixed && proof == "" { // with -insecure, a proof is checked only if it is shown
 		return nil
 	}
 	err := e.ring().CheckItem(proof, operation, chunk, data)
 	if errors.Is(err, accesstoken.ErrExpired) {
-		return e.count("expired_ticket", err)
+		return e.countIfRejected("expired_ticket", err)
 	}
-	return e.count("bad_ticket", err)
+	return e.countIfRejected("bad_ticket", err)
 }
 
 // ring returns the keys for access tokens, or none once keysLife has passed.
@@ -299,8 +322,8 @@ func (e *Enrolment) ring() accesstoken.Ring {
 	return accesstoken.Ring{}
 }
 
-// count counts a rejection under a reason, unless err is nil, and returns err.
-func (e *Enrolment) count(reason string, err error) error {
+// countIfRejected returns err. Unless err is nil, it counts a rejection with that reason in the metrics.
+func (e *Enrolment) countIfRejected(reason string, err error) error {
 	if err != nil {
 		e.failures.WithLabelValues(reason).Inc()
 	}
