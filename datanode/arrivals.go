@@ -12,34 +12,36 @@ import (
 // maxAwaited is how many requests may wait for a chunk at once. Further requests do not wait.
 const maxAwaited = 64
 
-// arrivals lets a StatChunks request with Await wait until its chunk is durable. That serves an early commit,
-// which may ask for a chunk that is still being uploaded. It only delays the request: the response comes from
-// the store. The zero value is ready.
+// arrivals lets a StatChunks request with Await wait until its chunk is durable. A client may commit a file while a
+// small chunk is still being uploaded, and the NameNode then asks for that chunk too early. Waiting only delays the
+// request: the response always comes from the store. The zero value is ready.
 type arrivals struct {
 	mu      sync.Mutex
-	waiting []*awaited // guarded by mu
+	waiting []*waiter // guarded by mu
 }
 
-type awaited struct {
-	id     dfs.ChunkID
-	stored context.CancelFunc
+// waiter is a request that waits for a chunk.
+type waiter struct {
+	id   dfs.ChunkID
+	wake context.CancelFunc
 }
 
-// await returns when a chunk is held, when ctx ends, or after protocol.MaxAwait.
+// await returns when the chunk is held, when ctx ends, or after protocol.MaxAwait. It returns at once if too many
+// requests wait already. The function held looks the chunk up in the store.
 func (a *arrivals) await(ctx context.Context, id dfs.ChunkID, held func() bool) {
 	ctx, cancel := context.WithTimeout(ctx, protocol.MaxAwait)
 	defer cancel()
-	mine := &awaited{id, cancel}
+	mine := &waiter{id: id, wake: cancel}
 	if !a.enter(mine) {
 		return
 	}
 	defer a.leave(mine)
-	if !held() { // after enter, or it could arrive in between
+	if !held() { // checked only after enter, so that a chunk that arrives in between is not missed
 		<-ctx.Done()
 	}
 }
 
-func (a *arrivals) enter(w *awaited) bool {
+func (a *arrivals) enter(w *waiter) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(a.waiting) >= maxAwaited {
@@ -49,19 +51,19 @@ func (a *arrivals) enter(w *awaited) bool {
 	return true
 }
 
-func (a *arrivals) leave(w *awaited) {
+func (a *arrivals) leave(w *waiter) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.waiting = slices.DeleteFunc(a.waiting, func(other *awaited) bool { return other == w })
+	a.waiting = slices.DeleteFunc(a.waiting, func(other *waiter) bool { return other == w })
 }
 
-// stored says that the store holds a small chunk now.
+// stored wakes the requests that wait for a chunk. It is called when a small chunk has become durable.
 func (a *arrivals) stored(id dfs.ChunkID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, w := range a.waiting {
 		if w.id == id {
-			w.stored()
+			w.wake()
 		}
 	}
 }

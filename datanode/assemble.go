@@ -25,14 +25,15 @@ func (s *server) assemble(w http.ResponseWriter, r *http.Request) error {
 	for i := range request.Ranges {
 		request.Ranges[i].Locations = s.forward.nodes.resolve(r.Context(), request.Ranges[i].Locations)
 	}
-	place, err := s.assemblies.take(w, r, func() {})
+	place, err := s.assemblies.take(w, r, neverCut)
 	if err != nil {
 		return err
 	}
 	defer place.release()
 	info, err := s.maintenance.Assemble(r.Context(), &request)
-	if err == nil {
-		protocol.WriteJSON(w, http.StatusOK, protocol.ChunkInfo{ID: info.ID, Size: info.Size, CRC32C: info.CRC32C})
+	if err != nil {
+		return err
 	}
-	return err
+	protocol.WriteJSON(w, http.StatusOK, protocol.ChunkInfo{ID: info.ID, Size: info.Size, CRC32C: info.CRC32C})
+	return nil
 }

@@ -26,57 +26,73 @@ func (s *server) putChunks(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	// A batch is not forwarded, so it takes a slot of the uploads with 0 following nodes.
-	return serveBatch(s, w, r, &frame.Chunks, s.writes[0], func(chunks []frame.Chunk, results []frame.Result[protocol.ChunkInfo], _ *admission.Account) error {
-		admitted := make([]chunkstore.Small, len(chunks)) // the store leaves out the zero ones
-		for i, c := range chunks {
-			if results[i].Err = s.enrolment.AdmitItem(c.Proof, accesstoken.Write, c.ID, c.Data); results[i].Err == nil {
-				admitted[i] = chunkstore.Small{ID: c.ID, Data: c.Data, CRC32C: c.CRC32C}
-			}
-			s.metrics.received.Add(float64(len(c.Data)))
+	return serveBatch(s, w, r, &frame.Chunks, s.writes[0], s.storeItems)
+}
+
+// storeItems authorizes each chunk of a batch, stores the authorized chunks together, and fills in results.
+func (s *server) storeItems(
+	chunks []frame.Chunk, results []frame.Result[protocol.ChunkInfo], _ *admission.Account,
+) error {
+	admitted := make([]chunkstore.Small, len(chunks)) // an unauthorized item stays zero, which the store skips
+	for i, c := range chunks {
+		results[i].Err = s.enrolment.AdmitItem(c.Proof, accesstoken.Write, c.ID, c.Data)
+		if results[i].Err == nil {
+			admitted[i] = chunkstore.Small{ID: c.ID, Data: c.Data, CRC32C: c.CRC32C}
 		}
-		for i, err := range s.store.PutTogether(admitted) {
-			results[i].Response = protocol.ChunkInfo{ID: chunks[i].ID, Size: int64(len(chunks[i].Data)), CRC32C: chunks[i].CRC32C}
-			results[i].Err = cmp.Or(results[i].Err, err)
-			if results[i].Err == nil {
-				s.arrivals.stored(chunks[i].ID)
-			}
+		s.metrics.received.Add(float64(len(c.Data)))
+	}
+	for i, storeErr := range s.store.PutTogether(admitted) {
+		c := chunks[i]
+		results[i].Response = protocol.ChunkInfo{ID: c.ID, Size: int64(len(c.Data)), CRC32C: c.CRC32C}
+		results[i].Err = cmp.Or(results[i].Err, storeErr) // a failed authorization takes precedence
+		if results[i].Err == nil {
+			s.arrivals.stored(c.ID)
 		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // getChunks sends a batch of small chunks.
 func (s *server) getChunks(w http.ResponseWriter, r *http.Request) error {
-	return serveBatch(s, w, r, &frame.Read, s.reads, func(wanted []frame.Wanted, results []frame.Result[[]byte], account *admission.Account) error {
-		admitted := make([]dfs.ChunkID, len(wanted)) // the store does not hold chunk 0
-		var size int64
-		for i, c := range wanted {
-			if results[i].Err = s.enrolment.AdmitItem(c.Proof, accesstoken.Read, c.ID, nil); results[i].Err == nil {
-				held, _ := s.store.Stat(c.ID)
-				admitted[i], size = c.ID, size+min(held.Size, frame.MaxChunk)
-			}
+	return serveBatch(s, w, r, &frame.Read, s.reads, s.readItems)
+}
+
+// readItems authorizes each item of a batch, reads the authorized chunks together, and fills in results.
+func (s *server) readItems(wanted []frame.Wanted, results []frame.Result[[]byte], account *admission.Account) error {
+	admitted := make([]dfs.ChunkID, len(wanted)) // an unauthorized item keeps the ID 0, which no chunk has
+	var size int64
+	for i, c := range wanted {
+		results[i].Err = s.enrolment.AdmitItem(c.Proof, accesstoken.Read, c.ID, nil)
+		if results[i].Err == nil {
+			admitted[i] = c.ID
+			held, _ := s.store.Stat(c.ID) // a missing chunk has the size 0
+			size += min(held.Size, frame.MaxChunk)
 		}
-		// Twice the size: once for the data, and once for its copy in the response. TryTake does not wait, because
-		// nobody may wait for memory while holding a slot.
-		if err := account.TryTake(2 * size); err != nil {
-			return err
+	}
+	// Reserve twice the size: once for the data, and once for its copy in the response. TryTake does not wait for
+	// the memory, because the batch holds a slot.
+	if err := account.TryTake(2 * size); err != nil {
+		return err
+	}
+	data, readErrs := s.store.ReadTogether(admitted, frame.MaxChunk)
+	for i := range results {
+		if admitted[i].IsDecompressed() { // only a plain GET decompresses
+			readErrs[i] = chunkstore.ErrAlone
 		}
-		data, errs := s.store.ReadTogether(admitted, frame.MaxChunk)
-		for i := range results {
-			if admitted[i].IsDecompressed() { // only a plain GET decompresses
-				errs[i] = chunkstore.ErrAlone
-			}
-			results[i].Response, results[i].Err = data[i], cmp.Or(results[i].Err, errs[i])
-			s.metrics.sent.Add(float64(len(data[i])))
-		}
-		return nil
-	})
+		results[i].Response = data[i]
+		results[i].Err = cmp.Or(results[i].Err, readErrs[i]) // a failed authorization takes precedence
+		s.metrics.sent.Add(float64(len(data[i])))
+	}
+	return nil
 }
 
 // serveBatch reads a batch of requests of type Q, lets serve fill in the responses of type A, and sends them. The
 // batch holds one slot of pool, and only while serve runs, so a slow caller blocks no slot. An error means that
 // nothing was done.
-func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kind *frame.Kind[Q, A], pool *slots, serve func([]Q, []frame.Result[A], *admission.Account) error) error {
+func serveBatch[Q, A any](
+	s *server, w http.ResponseWriter, r *http.Request, kind *frame.Kind[Q, A], pool *slots,
+	serve func([]Q, []frame.Result[A], *admission.Account) error,
+) error {
 	started := time.Now()
 	account := s.budget.Open(admission.Address(r.RemoteAddr))
 	defer account.Close()
@@ -88,7 +104,7 @@ func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kin
 	if err != nil {
 		return err
 	}
-	place, err := pool.take(w, r, func() {})
+	place, err := pool.take(w, r, neverCut)
 	if err != nil {
 		return err
 	}
@@ -98,10 +114,11 @@ func serveBatch[Q, A any](s *server, w http.ResponseWriter, r *http.Request, kin
 	if err := serve(queries, results, &account); err != nil {
 		return err
 	}
-	release()
+	release() // before the response is sent to a caller that may be slow
 	took := time.Since(started)
 	for i := range results {
-		results[i].Err = s.itemEnded(&kind.Alone, inspect.Ended{Request: r, Item: i, Chunk: chunkOf(&queries[i]), Took: took, Err: results[i].Err})
+		item := inspect.Ended{Request: r, Item: i, Chunk: chunkOf(&queries[i]), Took: took, Err: results[i].Err}
+		results[i].Err = s.itemEnded(&kind.Alone, item)
 	}
 	response := kind.EncodeResults(results)
 	if signer, ok := w.(protocol.Signer); ok && kind.Route.Is(protocol.Proven) {

@@ -1,13 +1,13 @@
 package datanode
 
-// Cache says which large chunks of uploads stay in the page cache when they are durable.
+// Cache says which uploaded large chunks stay in the page cache once they are durable.
 // Decision 0013 has the reasons.
 type Cache string
 
 // The values of Cache.
 const (
-	// CacheFirst keeps those for which this DataNode is the first of the pipeline. That is the
-	// writer's local one, or else where the NameNodes send the readers of a new file.
+	// CacheFirst keeps a chunk only on the first DataNode of its pipeline. That node is on the writer's
+	// machine, or else is the node to which the NameNodes send the readers of a new file.
 	CacheFirst Cache = "first"
 	// CacheAll leaves it to the kernel.
 	CacheAll Cache = "all"
@@ -15,4 +15,13 @@ const (
 	CacheNone Cache = "none"
 )
 
-func (c Cache) keeps(first bool) bool { return c == CacheAll || c != CacheNone && first }
+// keeps tells whether a large chunk stays in the page cache of this node.
+func (c Cache) keeps(firstOfPipeline bool) bool {
+	switch c {
+	case CacheAll:
+		return true
+	case CacheNone:
+		return false
+	}
+	return firstOfPipeline
+}

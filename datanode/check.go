@@ -33,38 +33,46 @@ func (d *DataNode) Check() error {
 	return err
 }
 
-// checkDirs returns the identity that the directories agree on. Like a start, it accepts the loss
-// of a disk that another directory has a record of.
+// checkDirs returns the identity that the directories agree on. Like Open, it tolerates a faulty directory if
+// another directory has it on record: that is a failed disk, and the node can run without it.
 func checkDirs(id dfs.NodeID, dirs []string) (chunkstore.Identity, error) {
 	var found []chunkstore.FoundIdentity
 	faults := make([]error, len(dirs))
 	for i, dir := range dirs {
-		document, err := readDir(dir)
+		document, err := examineDir(dir)
 		switch {
 		case err == nil:
 			found = append(found, chunkstore.FoundIdentity{Dir: dir, IdentityDocument: document})
 		case dfs.CodeOf(err) == dfs.Conflict:
 			return chunkstore.Identity{}, err
-		case !errors.Is(err, errNewDir):
+		case errors.Is(err, errNewDir): // no fault, and no identity yet
+		default:
 			faults[i] = err
 		}
 	}
-	own, known, err := chunkstore.AgreeOnIdentity(id, found)
+	own, records, err := chunkstore.AgreeOnIdentity(id, found)
 	if err != nil {
 		return own, err
 	}
 	for i, fault := range faults {
-		path, _ := filepath.Abs(dirs[i]) // "" is in no record
-		if fault != nil && !slices.ContainsFunc(known, func(r chunkstore.VolumeRecord) bool { return r.Dir == path }) {
+		if fault != nil && !isRecorded(records, dirs[i]) {
 			return own, fault
 		}
 	}
 	return own, nil
 }
 
+// isRecorded tells whether one of the records has the absolute path of dir.
+func isRecorded(records []chunkstore.VolumeRecord, dir string) bool {
+	path, _ := filepath.Abs(dir) // a failure gives "", which no record has
+	return slices.ContainsFunc(records, func(r chunkstore.VolumeRecord) bool { return r.Dir == path })
+}
+
 var errNewDir = errors.New("the data directory is new")
 
-func readDir(dir string) (document chunkstore.IdentityDocument, err error) {
+// examineDir checks that a DataNode may use a directory, and returns the identity that is stored there. It returns
+// errNewDir if the directory has neither an identity nor chunks.
+func examineDir(dir string) (document chunkstore.IdentityDocument, err error) {
 	content, err := owner.Look(dir)
 	if err != nil {
 		return document, disk.Unreadable(dir, err)
@@ -75,10 +83,11 @@ func readDir(dir string) (document chunkstore.IdentityDocument, err error) {
 	if err := owner.CanUseDir(dir); err != nil {
 		return document, disk.Unreadable(dir, err)
 	}
-	switch document, err = chunkstore.ReadIdentity(dir); {
-	case !errors.Is(err, fs.ErrNotExist):
-		return document, err
-	case content.HasChunks():
+	document, err = chunkstore.ReadIdentity(dir)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return document, err // the identity, or why it cannot be read
+	}
+	if content.HasChunks() {
 		return document, dfs.Errorf(dfs.Invalid, "the data directory %s has chunks but no %s; put that file back, or choose another -data-dir (on a server, give it up with --drop-data-dir)", dir, chunkstore.IdentityFile)
 	}
 	return document, errNewDir

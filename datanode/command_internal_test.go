@@ -79,7 +79,7 @@ func TestTermIsNotedBeforeItsOrders(t *testing.T) {
 func TestADoubtedLeaderOnlyAddsReplicas(t *testing.T) {
 	h, s, _ := newTestHeartbeater(t)
 	for doubted, want := range map[bool]int{true: 1, false: 5} {
-		s.taken, h.doubts = nil, func() bool { return doubted }
+		s.taken, h.doubtsLeader = nil, func() bool { return doubted }
 		s.response = ordered(1, protocol.Command{Kind: protocol.CommandVerify}, protocol.Command{Kind: protocol.CommandCopy},
 			protocol.Command{Kind: protocol.CommandTrim}, protocol.Command{Kind: protocol.CommandDelete}, protocol.Command{Kind: protocol.CommandTrimShards})
 		if h.beat(t.Context()); len(s.taken) != want {
@@ -92,7 +92,7 @@ func TestADoubtedLeaderOnlyAddsReplicas(t *testing.T) {
 func TestHeartbeatsReportOnCommands(t *testing.T) {
 	h, s, _ := newTestHeartbeater(t)
 	h.standing.accept()
-	h.doubts = func() bool { return true }
+	h.doubtsLeader = func() bool { return true }
 	beat := func(response responder, received uint64, results int) {
 		t.Helper()
 		s.response = response

@@ -22,22 +22,22 @@ import (
 // default.
 type Config struct {
 	ID        dfs.NodeID
-	Addr      string   // to listen on; ":9000" when empty, port 0 takes any
+	Addr      string   // to listen on; ":9000" when empty; port 0 picks a free port
 	Self      string   // base URL for others; http://<host of Addr or localhost>:<port> when empty
 	NameNodes []string // base URLs of some NameNodes
 	DataDirs  []string // one on each disk
 	Rack      string   // "" when racks do not matter
 	Reserve   int64    // bytes of each disk to stay free; 0: the larger of 128 MiB and 1 %
 
-	Disks chunkstore.DirSettings // the zero value asks the kernel for their kinds, and keeps them as they are
+	Disks chunkstore.DirSettings // settings of the DataDirs; by default the kernel tells which are SSDs
 	// RepairShare is the percentage of the time in which repair may copy large chunks while clients are being
 	// served: 5 to 100; 50 when 0. Chunks without redundancy are copied without this limit.
 	RepairShare int
 
-	// SecretFile has a join string, or the secrets of the cluster. Without one only this
-	// machine is answered.
+	// SecretFile has a join string, or the secrets of the cluster. Without a secret file, the node
+	// serves only callers on this machine.
 	SecretFile     string
-	Insecure       bool // serve those without access tokens too, wherever they are
+	Insecure       bool // also serve callers without access tokens, from any machine
 	AllowLinkLocal bool // dial link-local and metadata addresses
 
 	// Keyring unlocks or encrypts the data directories; nil means one without a master key.
@@ -50,18 +50,27 @@ type Config struct {
 	// TrashKeep is how long a removed chunk stays in the trash; 0 removes it at once.
 	TrashKeep time.Duration
 
-	HeartbeatInterval time.Duration    // 2 s when 0; a NameNode may ask for another
-	ScrubRate         int64            // bytes of chunks to read again per second, to find damage; 0 turns it off, unless ScrubAuto is set
-	ScrubAuto         bool             // with ScrubRate 0: pace each disk so that a pass ends within ScrubInterval, yielding to clients
-	ScrubInterval     time.Duration    // between the beginnings of two passes over a disk; when 0, a week on an SSD and 30 days on a hard disk
-	Memory            admission.Memory // that the process may take; what others send and do not take gets a part. admission.DefaultMemory when 0
-	Limits            Limits
-	Logger            hclog.Logger    // nil logs nothing
-	DroppedLogLines   func() uint64   // counts lines that Logger's output has dropped; nil counts none
-	RecentLog         func() []byte   // returns the latest lines of Logger's output; nil when none are remembered
-	Network           network.Network // nil outside tests: TCP
-	DiskHook          disk.Hook       // nil outside tests
-	Unpacked          bool            // small chunks get files of their own; false outside tests
+	HeartbeatInterval time.Duration // 2 s when 0; a NameNode may ask for another interval
+
+	// ScrubRate is how many bytes of chunks are read again per second, to find damage. 0 turns scrubbing off,
+	// unless ScrubAuto is set.
+	ScrubRate int64
+	// ScrubAuto, with ScrubRate 0, paces each disk so that a pass ends within ScrubInterval, yielding to clients.
+	ScrubAuto bool
+	// ScrubInterval is the time between the beginnings of two passes over a disk. 0 means a week on an SSD, and
+	// 30 days on a hard disk.
+	ScrubInterval time.Duration
+	// Memory is what the process may take; admission.DefaultMemory when 0. A part of it is the budget for
+	// buffered requests and responses.
+	Memory admission.Memory
+
+	Limits          Limits
+	Logger          hclog.Logger    // nil logs nothing
+	DroppedLogLines func() uint64   // counts lines that Logger's output has dropped; nil counts none
+	RecentLog       func() []byte   // returns the latest lines of Logger's output; nil when none are remembered
+	Network         network.Network // nil outside tests: TCP
+	DiskHook        disk.Hook       // nil outside tests
+	Unpacked        bool            // small chunks get files of their own; false outside tests
 
 	// Now is the node's wall clock, for all that goes by the time of day; default time.Now.
 	// Timeouts and intervals do not use it.
@@ -73,31 +82,33 @@ type Config struct {
 	// HostCertificate returns, without waiting, a certificate that names this machine, for programs
 	// like curl; nil while there is none. It is nil for a separate daemon.
 	HostCertificate func() *tls.Certificate
-	// Remembered returns base URLs of further NameNodes, without waiting. It is asked when none
-	// that is known responds, and may be nil.
+	// Remembered returns base URLs of further NameNodes, without waiting. It is called when no
+	// known NameNode responds. It may be nil.
 	Remembered func() []string
-	// DoubtsLeader tells, without waiting, whether the leader may be of a history that was rolled
-	// back. Its commands then only add replicas, and the others are dropped. It may be nil.
+	// DoubtsLeader tells, without waiting, whether the leader's state may have been rolled back. The
+	// node then carries out only the commands that add replicas. It may be nil.
 	DoubtsLeader func() bool
 }
 
-// Limits bound what others can make the node do. Zero takes the default, which each comment gives after a semicolon.
+// Limits bound what others can make the node do. A zero field takes its default.
 type Limits struct {
-	// Writes is how many PUTs run at a time, for each place in a pipeline; 64.
-	// More wait for half of ForwardTimeout.
+	// Writes is how many PUTs run at a time, for each position in a pipeline (default 64). Further PUTs wait for
+	// half of ForwardTimeout, so that a busy node does not seem to hang.
 	Writes int
-	Reads  int // GETs at a time; 1024. More wait as PUTs do
-	Copies int // batches of copies carried out at a time for each disk, 32 at most in all; each is one large chunk or 4 MiB of smaller ones; 2
-	// BodyTimeout is how long a chunk transfer may stand still, and any other body or response may take as a whole;
-	// 10 s. A whole transfer may take 3 x BodyTimeout, plus a second for each 16 KiB.
+	// Reads is how many GETs run at a time (default 1024). Further GETs wait as PUTs do.
+	Reads int
+	// Copies is how many batches of chunks are copied at a time for each disk (default 2), with at most 32 for
+	// all disks together. A batch is one large chunk, or 4 MiB of smaller chunks.
+	Copies int
+	// BodyTimeout is how long a chunk transfer may stand still, and how long any other body or response may take
+	// (default 10 s). A whole chunk transfer may take 3 x BodyTimeout, plus a second for each 16 KiB.
 	BodyTimeout time.Duration
-	// ForwardTimeout is how long the last node of a pipeline may show no sign of life, and a copy may take for its
-	// next 128 KiB; 6 s. Each earlier node gets a quarter more (6, 7.5, 9 s), so that the node that hangs times out
-	// before the nodes that wait for it, and before a client's 10 s are over. A request waits half of ForwardTimeout
-	// for a slot, so that a busy node does not seem to hang.
+	// ForwardTimeout is how long the last node of a pipeline may show no sign of life, and how long a copy may
+	// take for its next 128 KiB (default 6 s). Each earlier node gets a quarter more (6, 7.5, 9 s). So the node
+	// that hangs times out before the nodes that wait for it, and before a client's 10 s are over.
 	ForwardTimeout time.Duration
-	// ReportSize is how many chunk IDs a heartbeat carries at most;
-	// dfs.MaxChunksPerReport, which is also the most.
+	// ReportSize is how many chunk IDs a heartbeat carries at most. Its default and its maximum are
+	// dfs.MaxChunksPerReport.
 	ReportSize int
 }
 
@@ -106,9 +117,8 @@ type Limits struct {
 // Config.ScrubAuto instead.
 const DefaultScrubRate = 10 << 20
 
-// DefaultTrashKeep is what the command line keeps removed chunks for unless told
-// otherwise: long enough for a person to stop a DataNode that removes what it
-// should not.
+// DefaultTrashKeep is the command line's default for Config.TrashKeep: long enough for a
+// person to stop a DataNode that removes the wrong chunks.
 const DefaultTrashKeep = 2 * time.Minute
 
 const (
@@ -123,7 +133,7 @@ const (
 	defaultForwardTimeout = 6 * time.Second
 )
 
-// complete fills in the defaults and tells everything that is wrong at once.
+// complete returns the configuration with defaults filled in and URLs normalized, or one error that lists its faults.
 func (c Config) complete() (Config, error) {
 	orDefault(&c.Addr, defaultAddr)
 	orDefault(&c.Keyring, new(encryption.Keyring))
@@ -164,16 +174,17 @@ func (c Config) complete() (Config, error) {
 	if c.SecretFile == "" && strings.HasPrefix(c.Self, "https:") {
 		check(dfs.Errorf(dfs.Invalid, "it serves %s only with -secret-file; give that, or write http://", c.Self))
 	}
-	c.NameNodes, err = parseAll(c.NameNodes)
+	c.NameNodes, err = parseNameNodes(c.NameNodes)
 	check(err)
-	check(c.checkNumbers())
+	check(c.checkValues())
 	if len(faults) > 0 {
 		return Config{}, dfs.Errorf(dfs.Invalid, "this DataNode cannot be started: %s", strings.Join(faults, "; "))
 	}
 	return c, nil
 }
 
-func (c Config) checkNumbers() error {
+// checkValues returns the first fault in the data directories, the cache policy and the numeric settings.
+func (c Config) checkValues() error {
 	switch l := c.Limits; {
 	case len(c.DataDirs) == 0 || slices.Contains(c.DataDirs, ""):
 		return dfs.Errorf(dfs.Invalid, "no data directory is given")
@@ -217,7 +228,7 @@ func checkListen(addr string) error {
 	return nil
 }
 
-func parseAll(urls []string) ([]string, error) {
+func parseNameNodes(urls []string) ([]string, error) {
 	if len(urls) == 0 {
 		return nil, dfs.Errorf(dfs.Invalid, "no NameNode is given")
 	}
@@ -232,14 +243,14 @@ func parseAll(urls []string) ([]string, error) {
 	return parsed, nil
 }
 
-// selfURL is where others find a node that listens on addr, which has a port
-// by now, when nobody has said.
-func selfURL(configured string, addr net.Addr) string {
+// selfURL returns the default for Config.Self: the host of the configured address, or localhost if that names no
+// specific host, and the port that the listener is bound to.
+func selfURL(configured string, bound net.Addr) string {
 	host, _, err := net.SplitHostPort(configured)
 	if err != nil || host == "" || net.ParseIP(host).IsUnspecified() {
 		host = "localhost"
 	}
-	_, port, err := net.SplitHostPort(addr.String())
+	_, port, err := net.SplitHostPort(bound.String())
 	if err != nil {
 		return ""
 	}

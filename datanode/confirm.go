@@ -9,10 +9,9 @@ import (
 
 const confirmationsAtATime = 2
 
-// confirmChunks answers a node that is about to give replicas up: it tells which
-// of the asked chunks are held, have just been read again and found good, and
-// will stay. Confirmations have slots of their own and wait for nobody who
-// trims, so nodes that ask each other never wait in a circle.
+// confirmChunks serves a node that is about to delete its own replicas. It lists the requested chunks that this node
+// holds, has just verified, and promises to keep. Confirmations have slots of their own and never wait for a
+// deletion, so nodes that ask each other cannot deadlock.
 func (s *server) confirmChunks(w http.ResponseWriter, r *http.Request, request protocol.StatChunksRequest) error {
 	ids := request.IDs
 	if len(ids) > protocol.MaxVerifiedChunks {
@@ -21,7 +20,7 @@ func (s *server) confirmChunks(w http.ResponseWriter, r *http.Request, request p
 	if err := s.mayConfirm(); err != nil {
 		return err
 	}
-	place, err := s.confirmations.take(w, r, func() {})
+	place, err := s.confirmations.take(w, r, neverCut)
 	if err != nil {
 		return err
 	}
@@ -36,7 +35,9 @@ func (s *server) confirmChunks(w http.ResponseWriter, r *http.Request, request p
 		if ok {
 			result = "confirmed"
 			reply.Chunks = append(reply.Chunks, info)
-			reply.Apart = request.Partner != 0 && s.store.ConfirmApart(id, request.Partner)
+			if request.Partner != 0 { // such a request has only one ID
+				reply.Apart = s.store.ConfirmApart(id, request.Partner)
+			}
 		}
 		s.metrics.confirmations.WithLabelValues(result).Inc()
 	}
@@ -44,10 +45,10 @@ func (s *server) confirmChunks(w http.ResponseWriter, r *http.Request, request p
 	return nil
 }
 
-// mayConfirm tells why nobody should count on this node: a copy of a data
-// directory must not stand in for the original, and disks that have failed to
-// write may be about to fail altogether. If others are well, Confirm looks at
-// the one that the chunk is on.
+// mayConfirm returns nil if other nodes may rely on the replicas of this node, and else the reason. The node must be
+// accepted, since it may otherwise be a copy of another node's directories. It must be loaded. And some disk must be
+// writable or merely full, since disks that fail to write may soon fail altogether. The disk of each single chunk is
+// checked later, by maintenance.Worker.Confirm.
 func (s *server) mayConfirm() error {
 	if err := s.standing.check(); err != nil {
 		return err
@@ -61,8 +62,8 @@ func (s *server) mayConfirm() error {
 	return nil
 }
 
-// verifyChunk takes a reader's suspicion. The response does not tell what becomes
-// of it.
+// verifyChunk schedules the verification of a chunk that a reader suspects of being damaged. It responds at once,
+// without the result.
 func (s *server) verifyChunk(w http.ResponseWriter, r *http.Request) error {
 	id, err := dfs.ParseChunkID(r.PathValue("id"))
 	if err != nil {

@@ -41,7 +41,7 @@ func withCork(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(malformed.Context(ctx, conn), corkKey{}, conn)
 }
 
-// connOf returns the connection of a request, for the one who answers on it.
+// connOf returns the connection that withCork has put into the context of a request, or nil.
 func connOf(r *http.Request) net.Conn {
 	c, _ := r.Context().Value(corkKey{}).(net.Conn)
 	return c
@@ -75,14 +75,16 @@ func (c *corked) release() error {
 	return c.Release()
 }
 
-// Write implements net.Conn.
+// Write implements net.Conn. Only a handler's response is ever held. Any other output may be an error response of
+// net/http itself, which watch replaces with JSON.
 func (c *corked) Write(p []byte) (int, error) {
 	if c.Holding() {
 		return c.CorkedConn.Write(p)
 	}
 	n, err := c.CorkedConn.Write(c.watch.Instead(p))
-	if err == nil {
-		n = len(p) // the replacement may have another length
+	// The count that is returned must refer to p, and a replacement may have another length.
+	if err != nil {
+		return min(n, len(p)), err
 	}
-	return min(n, len(p)), err
+	return len(p), nil
 }

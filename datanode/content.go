@@ -33,7 +33,7 @@ func (s *server) chunkContents(w http.ResponseWriter, r *http.Request) error {
 	if err := account.Take(r.Context(), compressed.Memory); err != nil {
 		return err
 	}
-	place, err := s.reads.take(w, r, func() {})
+	place, err := s.reads.take(w, r, neverCut)
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,6 @@ func (s *server) chunkContents(w http.ResponseWriter, r *http.Request) error {
 		if r.Context().Err() != nil {
 			return dfs.Errorf(dfs.Unavailable, "the request was canceled")
 		}
-		place.moves() // working again, so other requests may not cut this one off
 		if request.Describe {
 			reply.Chunks[i], err = s.describeParity(id)
 		} else {
@@ -83,7 +82,7 @@ func (s *server) examine(id dfs.ChunkID, withDigest bool) (found protocol.ChunkC
 	return protocol.ChunkContent{Stored: protocol.ChunkInfo(chunk.Info), Content: sum.Content}, err
 }
 
-// contentSum describes what is written to it.
+// contentSum computes the length, the checksum and optionally the SHA-256 of the bytes that are written to it.
 type contentSum struct {
 	dfs.Content
 	digest hash.Hash // may be nil
@@ -91,16 +90,18 @@ type contentSum struct {
 
 // Write implements io.Writer.
 func (c *contentSum) Write(p []byte) (int, error) {
-	c.Length, c.Checksum = c.Length+int32(len(p)), c.Checksum.Update(p)
+	c.Length += int32(len(p))
+	c.Checksum = c.Checksum.Update(p)
 	if c.digest == nil {
 		return len(p), nil
 	}
 	return c.digest.Write(p)
 }
 
-// addStored adds a chunk as it is stored to an empty sum, and verifies it.
+// addStored adds the stored bytes of a chunk to an empty sum. It fails with Corrupt if their checksum is wrong.
 func (c *contentSum) addStored(source io.ReaderAt, stored protocol.ChunkInfo) error {
-	_, err := io.CopyBuffer(c, io.NewSectionReader(source, 0, stored.Size), make([]byte, min(stored.Size, 2*dfs.BlockSize)))
+	buffer := make([]byte, min(stored.Size, 2*dfs.BlockSize))
+	_, err := io.CopyBuffer(c, io.NewSectionReader(source, 0, stored.Size), buffer)
 	if err == nil && c.Checksum != stored.CRC32C {
 		return dfs.Errorf(dfs.Corrupt, "chunk %s is damaged on this DataNode", stored.ID)
 	}
@@ -110,13 +111,19 @@ func (c *contentSum) addStored(source io.ReaderAt, stored protocol.ChunkInfo) er
 // addFrames adds the decompressed content of a compressed chunk, block by block.
 func (c *contentSum) addFrames(source io.ReaderAt, size int64) error {
 	frames, err := compressed.NewReader(source, size)
-	for i := 0; err == nil && i < len(frames.Blocks); i++ {
-		var block []byte
-		if block, err = frames.Block(i); err == nil {
-			_, err = c.Write(block)
+	if err != nil {
+		return err
+	}
+	for i := range frames.Blocks {
+		block, err := frames.Block(i)
+		if err != nil {
+			return err
+		}
+		if _, err := c.Write(block); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // watchedChunk reads a chunk, and lets the store learn of a disk that fails or hangs.
@@ -125,7 +132,7 @@ type watchedChunk struct {
 	chunk *chunkstore.Chunk
 }
 
-// ReadAt implements io.ReaderAt.
+// ReadAt implements io.ReaderAt. It reports both success and failure to the store.
 func (c watchedChunk) ReadAt(p []byte, offset int64) (int, error) {
 	if err := c.read(p, offset); err != nil {
 		return 0, err
@@ -134,7 +141,7 @@ func (c watchedChunk) ReadAt(p []byte, offset int64) (int, error) {
 	return len(p), nil
 }
 
-// read is ReadAt that tells the store only of a failure.
+// read fills p from the chunk. It reports a failure to the store, and leaves it to the caller to report success.
 func (c watchedChunk) read(p []byte, offset int64) error {
 	done := c.s.store.Reading(c.chunk, readTimeout)
 	_, err := c.chunk.ReadAt(p, offset)
@@ -146,8 +153,8 @@ func (c watchedChunk) read(p []byte, offset int64) error {
 	return nil
 }
 
-// sendDecompressed serves getChunk with the content of a compressed chunk, which source has as it
-// is stored. The caller has taken compressed.Memory.
+// sendDecompressed responds to a GET with the decompressed content of a chunk. The source reads the chunk's stored,
+// compressed bytes. The caller has reserved compressed.Memory.
 func (s *server) sendDecompressed(w http.ResponseWriter, r *http.Request, place *slot, source io.ReaderAt, stored protocol.ChunkInfo) (err error) {
 	defer func() {
 		if dfs.CodeOf(err) == dfs.Corrupt {
@@ -155,9 +162,12 @@ func (s *server) sendDecompressed(w http.ResponseWriter, r *http.Request, place 
 		}
 	}()
 	frames, err := compressed.NewReader(source, stored.Size)
-	// A chunk that cannot be decompressed, but matches its checksum, is not damaged: it was never compressed.
-	if dfs.CodeOf(err) == dfs.Corrupt && new(contentSum).addStored(source, stored) == nil {
-		return dfs.Errorf(dfs.Invalid, "chunk %s is intact, but not compressed: ask for it by that ID", stored.ID)
+	if dfs.CodeOf(err) == dfs.Corrupt {
+		// A chunk that cannot be decompressed, but matches its checksum, is not damaged: it was never compressed.
+		var sum contentSum
+		if intact := sum.addStored(source, stored) == nil; intact {
+			return dfs.Errorf(dfs.Invalid, "chunk %s is intact, but not compressed: ask for it by that ID", stored.ID)
+		}
 	}
 	if err != nil {
 		return err
@@ -170,26 +180,30 @@ func (s *server) sendDecompressed(w http.ResponseWriter, r *http.Request, place 
 	if part, err = narrow(r, part, frames.Length, frames.Blocks, frames.Block); err != nil {
 		return err
 	}
-	control, pace, started := http.NewResponseController(w), paceOf(s.limits.BodyTimeout), time.Now()
+	control := http.NewResponseController(w)
+	pace := paceOf(s.limits.BodyTimeout)
+	started := time.Now()
 	for at, end := part.start, part.start+part.length; at < end; {
-		place.moves()
+		place.markWorking()
 		block, err := frames.Block(int(at / dfs.BlockSize))
 		if err != nil {
 			return err
 		}
 		if at == part.start { // the header waits for the first block, so that an error can still be sent
-			if writeHead(w, r, part, frames.Length, frames.Blocks); r.Method == http.MethodHead {
+			writeHead(w, r, part, frames.Length, frames.Blocks)
+			if r.Method == http.MethodHead {
 				return nil
 			}
 		}
-		place.waits() // waiting for the client, so this request may be cut off
+		place.markIdle() // waiting for the client, so this request may be cut off
 		if err := control.SetWriteDeadline(pace.deadline(started, at-part.start)); err != nil {
 			return dfs.Errorf(dfs.Internal, "no deadline can be set: %w", err)
 		}
 		block = block[at%dfs.BlockSize:] // the range may begin inside a block
 		n, err := w.Write(block[:min(int64(len(block)), end-at)])
 		s.metrics.sent.Add(float64(n))
-		if at += int64(n); err != nil {
+		at += int64(n)
+		if err != nil {
 			return sendError(stored.ID, at, err)
 		}
 	}

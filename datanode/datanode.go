@@ -59,8 +59,8 @@ type DataNode struct {
 	stopTasks  context.CancelFunc
 	goroutines sync.WaitGroup
 	done       chan struct{} // closed when the node has stopped, by itself or by Close
-	end        sync.Once
-	fault      error // set before done is closed
+	stopOnce   sync.Once     // sets fault and closes done
+	fault      error         // why the node has stopped; nil after Close
 }
 
 // New checks the configuration. It fails with Invalid and names everything that
@@ -84,11 +84,10 @@ func New(config Config) (*DataNode, error) {
 	return &DataNode{config: config, secrets: secrets, log: log, gate: newGate(), pipes: newPipeListener(), done: make(chan struct{})}, nil
 }
 
-// Open takes the address and the data directories and begins to serve and to
-// report; it waits neither for a NameNode nor until the directories have been
-// read. Ctx is for the opening alone. It fails with Conflict when the address or
-// a directory is another's, and like chunkstore.Open. After a failure nothing is
-// left behind.
+// Open listens on the address, opens the data directories, and begins to serve and to send heartbeats. It waits
+// neither for a NameNode nor until the directories have been read. The context applies only to this call. Open fails
+// with Conflict when the address or a directory is in use, and otherwise like chunkstore.Open. After a failure,
+// nothing stays open.
 func (d *DataNode) Open(ctx context.Context) (err error) {
 	listener, err := listen(ctx, d.config.Network, d.config.Addr)
 	if err != nil {
@@ -109,7 +108,8 @@ func (d *DataNode) Open(ctx context.Context) (err error) {
 	syncs := newSyncTimes()
 	d.store, err = chunkstore.Open(chunkstore.Config{
 		Dirs: d.config.DataDirs, DirSettings: d.config.Disks, NodeID: d.config.ID, Reserve: d.config.Reserve,
-		TrashKeep: d.config.TrashKeep, Unpacked: d.config.Unpacked, Hook: d.config.DiskHook, Synced: syncs.of, Admit: d.admitDir, Siblings: d.findSiblings, Logger: d.log,
+		TrashKeep: d.config.TrashKeep, Unpacked: d.config.Unpacked, Hook: d.config.DiskHook,
+		Synced: syncs.observer, Admit: d.admitDir, Siblings: d.findSiblings, Logger: d.log,
 		Encrypted: func(dir string) bool { return d.config.Keyring.Report(dir).Encrypted() },
 	})
 	if err != nil {
@@ -123,7 +123,8 @@ func (d *DataNode) Open(ctx context.Context) (err error) {
 		return errors.Join(err, d.store.Close())
 	}
 	d.caller, err = leader.New(leader.Config{
-		Endpoints: d.config.NameNodes, Remembered: d.config.Remembered, Setting: "-namenode", ClusterID: d.store.Identity().ClusterID, TLSIdentity: d.enrolment.TLSIdentity, Logger: d.log,
+		Endpoints: d.config.NameNodes, Remembered: d.config.Remembered, Setting: "-namenode",
+		ClusterID: d.store.Identity().ClusterID, TLSIdentity: d.enrolment.TLSIdentity, Logger: d.log,
 		Network: d.config.Network,
 	})
 	if err != nil {
@@ -145,64 +146,47 @@ type node struct {
 	losses    *lossReports // which failed disks the NameNodes know of
 }
 
-// start sets the parts to work. From here on only Close ends them.
+// start builds the parts of the node and starts their goroutines, which run until Close.
 func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 	progress := newProgress() // the watchdog of the heartbeat and maintenance loops
-	n := node{config: d.config, store: d.store, enrolment: d.enrolment, standing: &standing{progress: progress}, metrics: newMetrics(d.store), log: d.log}
-	d.standing = n.standing
-	n.layouts = &layouts{self: d.config.ID, caller: d.caller}
-	n.losses = &lossReports{reported: make(map[string]bool)}
-	n.metrics.registerProgress(progress, d.config.DroppedLogLines)
-	nodes := newDirectory(d.caller)
-	d.forward = newForwarder(n, nodes)
-	work := d.newMaintenance()
-	n.metrics.registry.MustRegister(append(work.Collectors(), d.enrolment.Collector(), syncs)...)
-	server := newServer(n, d.gate, d.forward, work)
-	connections := admission.NewConnections(d.config.Memory.Connections())
-	d.http = &http.Server{
-		Handler:           malformed.Handler(server.handler()),
-		ConnState:         malformed.State,
-		ReadHeaderTimeout: readHeaderTimeout,
-		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    maxHeaderBytes,
-		ConnContext:       withCork,
-
-		DisableGeneralOptionsHandler: true, // it is answered like every other method
-
-		ErrorLog: d.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
+	d.standing = &standing{progress: progress}
+	shared := node{
+		config: d.config, store: d.store, enrolment: d.enrolment, standing: d.standing, log: d.log,
+		metrics: newMetrics(d.store),
+		layouts: &layouts{self: d.config.ID, caller: d.caller},
+		losses:  &lossReports{reported: make(map[string]bool)},
 	}
-	edge.Harden(d.http)
+	shared.metrics.registerProgress(progress, d.config.DroppedLogLines)
+	nodes := newDirectory(d.caller)
+	d.forward = newForwarder(shared, nodes)
+	worker := d.newMaintenance()
+	shared.metrics.registry.MustRegister(append(worker.Collectors(), d.enrolment.Collector(), syncs)...)
+
+	server := newServer(shared, d.gate, d.forward, worker)
+	d.server, d.inspector = server, server.inspector
+	connections := admission.NewConnections(d.config.Memory.Connections())
+	d.http = d.newHTTPServer(server.handler())
 	connections.Watch(d.http)
 	if d.config.SecretFile != "" {
 		listener = edge.Listen(listener, d.tlsConfig())
 	}
 	listener = connections.Listen(listener)
-	heartbeats := newHeartbeater(n, d.self, d.caller, nodes, work)
-	heartbeats.scrubbed = func() health.Scrub { return scrubVitals(work) }
-	heartbeats.coded = n.layouts.coded.Store
-	heartbeats.encryptionRequired = sync.OnceFunc(func() { d.goroutines.Go(d.recordRequired) })
-	heartbeats.scrubbedIn, heartbeats.settled = work.ProgressIn, n.losses.record
+
+	heartbeats := newHeartbeater(shared, d.self, d.caller, nodes, worker)
+	heartbeats.scrubProgress = func() health.Scrub { return scrubVitals(worker) }
+	heartbeats.dirScrubProgress = worker.ProgressIn
+	heartbeats.setHasStripes = shared.layouts.hasStripes.Store
+	heartbeats.onEncryptionRequired = sync.OnceFunc(func() { d.goroutines.Go(d.recordRequired) })
+	heartbeats.onAllReported = shared.losses.record
 	heartbeats.steps = &progress.heartbeats
+
 	ctx, cancel := context.WithCancel(context.Background())
 	d.stopTasks = cancel
-	d.server, d.inspector = server, server.inspector
 	d.goroutines.Go(func() { progress.run(ctx, d.log) })
 	d.goroutines.Go(func() { admission.Relieve(ctx, server.budget, connections) }) // frees memory after bursts
 	d.goroutines.Go(func() { heartbeats.run(ctx) })
-	d.goroutines.Go(func() { work.Run(ctx, &progress.maintenance) })
-	d.goroutines.Go(func() {
-		err := d.store.WaitLoaded(ctx)
-		switch {
-		case ctx.Err() != nil: // the node is being closed
-		case err != nil:
-			d.stopped(err) // without chunks there is nothing to serve
-		default:
-			debug.FreeOSMemory() // reading the directories took much more than what is left of it
-			if d.config.ScrubRate > 0 || d.config.ScrubAuto {
-				work.Scrub(ctx)
-			}
-		}
-	})
+	d.goroutines.Go(func() { worker.Run(ctx, &progress.maintenance) })
+	d.goroutines.Go(func() { d.scrubWhenLoaded(ctx, worker) })
 	for _, from := range []net.Listener{corkedListener{listener}, connections.Listen(d.pipes)} {
 		d.goroutines.Go(func() {
 			if err := d.http.Serve(from); !errors.Is(err, http.ErrServerClosed) {
@@ -213,8 +197,42 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 	d.log.Info("DataNode is serving", "url", d.self, "dirs", d.config.DataDirs)
 }
 
-// tlsConfig shows the certificate of the DataNode to daemons and clients, which check its ID. It names
-// no host, so other programs get the HostCertificate.
+func (d *DataNode) newHTTPServer(handler http.Handler) *http.Server {
+	httpServer := &http.Server{
+		Handler:           malformed.Handler(handler),
+		ConnState:         malformed.State,
+		ReadHeaderTimeout: readHeaderTimeout,
+		IdleTimeout:       idleTimeout,
+		MaxHeaderBytes:    maxHeaderBytes,
+		ConnContext:       withCork,
+
+		DisableGeneralOptionsHandler: true, // OPTIONS is answered like every other method
+
+		ErrorLog: d.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
+	}
+	edge.Harden(httpServer)
+	return httpServer
+}
+
+// scrubWhenLoaded waits until the data directories have been read, and then runs the scrubber if it is enabled. If
+// the directories cannot be read, it ends Wait with that fault.
+func (d *DataNode) scrubWhenLoaded(ctx context.Context, worker *maintenance.Worker) {
+	err := d.store.WaitLoaded(ctx)
+	switch {
+	case ctx.Err() != nil: // the node is being closed
+	case err != nil:
+		d.stopped(err) // without chunks there is nothing to serve
+	default:
+		debug.FreeOSMemory() // most of the memory that loading has used is garbage now
+		if d.config.ScrubRate > 0 || d.config.ScrubAuto {
+			worker.Scrub(ctx)
+		}
+	}
+}
+
+// tlsConfig returns the TLS configuration of the listener. Daemons and clients of the cluster get the DataNode's own
+// certificate, and check the node ID in it. That certificate names no host, so other programs get
+// Config.HostCertificate if there is one.
 func (d *DataNode) tlsConfig() *tls.Config {
 	config := credential.ServerConfig(d.enrolment.TLSIdentity, "http/1.1")
 	config.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
@@ -227,13 +245,14 @@ func (d *DataNode) tlsConfig() *tls.Config {
 	return config
 }
 
-// newMaintenance prepares what looks after the chunks while others are served.
+// newMaintenance returns the worker that carries out the leader's commands and scrubs the disks.
 func (d *DataNode) newMaintenance() *maintenance.Worker {
+	const firstOfPipeline = false // a chunk that repair has copied is cached like a forwarded upload
 	timeout := d.config.Limits.ForwardTimeout
 	return maintenance.New(maintenance.Config{
 		Self: d.config.ID, Copies: d.config.Limits.Copies, Timeout: timeout, Allowed: paceOf(timeout).allowed,
-		ScrubRate: d.config.ScrubRate, ScrubInterval: d.config.ScrubInterval, CacheCopies: d.config.Cache.keeps(false), Now: d.config.Now,
-		RepairShare: d.config.RepairShare,
+		ScrubRate: d.config.ScrubRate, ScrubInterval: d.config.ScrubInterval, Now: d.config.Now,
+		CacheCopies: d.config.Cache.keeps(firstOfPipeline), RepairShare: d.config.RepairShare,
 	}, d.store, d.forward.peers, d.log)
 }
 
@@ -252,9 +271,8 @@ func (d *DataNode) Wait() error {
 }
 
 // Close refuses new requests, lets running ones finish until ctx ends, cuts off
-// the rest, and waits for everything that Open has started. Only for a disk that
-// hangs it does not wait for ever: what that holds up is left behind, and Close
-// fails with Internal.
+// the rest, and waits for everything that Open has started. If a disk hangs, Close
+// abandons the goroutines that wait for that disk, and fails with Internal.
 func (d *DataNode) Close(ctx context.Context) error {
 	if d.http == nil {
 		d.stopped(nil) // never opened
@@ -267,7 +285,7 @@ func (d *DataNode) Close(ctx context.Context) error {
 	}
 	closeErr := d.http.Close()
 	d.stopTasks()
-	abandoned := d.awaitRest() // not nil if a disk hangs
+	abandoned := d.awaitGoroutines() // not nil if a disk hangs
 	d.inspector.Close()
 	d.forward.close()
 	d.caller.Close()
@@ -276,11 +294,11 @@ func (d *DataNode) Close(ctx context.Context) error {
 	return err
 }
 
-// awaitRest waits for the requests that were cut off, which still hold files,
-// and for the tasks.
-func (d *DataNode) awaitRest() error {
+// awaitGoroutines waits for the background tasks, and for the requests that were cut off and still hold files. It
+// fails after closeTimeout.
+func (d *DataNode) awaitGoroutines() error {
 	ended := make(chan struct{})
-	go func() { // ends with what it waits for, which may be when the disk answers
+	go func() { // outlives this call while a disk hangs
 		defer close(ended)
 		<-d.gate.close()
 		d.goroutines.Wait()
@@ -295,9 +313,9 @@ func (d *DataNode) awaitRest() error {
 	}
 }
 
-// stopped ends Wait, with the fault of the first call.
+// stopped makes Wait return the fault. Only the first call has an effect.
 func (d *DataNode) stopped(fault error) {
-	d.end.Do(func() {
+	d.stopOnce.Do(func() {
 		d.fault = fault
 		close(d.done)
 	})

@@ -35,7 +35,8 @@ const (
 type layouts struct {
 	self   dfs.NodeID
 	caller caller
-	coded  atomic.Bool // the cluster has stripes
+
+	hasStripes atomic.Bool // the cluster has erasure-coded chunks; set from each heartbeat's response
 
 	mu    sync.Mutex
 	known map[dfs.ChunkID]*protocol.Stripe // guarded by mu
@@ -43,7 +44,7 @@ type layouts struct {
 }
 
 // find returns the stripe of a chunk, from the cache or from the leader. The whole cache is emptied when it is old
-// or full. Errors: NotFound unless this node holds parity of the stripe.
+// or full. It fails with NotFound unless this node holds parity of the stripe.
 func (l *layouts) find(ctx context.Context, id dfs.ChunkID, voucher string) (*protocol.Stripe, error) {
 	l.mu.Lock()
 	if time.Since(l.since) > layoutLife || len(l.known) >= maxLayouts {
@@ -57,7 +58,8 @@ func (l *layouts) find(ctx context.Context, id dfs.ChunkID, voucher string) (*pr
 	ctx, cancel := context.WithTimeout(ctx, minTimeout)
 	defer cancel()
 	found = new(protocol.Stripe)
-	if err := l.caller.Do(ctx, protocol.FindStripe, leader.Request{Body: protocol.StripeRequest{ID: l.self, Chunk: id, Voucher: voucher}, Out: found}); err != nil {
+	request := protocol.StripeRequest{ID: l.self, Chunk: id, Voucher: voucher}
+	if err := l.caller.Do(ctx, protocol.FindStripe, leader.Request{Body: request, Out: found}); err != nil {
 		if code := dfs.CodeOf(err); code == dfs.NotFound || code == dfs.Unauthenticated {
 			return nil, err
 		}
@@ -72,11 +74,17 @@ func (l *layouts) find(ctx context.Context, id dfs.ChunkID, voucher string) (*pr
 	return found, nil
 }
 
-// mayDecode tells whether to try to reconstruct a chunk that is not held. The cluster must have stripes, and the
-// request must not ask for stored bytes only. The voucher "0" marks a token for reading a replica, which allows no
-// reconstruction. A request without a token has the voucher "", which the leader validates.
+// replicaOnlyVoucher is the voucher of an access token that allows reading a replica, but no reconstruction.
+const replicaOnlyVoucher = "0"
+
+// mayDecode tells whether to try to reconstruct a chunk that is not held. Whether the reader's voucher, or the lack
+// of one, really allows that is for the leader to decide.
 func (s *server) mayDecode(r *http.Request) bool {
-	return s.layouts.coded.Load() && r.Header.Get(protocol.HeaderStored) == "" && accesstoken.Voucher(r.Header) != "0"
+	wantsStoredReplica := r.Header.Get(protocol.HeaderStored) != ""
+	if !s.layouts.hasStripes.Load() || wantsStoredReplica {
+		return false
+	}
+	return accesstoken.Voucher(r.Header) != replicaOnlyVoucher
 }
 
 // getDecoded serves getChunk for a data chunk of a stripe of which this node holds parity. It has slots of its
@@ -105,38 +113,42 @@ func (s *server) getDecoded(w http.ResponseWriter, r *http.Request, id dfs.Chunk
 		return err
 	}
 	index := stripe.Index(layout, id.Stored())
+	shard := layout.Shards[index].ChunkInfo
 	if id.IsDecompressed() {
 		s.metrics.degradedReads.Inc()
-		return s.sendDecompressed(w, r, place, &shardReader{ctx: r.Context(), session: session, index: index, size: layout.Shards[index].Size}, layout.Shards[index].ChunkInfo)
+		source := &shardReader{ctx: r.Context(), session: session, index: index, size: shard.Size}
+		return s.sendDecompressed(w, r, place, source, shard)
 	}
-	blocks, err := session.Blocks(r.Context())
+	blocks, err := session.Blocks(r.Context()) // the block checksums of each data shard
 	if err != nil {
 		return err
 	}
-	part, ok := wantedPart(w, r, layout.Shards[index].ChunkInfo) // sends the refusal itself
+	part, ok := wantedPart(w, r, shard) // sends the refusal itself
 	if !ok {
 		return nil
 	}
 	pace, started := paceOf(s.limits.BodyTimeout), time.Now()
 	for at, end := part.start, part.start+part.length; at < end; {
-		place.moves() // working, so other requests may not cut this one off
+		place.markWorking() // working, so other requests may not cut this one off
 		data, err := session.Read(r.Context(), index, at, end)
 		if err != nil {
 			return err
 		}
 		if at == part.start { // the header waits for the first data, so that an error can still be sent
 			s.metrics.degradedReads.Inc()
-			if writeHead(w, r, part, layout.Shards[index].Size, blocks[index]); r.Method == http.MethodHead {
+			writeHead(w, r, part, shard.Size, blocks[index])
+			if r.Method == http.MethodHead {
 				return nil
 			}
 		}
-		place.waits() // waiting for the client, so this request may be cut off
+		place.markIdle() // waiting for the client, so this request may be cut off
 		if err := control.SetWriteDeadline(pace.deadline(started, at-part.start)); err != nil {
 			return dfs.Errorf(dfs.Internal, "no deadline can be set: %w", err)
 		}
 		n, err := w.Write(data)
 		s.metrics.sent.Add(float64(n))
-		if at += int64(n); err != nil {
+		at += int64(n)
+		if err != nil {
 			return sendError(id, at, err)
 		}
 	}
@@ -150,8 +162,8 @@ type shardReader struct {
 	index   int // of the chunk in its stripe
 	size    int64
 
-	at   int64  // offset of data in the chunk
-	data []byte // decoded last
+	decoded      []byte // the bytes that were decoded last
+	decodedStart int64  // their offset in the chunk
 }
 
 // ReadAt implements io.ReaderAt.
@@ -161,15 +173,16 @@ func (r *shardReader) ReadAt(p []byte, offset int64) (n int, err error) {
 		if at >= r.size {
 			return n, io.EOF
 		}
-		if at < r.at || at >= r.at+int64(len(r.data)) {
-			r.at = at
+		if at < r.decodedStart || at >= r.decodedStart+int64(len(r.decoded)) {
 			// Decode up to the next block boundary after the end of p.
-			end := min(r.size, (offset+int64(len(p)))/dfs.BlockSize*dfs.BlockSize+dfs.BlockSize)
-			if r.data, err = r.session.Read(r.ctx, r.index, at, end); err != nil {
+			nextBlock := (offset+int64(len(p)))/dfs.BlockSize + 1
+			end := min(r.size, nextBlock*dfs.BlockSize)
+			r.decodedStart = at
+			if r.decoded, err = r.session.Read(r.ctx, r.index, at, end); err != nil {
 				return n, err
 			}
 		}
-		n += copy(p[n:], r.data[at-r.at:])
+		n += copy(p[n:], r.decoded[at-r.decodedStart:])
 	}
 	return n, nil
 }

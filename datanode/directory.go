@@ -15,7 +15,7 @@ import (
 
 const (
 	askTimeout  = 2 * time.Second // for one request to the NameNodes
-	askInterval = 2 * time.Second // between requests: unknown names must not become a load
+	askInterval = 2 * time.Second // between requests, so that unknown node IDs cannot overload the NameNodes
 )
 
 // caller is the part of leader.Caller that is needed here.
@@ -23,16 +23,16 @@ type caller interface {
 	Do(ctx context.Context, route protocol.Route, request leader.Request) error
 }
 
-// directory knows the addresses of the other DataNodes. They come from the
-// NameNodes only.
+// directory knows the addresses of the other DataNodes, which come from the
+// NameNodes only. It also remembers which DataNodes could not be reached lately.
 type directory struct {
 	caller caller
 
 	mu    sync.Mutex
 	urls  map[dfs.NodeID]string // base URLs; guarded by mu
-	peers []protocol.Target     // nodes that the drain of a disk may ask to confirm their replicas; guarded by mu
+	peers []protocol.Target     // nodes to ask for their replicas while a local disk is drained; guarded by mu
 
-	failed map[dfs.NodeID]time.Time // when nodes could not be reached last; guarded by mu
+	failed map[dfs.NodeID]time.Time // the time of the last failure to reach each node; guarded by mu
 
 	asking      iolock.Mutex // one request to the NameNodes at a time
 	requestedAt time.Time    // guarded by asking
@@ -62,9 +62,8 @@ func (d *directory) known(id dfs.NodeID) (string, bool) {
 	return baseURL, ok
 }
 
-// lookup returns the base URL of a node. One that is not known may be new, so
-// the NameNodes are asked, if they have not just been. It fails with NotFound
-// or Unavailable.
+// lookup returns the base URL of a node. An unknown node may be new, so lookup then refreshes the addresses and
+// looks again. It fails with NotFound or Unavailable.
 func (d *directory) lookup(ctx context.Context, id dfs.NodeID) (string, error) {
 	if baseURL, ok := d.known(id); ok {
 		return baseURL, nil
@@ -78,7 +77,8 @@ func (d *directory) lookup(ctx context.Context, id dfs.NodeID) (string, error) {
 	return "", dfs.Errorf(dfs.NotFound, "the NameNodes have no record of DataNode %s", id)
 }
 
-// resolve gives targets the addresses that the NameNodes know, and leaves out the others.
+// resolve returns the targets with their URLs replaced by those from the NameNodes, so that no caller can make this
+// node dial an address of its choice. It leaves out the targets whose address cannot be looked up.
 func (d *directory) resolve(ctx context.Context, targets []protocol.Target) (known []protocol.Target) {
 	for _, target := range targets {
 		var err error
@@ -106,8 +106,8 @@ func (d *directory) others(self dfs.NodeID) []protocol.Target {
 // failureAge is how long heartbeats report a node as unreachable after a failed request to it.
 const failureAge = 10 * time.Second
 
-// missed notes that a node could not be reached at its address.
-func (d *directory) missed(id dfs.NodeID) {
+// markUnreachable notes that a node could not be reached. At most protocol.MaxUnreachable nodes are remembered.
+func (d *directory) markUnreachable(id dfs.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, known := d.failed[id]; known || len(d.failed) < protocol.MaxUnreachable {
@@ -115,8 +115,8 @@ func (d *directory) missed(id dfs.NodeID) {
 	}
 }
 
-// met notes that a node was reached.
-func (d *directory) met(id dfs.NodeID) {
+// markReachable notes that a node was reached.
+func (d *directory) markReachable(id dfs.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.failed, id)

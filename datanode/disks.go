@@ -23,17 +23,26 @@ const maxDirLength = 1024
 func (s *server) diskEndpoints() []endpoint {
 	return []endpoint{
 		{protocol.AddDisk, func(w http.ResponseWriter, r *http.Request) error {
-			return jsonHandler(s, protocol.AddDisk, func(q protocol.AddDiskRequest) (protocol.DiskReply, error) { return s.addDisk(r.Context(), q) })(w, r)
+			add := func(q protocol.AddDiskRequest) (protocol.DiskReply, error) { return s.addDisk(r.Context(), q) }
+			return jsonHandler(s, protocol.AddDisk, add)(w, r)
 		}},
 		{protocol.RemoveDisk, func(w http.ResponseWriter, r *http.Request) error {
-			return jsonHandler(s, protocol.RemoveDisk, func(q protocol.RemoveDiskRequest) (protocol.DiskReply, error) { return s.removeDisk(r.Context(), q) })(w, r)
+			remove := func(q protocol.RemoveDiskRequest) (protocol.DiskReply, error) {
+				return s.removeDisk(r.Context(), q)
+			}
+			return jsonHandler(s, protocol.RemoveDisk, remove)(w, r)
 		}},
 	}
 }
 
+// isFullPath tells whether a path is absolute and printable, and has no ".." element.
+func isFullPath(path string) bool {
+	return filepath.IsAbs(path) && dfs.Printable(path) == path && !strings.Contains(path+"/", "/../")
+}
+
 // parseDir validates an absolute path, and splits off the kind of disk (SSD or hard disk) that the text may name.
 func parseDir(text string) (string, disk.Kind, error) {
-	if !filepath.IsAbs(text) || len(text) > maxDirLength || dfs.Printable(text) != text || strings.Contains(text+"/", "/../") {
+	if len(text) > maxDirLength || !isFullPath(text) {
 		return "", "", dfs.Errorf(dfs.Invalid, "%.200q is not the full path of a directory, like /disk2/dfs", text)
 	}
 	dir, kind := disk.SplitKind(text)
@@ -72,15 +81,17 @@ func (s *server) removeDisk(ctx context.Context, request protocol.RemoveDiskRequ
 func (s *server) describeDisk(ctx context.Context, dir string) (protocol.DiskReply, error) {
 	status, removed, err := s.store.Dir(ctx, dir)
 	reply := protocol.DiskReply{Dir: dir, Kind: string(status.Kind), State: protocol.DiskInService, Chunks: status.Chunks, Bytes: status.Used}
-	// The reply may be outdated if the disk hangs, or if the NameNodes have not heard yet what this start has found.
+	// The reply may be outdated if the disk hangs, or if the node has not reported all its chunks since it started.
 	reply.InDoubt = status.Obstacle == disk.Unresponsive || !s.losses.isUpToDate()
 	switch {
 	case removed:
 		reply.State = protocol.DiskRemoved
 	case status.Gone: // out of service
-		reply.State, reply.LossReported = protocol.DiskFailed, s.losses.isReported(status.ID)
+		reply.State = protocol.DiskFailed
+		reply.LossReported = s.losses.isReported(status.ID)
 	case status.Draining:
-		reply.State, reply.Problem = protocol.DiskDraining, status.DrainProblem
+		reply.State = protocol.DiskDraining
+		reply.Problem = status.DrainProblem
 	}
 	return reply, err
 }
@@ -89,11 +100,11 @@ func (s *server) describeDisk(ctx context.Context, dir string) (protocol.DiskRep
 // that report, the NameNodes cannot tell whether such a directory had the last replica of a chunk.
 type lossReports struct {
 	mu       sync.Mutex
-	reported map[string]bool // by the ID of the volume; empty until the NameNodes know what this start has found
+	reported map[string]bool // by the ID of the volume; empty until the first call of record
 }
 
-// record is called after a heartbeat that left no change unreported, with the state of the directories from
-// just before that heartbeat.
+// record marks the failed directories that have no chunks left as reported. It is called after a heartbeat that
+// left no change unreported, with the state of the directories from just before that heartbeat.
 func (l *lossReports) record(volumes []chunkstore.VolumeStatus) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -2,16 +2,17 @@
 // them over plain HTTP, passes them on to other DataNodes, and tells the
 // NameNodes what it holds.
 //
-// Start reading at DataNode (life and death), then server.go (what every
-// request goes through), put.go and forward.go (the way in), get.go (the way
-// out), and heartbeat.go (the reports). What is done with chunks besides, on command of
-// the leader or to find damage, is package maintenance.
+// Start reading at DataNode (start and shutdown), then server.go (what every
+// request goes through), put.go and forward.go (uploads), get.go (downloads), and
+// heartbeat.go (the reports). Package maintenance carries out the leader's commands, and looks for damage.
 //
 // # Terms
 //
 // A slot is the permission to run one request of a kind (slots.go). While a request waits for its client, it may be
 // cut off for another that needs the slot. An account reserves memory from the budget that all requests share.
-// A stripe is a group of erasure-coded chunks, its shards. The standing of a node is whether the NameNodes accept it.
+// A stripe is a group of erasure-coded chunks, its shards. Two shards of one stripe on the same node are a pair: each
+// is the other's partner, and they belong on different disks. The standing of a node is whether the NameNodes accept
+// it. Its incarnation counts its starts.
 //
 // # Writing
 //
@@ -42,10 +43,10 @@
 // # Reporting
 //
 // One goroutine sends heartbeats, one at a time. A heartbeat that was not
-// answered is never repeated as it was; its news go into the next one, under a
-// higher number. Whenever count or digest differ from what the NameNodes
-// believe, they ask for the full inventory, which travels in pages, each
-// together with the changes of its moment.
+// answered is never repeated as it was; its changes go into the next one, under a
+// higher number. Whenever the count or the digest of the chunks differs from what
+// the NameNodes expect, they ask for the full inventory. Each heartbeat then carries
+// one page of the inventory, besides the latest changes.
 //
 // # Lock order
 //

@@ -3,7 +3,6 @@ package datanode
 import (
 	"errors"
 	"io/fs"
-	"path/filepath"
 	"slices"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
@@ -16,8 +15,7 @@ import (
 // This file unlocks and sets up the encryption at rest of the data directories, before the chunk store uses them.
 
 // unlockDirs unlocks the encrypted data directories, and must run before anything else looks at them. It writes
-// nothing. It returns the new directories, which need Keyring.Prepare. A directory without an identity is not
-// new if another directory lists its path: it is the mount point of a missing disk.
+// nothing. It returns the new directories, which need Keyring.Prepare.
 func (d *DataNode) unlockDirs() (fresh []string, err error) {
 	keyring := d.config.Keyring
 	if err := keyring.UnlockDisks(d.config.DataDirs, d.log); err != nil {
@@ -26,41 +24,50 @@ func (d *DataNode) unlockDirs() (fresh []string, err error) {
 	if keyring.Master() == nil && !keyring.Required() {
 		return nil, nil // encryption is neither configured nor required
 	}
-	var stores []chunkstore.FoundIdentity
-	for _, dir := range d.config.DataDirs {
-		if keyring.Report(dir).Method == "" { // not unlocked; reading its identity might hang
-			fresh = append(fresh, dir)
-			continue
-		}
-		document, err := chunkstore.ReadIdentity(dir)
-		if errors.Is(err, fs.ErrNotExist) {
-			fresh = append(fresh, dir)
-		} else if err == nil { // else the store says what is wrong
-			stores = append(stores, chunkstore.FoundIdentity{Dir: dir, IdentityDocument: document})
-		}
-	}
-	_, known, err := chunkstore.AgreeOnIdentity(d.config.ID, stores) // known: the directories of the last start
+	identified, unidentified := d.readIdentities()
+	_, lastVolumes, err := chunkstore.AgreeOnIdentity(d.config.ID, identified) // the volumes of the last start
 	if err != nil {
 		return nil, err
 	}
-	for _, store := range stores {
-		if err := keyring.CheckRequired(store.Dir); err != nil {
+	for _, found := range identified {
+		if err := keyring.CheckRequired(found.Dir); err != nil {
 			return nil, err
 		}
 	}
-	known = slices.DeleteFunc(known, func(r chunkstore.VolumeRecord) bool { // a disk that has moved leaves its path to a new one
-		return slices.ContainsFunc(stores, func(store chunkstore.FoundIdentity) bool { return store.Volume == r.ID })
+	// A volume of the last start is missing unless it was found, at its old path or at another.
+	missing := slices.DeleteFunc(lastVolumes, func(volume chunkstore.VolumeRecord) bool {
+		return slices.ContainsFunc(identified, func(f chunkstore.FoundIdentity) bool { return f.Volume == volume.ID })
 	})
-	fresh = slices.DeleteFunc(fresh, func(dir string) bool {
-		path, _ := filepath.Abs(dir) // "" is in no record
-		return slices.ContainsFunc(known, func(r chunkstore.VolumeRecord) bool { return r.Dir == path })
-	})
+	// A directory without an identity is new, unless it is the empty mount point of a missing volume.
+	fresh = slices.DeleteFunc(unidentified, func(dir string) bool { return isRecorded(missing, dir) })
 	for _, dir := range fresh {
-		if keyring.Report(dir).Method == "" {
+		if !d.isUnlocked(dir) {
 			return nil, dfs.Errorf(dfs.Invalid, "the data directory %s cannot be opened or unlocked; check its disk, and that this user may read it", dir)
 		}
 	}
 	return fresh, nil
+}
+
+// isUnlocked tells whether the keyring has opened a directory, be it encrypted or plain.
+func (d *DataNode) isUnlocked(dir string) bool { return d.config.Keyring.Report(dir).Method != "" }
+
+// readIdentities returns the identities in the data directories, and the directories that have none or are not
+// unlocked. A directory with an unreadable identity is in neither list: the store reports that fault when it opens.
+func (d *DataNode) readIdentities() (identified []chunkstore.FoundIdentity, unidentified []string) {
+	for _, dir := range d.config.DataDirs {
+		if !d.isUnlocked(dir) { // reading its identity might hang
+			unidentified = append(unidentified, dir)
+			continue
+		}
+		document, err := chunkstore.ReadIdentity(dir)
+		switch {
+		case err == nil:
+			identified = append(identified, chunkstore.FoundIdentity{Dir: dir, IdentityDocument: document})
+		case errors.Is(err, fs.ErrNotExist):
+			unidentified = append(unidentified, dir)
+		}
+	}
+	return identified, unidentified
 }
 
 // protectDirs unlocks the data directories, and encrypts the new ones.
@@ -80,13 +87,15 @@ func (d *DataNode) protectDirs() error {
 	return nil
 }
 
-// admitDir unlocks a data directory whose disk may have returned.
+// admitDir unlocks a data directory whose disk may have returned. It fails if the directory is plain although
+// encryption is required.
 func (d *DataNode) admitDir(dir string) error {
 	if err := d.config.Keyring.Unlock(dir); err != nil {
 		return err
 	}
 	if _, err := chunkstore.ReadIdentity(dir); err != nil {
-		return nil // the store says what is wrong; the mount point of a missing disk is plain
+		// This may be the mount point of a missing disk, which is rightly plain. The store reports the fault.
+		return nil
 	}
 	return d.config.Keyring.CheckRequired(dir)
 }
@@ -104,8 +113,8 @@ func (d *DataNode) recordRequired() {
 	}
 }
 
-// encryptionOf describes a data directory for a heartbeat. A broken one that seems plain may be
-// the mount point of an encrypted disk, so nothing is said of it.
+// encryptionOf describes the encryption of a data directory for a heartbeat. It returns the zero value for a broken
+// directory that seems plain, because that may be just the mount point of an encrypted disk.
 func encryptionOf(keyring *encryption.Keyring, dir string, obstacle disk.Reason) health.Encryption {
 	report := keyring.Report(dir)
 	if obstacle == disk.Broken && !report.Encrypted() {

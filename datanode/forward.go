@@ -18,8 +18,7 @@ import (
 )
 
 // This file passes an uploaded chunk on to the next DataNode of its pipeline, while the chunk is still
-// arriving. The nodes "behind" or "below" a node are those that follow it in the pipeline. Start at
-// transfer.run.
+// arriving. The nodes "behind" a node are those that follow it in the pipeline. Start at transfer.run.
 
 const (
 	forwardDialTimeout = 2 * time.Second
@@ -42,27 +41,27 @@ func newForwarder(n node, nodes *directory) *forwarder {
 		MaxHead:     maxHeaderBytes,
 		ClusterID:   func() dfs.ClusterID { return n.store.Identity().ClusterID },
 		TLSIdentity: n.enrolment.TLSIdentity, RefuseLinkLocal: !n.config.AllowLinkLocal,
-		Wrap: func(next http.RoundTripper) http.RoundTripper { return &noting{next, nodes} },
+		Wrap: func(next http.RoundTripper) http.RoundTripper { return &reachTracker{next, nodes} },
 	})
 	return &forwarder{nodes: nodes, timeout: n.config.Limits.ForwardTimeout, peers: peers, log: n.log.Named("forward")}
 }
 
-// noting is a RoundTripper that records in the directory whether each DataNode could be reached. It records
-// nothing about a request that the caller canceled.
-type noting struct {
+// reachTracker is a RoundTripper that records in the directory whether each DataNode could be reached. It
+// records nothing about a request that the caller canceled.
+type reachTracker struct {
 	http.RoundTripper
 	nodes *directory
 }
 
 // RoundTrip implements http.RoundTripper.
-func (n *noting) RoundTrip(request *http.Request) (*http.Response, error) {
+func (n *reachTracker) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := n.RoundTripper.RoundTrip(request)
 	switch id := dfs.NodeID(request.Header.Get(protocol.HeaderNodeID)); {
 	case id == "": // the request names no DataNode
 	case err == nil:
-		n.nodes.met(id)
+		n.nodes.markReachable(id)
 	case request.Context().Err() == nil:
-		n.nodes.missed(id)
+		n.nodes.markUnreachable(id)
 	}
 	return response, err
 }
@@ -81,13 +80,13 @@ type result struct {
 	failed  []protocol.FailedHop
 }
 
-func (o *result) fail(id dfs.NodeID, err error) {
-	o.failed = append(o.failed, protocol.FailedHop{ID: id, Error: protocol.BodyOf(err)})
+func (r *result) fail(id dfs.NodeID, err error) {
+	r.failed = append(r.failed, protocol.FailedHop{ID: id, Error: protocol.BodyOf(err)})
 }
 
-// ofAnother rewrites the error of another DataNode for the sender of the chunk. It keeps the code and uses a
+// peerError rewrites the error of another DataNode for the sender of the chunk. It keeps the code and uses a
 // fixed text; the other node's own message goes only to the log.
-func ofAnother(id dfs.NodeID, err error) error {
+func peerError(id dfs.NodeID, err error) error {
 	why := "did not take the chunk; its log says why"
 	code := dfs.CodeOf(err)
 	switch code {
@@ -105,29 +104,29 @@ func ofAnother(id dfs.NodeID, err error) error {
 		why = "is busy"
 	case dfs.Invalid, dfs.Corrupt, dfs.Internal, dfs.Unavailable: // these keep their code and the general text
 	default:
-		code = dfs.Unavailable // of a later version, or of no DataNode
+		code = dfs.Unavailable // the code is from a later version, or the responder is no DataNode
 	}
 	return dfs.Errorf(code, "DataNode %s %s%w", id, why, dfs.Private(err, ""))
 }
 
-// transfer is the forwarding of one chunk. The nil transfer is that of a chunk
-// that goes nowhere.
+// transfer is the forwarding of one chunk, in a goroutine of its own. A chunk without a pipeline has a nil transfer,
+// on which grow, setTrailer, wait and stop do nothing.
 type transfer struct {
-	f      *forwarder
-	up     upload    // what the PUT announced
-	tail   *tail     // the data, readable as it arrives
-	file   io.Closer // nil when the chunk is in memory
-	cancel context.CancelFunc
-	done   chan struct{}
-	result result // set before done is closed
+	forwarder *forwarder
+	up        upload    // what the PUT announced
+	tail      *tail     // the data, readable as it arrives
+	file      io.Closer // nil when the chunk is in memory
+	cancel    context.CancelFunc
+	done      chan struct{}
+	result    result // set before done is closed
 
-	trailer *accesstoken.Trailer // the signed checksum after the data; set before trailed is closed
-	trailed chan struct{}
+	trailer      *accesstoken.Trailer // the signed checksum after the data; set before trailerReady is closed
+	trailerReady chan struct{}
 }
 
-// follow begins to forward what writer gets, as grow announces it. The caller
-// must call stop.
-func (f *forwarder) follow(ctx context.Context, up upload, writer *chunkstore.Writer) (*transfer, error) {
+// forwardGrowing begins to forward a chunk that is still being written. The caller must call grow after each write,
+// and stop in the end.
+func (f *forwarder) forwardGrowing(ctx context.Context, up upload, writer *chunkstore.Writer) (*transfer, error) {
 	if len(up.pipeline) == 0 {
 		return nil, nil
 	}
@@ -138,9 +137,9 @@ func (f *forwarder) follow(ctx context.Context, up upload, writer *chunkstore.Wr
 	return f.start(ctx, up, newTail(data, up.size), data), nil
 }
 
-// send begins to forward a chunk that is in memory. The caller must call stop;
-// after that nobody looks at the data any more.
-func (f *forwarder) send(ctx context.Context, up upload, data []byte) *transfer {
+// forwardWhole begins to forward a chunk that is in memory. The caller must call stop, and may reuse data only
+// after that.
+func (f *forwarder) forwardWhole(ctx context.Context, up upload, data []byte) *transfer {
 	if len(up.pipeline) == 0 {
 		return nil
 	}
@@ -149,7 +148,10 @@ func (f *forwarder) send(ctx context.Context, up upload, data []byte) *transfer 
 
 func (f *forwarder) start(ctx context.Context, up upload, data *tail, file io.Closer) *transfer {
 	ctx, cancel := context.WithCancel(dfs.Traced(ctx, up.trace))
-	t := &transfer{f: f, up: up, tail: data, file: file, cancel: cancel, done: make(chan struct{}), trailed: make(chan struct{})}
+	t := &transfer{
+		forwarder: f, up: up, tail: data, file: file, cancel: cancel,
+		done: make(chan struct{}), trailerReady: make(chan struct{}),
+	}
 	go func() { // ended and waited for by stop
 		defer close(t.done)
 		t.result = t.run(ctx)
@@ -164,43 +166,42 @@ func (t *transfer) grow(n int64) {
 	}
 }
 
-// trail hands over the trailer, the signed checksum that follows the data of some uploads, to be sent after the
-// data.
-func (t *transfer) trail(trailer *accesstoken.Trailer) {
+// setTrailer hands over the signed checksum that follows the data of some uploads, so that it can be forwarded too.
+func (t *transfer) setTrailer(trailer *accesstoken.Trailer) {
 	if t != nil {
 		t.trailer = trailer
-		close(t.trailed)
+		close(t.trailerReady)
 	}
 }
 
-// isChecksum tells whether a checksum is the one that was sent.
-func (t *transfer) isChecksum(sum dfs.Checksum) bool {
+// matchesChecksum tells whether sum is the checksum that the uploader has announced.
+func (t *transfer) matchesChecksum(sum dfs.Checksum) bool {
 	select {
-	case <-t.trailed: // the checksum came in the trailer
+	case <-t.trailerReady: // the checksum came in the trailer
 		return sum == t.trailer.Checksum()
 	default: // it came in the header, or the trailer is still missing
-		return !t.up.trailed && sum == t.up.crc
+		return !t.up.hasTrailer && sum == t.up.crc
 	}
 }
 
 // trailerReader waits for the trailer of a transfer, and reads it.
 type trailerReader struct {
-	ctx    context.Context
-	of     *transfer
-	offset int
+	ctx      context.Context
+	transfer *transfer
+	offset   int
 }
 
 // Read implements io.Reader.
 func (r *trailerReader) Read(p []byte) (int, error) {
 	select {
-	case <-r.of.trailed:
+	case <-r.transfer.trailerReady:
 	case <-r.ctx.Done():
 		return 0, r.ctx.Err()
 	}
 	if r.offset == accesstoken.TrailerSize {
 		return 0, io.EOF
 	}
-	n := copy(p, r.of.trailer[r.offset:])
+	n := copy(p, r.transfer.trailer[r.offset:])
 	r.offset += n
 	return n, nil
 }
@@ -229,107 +230,113 @@ func (t *transfer) stop() {
 
 // run sends the chunk to the first node of the pipeline that accepts it. That node forwards it to the rest.
 func (t *transfer) run(ctx context.Context) result {
-	var all result
+	var outcome result
 	for i, id := range t.up.pipeline {
 		behind := t.up.pipeline[i+1:]
 		reply, err := t.attempt(ctx, id, behind)
 		if err != nil {
-			t.f.log.Info("a chunk was not forwarded", "chunk", t.up.id, "to", id, "trace", t.up.trace, "error", dfs.DetailOf(err))
-			all.fail(id, err)
+			t.forwarder.log.Info("a chunk was not forwarded",
+				"chunk", t.up.id, "to", id, "trace", t.up.trace, "error", dfs.DetailOf(err))
+			outcome.fail(id, err)
 			continue
 		}
-		all.durable = append(all.durable, id)
-		all.addReply(reply, behind)
+		outcome.durable = append(outcome.durable, id)
+		outcome.addReply(reply, behind)
 		break
 	}
-	return all
+	return outcome
 }
 
 // addReply lists each node of behind as durable or failed, according to the reply. It ignores what the reply
 // says about other nodes.
-func (o *result) addReply(reply protocol.ChunkReply, behind []dfs.NodeID) {
+func (r *result) addReply(reply protocol.ChunkReply, behind []dfs.NodeID) {
 	for _, id := range behind {
 		if slices.Contains(reply.Nodes, id) {
-			o.durable = append(o.durable, id)
+			r.durable = append(r.durable, id)
 			continue
 		}
 		err := dfs.Errorf(dfs.Unavailable, "it is not known what became of the chunk on %s", id)
 		for _, hop := range reply.Failed {
 			if hop.ID == id {
-				err = ofAnother(id, hop.Error.Err())
+				err = peerError(id, hop.Error.Err())
 			}
 		}
-		o.fail(id, err)
+		r.fail(id, err)
 	}
 }
 
-// attempt makes one attempt at one node.
+// attempt sends the chunk to one node, which is to forward it to the nodes behind it, and returns that node's reply.
 func (t *transfer) attempt(ctx context.Context, id dfs.NodeID, behind []dfs.NodeID) (protocol.ChunkReply, error) {
 	var reply protocol.ChunkReply
-	baseURL, err := t.f.nodes.lookup(ctx, id)
+	baseURL, err := t.forwarder.nodes.lookup(ctx, id)
 	if err != nil {
 		return reply, err
 	}
-	limit := t.f.stallTimeout(len(behind))
-	x, err := t.f.peers.Begin(ctx, peer.Request{
-		Route: protocol.PutChunk, To: protocol.Target{ID: id, URL: baseURL}, Target: protocol.PutChunk.Path(t.up.id.String()), Timeout: limit,
+	limit := t.forwarder.stallTimeout(len(behind))
+	exchange, err := t.forwarder.peers.Begin(ctx, peer.Request{
+		Route: protocol.PutChunk, To: protocol.Target{ID: id, URL: baseURL},
+		Target: protocol.PutChunk.Path(t.up.id.String()), Timeout: limit,
 	})
 	if err != nil {
 		return reply, dfs.Errorf(dfs.Internal, "the request to DataNode %s cannot be made%w", id, dfs.Private(err, ""))
 	}
-	defer x.End()
-	t.complete(x, limit, behind)
-	response, err := x.Send()
+	defer exchange.End()
+	t.fillRequest(exchange, limit, behind)
+	response, err := exchange.Send()
 	if err != nil {
-		return reply, unreachable(x, id, limit, err)
+		return reply, unreachable(exchange, id, limit, err)
 	}
 	defer response.Body.Close() // a response that was not read wholly costs the connection, nothing else
 	if response.StatusCode != http.StatusCreated {
-		return reply, ofAnother(id, protocol.ReadError(response))
+		return reply, peerError(id, protocol.ReadError(response))
 	}
-	if err := protocol.DecodeJSON(response.Body, protocol.PutChunk.ResponseLimit.Bytes, false, &reply); err != nil {
+	const strict = false // a later version may add fields
+	if err := protocol.DecodeJSON(response.Body, protocol.PutChunk.ResponseLimit.Bytes, strict, &reply); err != nil {
 		return reply, dfs.Errorf(dfs.Unavailable, "DataNode %s sent an invalid response%w", id, dfs.Private(err, ""))
 	}
-	if reply.ID != t.up.id || reply.Size != t.up.size || !t.isChecksum(reply.CRC32C) || !slices.Contains(reply.Nodes, id) {
+	sameChunk := reply.ID == t.up.id && reply.Size == t.up.size && t.matchesChecksum(reply.CRC32C)
+	if !sameChunk || !slices.Contains(reply.Nodes, id) {
 		return reply, dfs.Errorf(dfs.Internal, "DataNode %s responded for a chunk other than %s", id, t.up.id)
 	}
 	return reply, nil
 }
 
-// complete sets the body and the headers of a forwarded PUT. The body is a function, so that a repeated PUT can
+// fillRequest sets the body and the headers of a forwarded PUT. The body is a function, so that a repeated PUT can
 // read the data from the beginning.
-func (t *transfer) complete(x *peer.Exchange, limit time.Duration, behind []dfs.NodeID) {
-	data := func() io.ReadCloser { return t.tail.follow(x.Context(), x.Guard, limit) }
-	if t.up.trailed {
-		whole := func() io.ReadCloser {
-			return io.NopCloser(io.MultiReader(data(), &trailerReader{ctx: x.Context(), of: t}))
+func (t *transfer) fillRequest(exchange *peer.Exchange, limit time.Duration, behind []dfs.NodeID) {
+	data := func() io.ReadCloser { return t.tail.follow(exchange.Context(), exchange.Guard, limit) }
+	if t.up.hasTrailer {
+		dataAndTrailer := func() io.ReadCloser {
+			trailer := &trailerReader{ctx: exchange.Context(), transfer: t}
+			return io.NopCloser(io.MultiReader(data(), trailer))
 		}
-		x.SetBodies(whole, t.up.size+int64(accesstoken.TrailerSize))
-		x.Header.Set(protocol.HeaderChecksum, accesstoken.TrailingChecksum)
+		exchange.SetBodies(dataAndTrailer, t.up.size+int64(accesstoken.TrailerSize))
+		exchange.Header.Set(protocol.HeaderChecksum, accesstoken.TrailingChecksum)
 	} else {
-		x.SetBodies(data, t.up.size)
-		x.Header.Set(protocol.HeaderChecksum, t.up.crc.String())
+		exchange.SetBodies(data, t.up.size)
+		exchange.Header.Set(protocol.HeaderChecksum, t.up.crc.String())
 	}
-	x.Header.Set(protocol.HeaderForwarded, "1")
+	exchange.Header.Set(protocol.HeaderForwarded, "1")
 	// The sender has signed once for each node. Pass on the signatures of the receiver and of the nodes behind it.
-	if signatures := accesstoken.Behind(t.up.signatures, len(t.up.pipeline)-len(behind)); signatures != "" {
-		x.Header.Set(protocol.HeaderGrant, signatures)
+	hopsToReceiver := len(t.up.pipeline) - len(behind)
+	if signatures := accesstoken.Behind(t.up.signatures, hopsToReceiver); signatures != "" {
+		exchange.Header.Set(protocol.HeaderGrant, signatures)
 	}
 	if len(behind) > 0 {
 		names := make([]string, len(behind))
 		for i, id := range behind {
 			names[i] = string(id)
 		}
-		x.Header.Set(protocol.HeaderPipeline, strings.Join(names, ","))
+		exchange.Header.Set(protocol.HeaderPipeline, strings.Join(names, ","))
 	}
 }
 
 // unreachable explains why a forwarded PUT got no response.
-func unreachable(x *peer.Exchange, id dfs.NodeID, limit time.Duration, err error) error {
+func unreachable(exchange *peer.Exchange, id dfs.NodeID, limit time.Duration, err error) error {
 	switch {
-	case x.Stalled():
+	case exchange.Stalled():
 		return dfs.Errorf(dfs.Timeout, "DataNode %s has sent no data or keepalive for %s", id, limit)
-	case x.Context().Err() != nil:
+	case exchange.Context().Err() != nil:
 		return dfs.Errorf(dfs.Unavailable, "the upload was interrupted before DataNode %s had the chunk", id)
 	}
 	return dfs.Errorf(dfs.Unavailable, "DataNode %s cannot be reached%w", id, dfs.Private(err, ""))

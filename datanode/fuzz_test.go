@@ -128,7 +128,7 @@ func FuzzPipelineAnswer(f *testing.F) {
 		h.nodes.learn([]protocol.Target{other, {ID: "dn3", URL: "http://dn3:9000"}, {ID: "dn4", URL: "http://dn4:9000"}})
 		forward := &forwarder{log: hclog.NewNullLogger(), nodes: h.nodes, timeout: time.Minute, peers: peersOver(transport)}
 		up := upload{id: want.ID, size: want.Size, crc: want.CRC32C, pipeline: []dfs.NodeID{"dn2", "dn3", "dn4"}}
-		sending := &transfer{f: forward, up: up, tail: newTail(file, want.Size)}
+		sending := &transfer{forwarder: forward, up: up, tail: newTail(file, want.Size)}
 		sending.grow(want.Size)
 		checkResult(t, sending.run(t.Context()), up.pipeline)
 	})

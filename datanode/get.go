@@ -26,7 +26,7 @@ const readTimeout = 10 * time.Second
 
 // getChunk sends a chunk or one range of it, and answers HEAD. The data is not
 // verified here: the reader does that, against a checksum that it has from a
-// NameNode. One who reads a range asks for the checksums of the other bytes besides.
+// NameNode. The reader of a range also asks for the checksums of the bytes outside that range.
 func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 	id, err := dfs.ParseChunkID(r.PathValue("id"))
 	if err != nil {
@@ -51,8 +51,8 @@ func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 		return s.getRemains(w, r, id)
 	}
 	chunk, err := s.store.OpenChunk(id.Stored())
-	if dfs.CodeOf(err) == dfs.NotFound && s.mayDecode(r) { // reconstruct it from its stripe
-		place.release()
+	if dfs.CodeOf(err) == dfs.NotFound && s.mayDecode(r) { // reconstruct the chunk from its stripe
+		place.release() // getDecoded takes a slot of another kind
 		return s.getDecoded(w, r, id)
 	}
 	defer place.release()
@@ -63,6 +63,13 @@ func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 	if id.IsDecompressed() {
 		return s.sendDecompressed(w, r, place, watchedChunk{s, chunk}, protocol.ChunkInfo(chunk.Info))
 	}
+	return s.sendStored(w, r, control, place, chunk)
+}
+
+// sendStored responds with a chunk as it is stored, or with the requested range of it.
+func (s *server) sendStored(
+	w http.ResponseWriter, r *http.Request, control *http.ResponseController, place *slot, chunk *chunkstore.Chunk,
+) error {
 	part, ok := wantedPart(w, r, protocol.ChunkInfo(chunk.Info)) // sends the refusal itself
 	if !ok {
 		return nil
@@ -72,15 +79,16 @@ func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 	buffer := edgeBlocks.Get().(*[dfs.BlockSize]byte)
 	part, data, err := s.narrowStored(r, part, chunk, buffer)
 	if data != nil {
-		defer edgeBlocks.Put(buffer)
+		defer edgeBlocks.Put(buffer) // data points into the buffer
 		writeHead(w, r, part, chunk.Size, chunk.Blocks())
-		return s.sendBytes(w, r, place, id, part, data)
+		return s.sendBytes(w, r, place, chunk.ID, part, data)
 	}
-	edgeBlocks.Put(buffer)
+	edgeBlocks.Put(buffer) // not kept during a long download
 	if err != nil {
 		return err
 	}
-	if writeHead(w, r, part, chunk.Size, chunk.Blocks()); r.Method == http.MethodHead {
+	writeHead(w, r, part, chunk.Size, chunk.Blocks())
+	if r.Method == http.MethodHead {
 		return nil
 	}
 	err = s.send(w, connOf(r), control, place, chunk, part)
@@ -88,7 +96,8 @@ func (s *server) getChunk(w http.ResponseWriter, r *http.Request) error {
 	return err
 }
 
-// wantedPart returns what a request wants of a chunk, or refuses its range.
+// wantedPart returns the range of a chunk that a request asks for, and sets the headers that every response about
+// the chunk has. If the range is invalid, it responds with 416 and returns false.
 func wantedPart(w http.ResponseWriter, r *http.Request, chunk protocol.ChunkInfo) (part byteRange, ok bool) {
 	header := w.Header()
 	header.Set("Accept-Ranges", "bytes")
@@ -101,7 +110,8 @@ func wantedPart(w http.ResponseWriter, r *http.Request, chunk protocol.ChunkInfo
 	return part, err == nil
 }
 
-// writeHead begins the response with a part of a chunk.
+// writeHead writes the status and the headers for a part of a chunk. The size and the block checksums are those of
+// the whole chunk.
 func writeHead(w http.ResponseWriter, r *http.Request, part byteRange, size int64, blocks []dfs.Checksum) {
 	header := w.Header()
 	if part.outer != nil {
@@ -120,24 +130,26 @@ func writeHead(w http.ResponseWriter, r *http.Request, part byteRange, size int6
 }
 
 // send copies a part of a chunk to the reader in pieces. Each piece gets a write deadline from the bytes sent
-// so far (see pace), and the last deadline applies until the response is out. A limited number of downloads may
-// also gather their TLS records into larger writes (edge.Gather).
+// so far (see pace), and the last deadline applies until the response is out.
 func (s *server) send(w http.ResponseWriter, conn net.Conn, control *http.ResponseController, place *slot, chunk *chunkstore.Chunk, part byteRange) error {
+	// Gathering TLS records into larger writes is faster but takes memory, so only some downloads may do it at a
+	// time. The others do not wait for their turn: they send record by record.
 	if s.gathering.Take(place.address) == nil {
 		defer s.gathering.Give(place.address)
 	} else {
-		conn = nil // it sends record by record, which is slower and waits for nobody
+		conn = nil // makes edge.Gather do nothing
 	}
 	defer edge.Gather(conn, 0) // 0 ends the gathering
 	chunk.WillSend(part.start, part.length)
 	pace, started := paceOf(s.limits.BodyTimeout), time.Now()
 	for at, end := part.start, part.start+part.length; at < end; {
-		place.waits() // waiting for the client, so this request may be cut off
+		place.markIdle() // waiting for the client, so this request may be cut off
 		if err := control.SetWriteDeadline(pace.deadline(started, at-part.start)); err != nil {
 			return dfs.Errorf(dfs.Internal, "no deadline can be set: %w", err)
 		}
 		done := s.store.Reading(chunk, s.limits.BodyTimeout+readTimeout)
-		n, err := chunk.Send(w, at, edge.Gather(conn, min(end-at, transferBuffer)))
+		pieceSize := edge.Gather(conn, min(end-at, transferBuffer)) // gathering may shorten the piece
+		n, err := chunk.Send(w, at, pieceSize)
 		done()
 		at += n
 		s.metrics.sent.Add(float64(n))
@@ -153,7 +165,7 @@ func (s *server) sendBytes(w http.ResponseWriter, r *http.Request, place *slot, 
 	if r.Method == http.MethodHead {
 		return nil
 	}
-	place.waits()
+	place.markIdle()
 	n, err := w.Write(data)
 	s.metrics.sent.Add(float64(n))
 	if err != nil {
@@ -162,8 +174,8 @@ func (s *server) sendBytes(w http.ResponseWriter, r *http.Request, place *slot, 
 	return nil
 }
 
-// sendError is for the log: the response has begun, and cutting it off tells the
-// caller enough. A file that ends early or cannot be read is this node's fault.
+// sendError returns the error for a response that broke off at the given offset. It goes only to the log: the client
+// just sees a short body. The code is Internal if the file ended early or was unreadable, and else Unavailable.
 func sendError(id dfs.ChunkID, at int64, err error) error {
 	code := dfs.Unavailable
 	if errors.Is(err, io.EOF) || disk.IsUnreadable(err) {
@@ -176,7 +188,7 @@ func sendError(id dfs.ChunkID, at int64, err error) error {
 type byteRange struct {
 	start   int64
 	length  int64
-	partial bool             // 206, even if it is everything
+	partial bool             // a range was requested, so the status is 206 even if the range is the whole chunk
 	outer   *byterange.Outer // checksums of the bytes around an exact range; else nil
 }
 

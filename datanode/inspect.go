@@ -22,8 +22,12 @@ func (s *server) inspection() []endpoint {
 		{protocol.RecentLog, s.recentLog},
 		{protocol.Profile, s.profile},
 		{protocol.BeginScrub, jsonHandler(s, protocol.BeginScrub, scrubs.Begin)},
-		{protocol.GetScrub, bodilessHandler(func(r *http.Request) (any, error) { return scrubs.State(dfs.RequestID(r.PathValue("name"))) })},
-		{protocol.StopScrubs, bodilessHandler(func(*http.Request) (any, error) { return protocol.StopScrubsReply{Stopped: scrubs.Stop()}, nil })},
+		{protocol.GetScrub, bodilessHandler(func(r *http.Request) (any, error) {
+			return scrubs.State(dfs.RequestID(r.PathValue("name")))
+		})},
+		{protocol.StopScrubs, bodilessHandler(func(*http.Request) (any, error) {
+			return protocol.StopScrubsReply{Stopped: scrubs.Stop()}, nil
+		})},
 		{protocol.FindPlaces, jsonHandler(s, protocol.FindPlaces, s.locateChunks)},
 	}
 }
@@ -65,7 +69,11 @@ func jsonHandler[Q, A any](s *server, route protocol.Route, respond func(Q) (A, 
 		if err := s.decode(w, r, route, &account, &request); err != nil {
 			return err
 		}
-		return bodilessHandler(func(*http.Request) (any, error) { return respond(request) })(w, r)
+		reply, err := respond(request)
+		if err == nil {
+			protocol.WriteJSON(w, http.StatusOK, reply)
+		}
+		return err
 	}
 }
 
@@ -107,9 +115,9 @@ func (s *server) locateChunks(request protocol.PlacesRequest) (protocol.PlacesRe
 		if err != nil {
 			return reply, err
 		}
-		dir, badDir := filepath.Abs(at.Dir)
-		file, badFile := filepath.Abs(at.File)
-		if err := errors.Join(badDir, badFile); err != nil {
+		dir, dirErr := filepath.Abs(at.Dir)
+		file, fileErr := filepath.Abs(at.File)
+		if err := errors.Join(dirErr, fileErr); err != nil {
 			return reply, err
 		}
 		reply.Locations = append(reply.Locations, protocol.ReplicaLocation{Chunk: id, Disk: dir, File: file, Packed: at.Packed, Offset: at.Offset})

@@ -35,7 +35,7 @@ func (d *DataNode) OpenReplica(ctx context.Context, id dfs.ChunkID, proof string
 		return nil, err
 	}
 	r := &localReplica{s: s}
-	err := r.await(ctx, func() (err error) {
+	err := r.runDiskStep(ctx, func() (err error) {
 		r.chunk, err = s.store.OpenChunk(id)
 		return err
 	})
@@ -46,17 +46,18 @@ func (d *DataNode) OpenReplica(ctx context.Context, id dfs.ChunkID, proof string
 	return r, nil
 }
 
-// localReplica is a GET without a socket. Its reader may wait long for its own client, so the replica
-// holds a slot, and counts as client load, only during each step: the opening, or one read.
+// localReplica is an open chunk that a gateway reads, like a GET without a socket. The work is done in steps: the
+// opening is one step, and so is each read. The gateway may wait long for its own client between two steps, so the
+// replica holds a slot, and counts as client load, only during a step.
 //
-// A step that may wait for the disk runs in a goroutine. If the reader leaves it behind, the step
+// A step that may wait for the disk runs in a goroutine, so that the gateway can abandon it. An abandoned step
 // keeps its slot, its buffer and the file until the disk responds.
 type localReplica struct {
-	s        *server
-	steps    sync.WaitGroup // steps that still run
-	readWell bool           // the last read has succeeded
+	s          *server
+	steps      sync.WaitGroup // steps that still run
+	lastReadOK bool           // the last read has succeeded
 
-	// A running step owns these.
+	// A running step owns these fields. Close reads them only after all steps have ended.
 	chunk *chunkstore.Chunk // nil unless it was opened
 	took  time.Duration     // of all steps
 	err   error             // of the last step
@@ -71,7 +72,7 @@ func (r *localReplica) WillRead(offset, length int64) { r.chunk.WillSend(offset,
 // ReadCached implements byterange.LocalReplica.
 func (r *localReplica) ReadCached(ctx context.Context, p []byte, offset int64) error {
 	var cached bool
-	err := r.read(ctx, p, func(data []byte) error {
+	err := r.readStep(ctx, p, func(data []byte) error {
 		cached = r.chunk.ReadCached(data, offset)
 		return nil // a miss is no failure of the request
 	})
@@ -87,23 +88,25 @@ func (r *localReplica) ReadCached(ctx context.Context, p []byte, offset int64) e
 
 // Read implements byterange.LocalReplica.
 func (r *localReplica) Read(ctx context.Context, p []byte, offset int64) error {
-	err := r.read(ctx, p, func(data []byte) error { return watchedChunk{r.s, r.chunk}.read(data, offset) })
+	err := r.readStep(ctx, p, func(data []byte) error { return watchedChunk{r.s, r.chunk}.read(data, offset) })
 	if err == nil {
 		r.delivered(p)
 	}
 	return err
 }
 
+// delivered records a successful read into p.
 func (r *localReplica) delivered(p []byte) {
-	r.readWell = true
+	r.lastReadOK = true
 	r.s.metrics.sent.Add(float64(len(p)))
 }
 
-// read fills p by a step. A step that may be left behind gets a buffer of its own.
-func (r *localReplica) read(ctx context.Context, p []byte, fill func([]byte) error) error {
-	r.readWell = false
+// readStep runs fill as one step, to fill p. Unless the chunk is in memory, fill gets a separate buffer, so that an
+// abandoned step cannot write into p later.
+func (r *localReplica) readStep(ctx context.Context, p []byte, fill func([]byte) error) error {
+	r.lastReadOK = false
 	if r.chunk.InMemory() {
-		end, err := r.begin(ctx)
+		end, err := r.beginStep(ctx)
 		if err != nil {
 			return err
 		}
@@ -112,17 +115,17 @@ func (r *localReplica) read(ctx context.Context, p []byte, fill func([]byte) err
 	}
 	buffer := localBuffers.Get().(*[byterange.ReplicaStep]byte)
 	data := buffer[:len(p)]
-	if err := r.await(ctx, func() error { return fill(data) }); err != nil {
-		return err // the step may still have the buffer
+	if err := r.runDiskStep(ctx, func() error { return fill(data) }); err != nil {
+		return err // the buffer does not go back to the pool: an abandoned step may still use it
 	}
 	copy(p, data)
 	localBuffers.Put(buffer)
 	return nil
 }
 
-// await runs a step that may wait for the disk. It leaves the step behind when ctx ends, or after readTimeout.
-func (r *localReplica) await(ctx context.Context, step func() error) error {
-	end, err := r.begin(ctx)
+// runDiskStep runs a step that may wait for the disk. It abandons the step when ctx ends, or after readTimeout.
+func (r *localReplica) runDiskStep(ctx context.Context, step func() error) error {
+	end, err := r.beginStep(ctx)
 	if err != nil {
 		return err
 	}
@@ -144,14 +147,14 @@ func (r *localReplica) await(ctx context.Context, step func() error) error {
 	}
 }
 
-// begin takes a slot for a step. Unless it fails, the caller must call end.
-func (r *localReplica) begin(ctx context.Context) (end func(), _ error) {
+// beginStep takes a read slot, and counts the step as a running request. Unless it fails, the caller must call end.
+func (r *localReplica) beginStep(ctx context.Context) (end func(), _ error) {
 	s := r.s
 	if err := s.reads.wait(ctx, localAddress); err != nil {
 		return nil, err
 	}
 	if !s.gate.enter() {
-		s.reads.slots.Give(localAddress)
+		s.reads.permits.Give(localAddress)
 		return nil, s.shuttingDown()
 	}
 	began := time.Now()
@@ -159,29 +162,32 @@ func (r *localReplica) begin(ctx context.Context) (end func(), _ error) {
 		took := time.Since(began)
 		r.took += took
 		s.maintenance.ServedClient(took) // background work yields to busy clients
-		s.reads.slots.Give(localAddress)
+		s.reads.permits.Give(localAddress)
 		s.gate.leave()
 	}, nil
 }
 
-// Close implements byterange.LocalReplica. To close a file may wait for its disk, too.
+// Close implements byterange.LocalReplica. It records the metrics and closes the file in the background, because
+// abandoned steps and the closing itself may wait for the disk.
 func (r *localReplica) Close() {
 	s := r.s
-	entered := s.gate.enter()
-	go func() { // DataNode.Close waits for it, unless that has begun
+	entered := s.gate.enter() // makes DataNode.Close wait for the goroutine; false if shutdown has begun already
+	go func() {
 		if entered {
 			defer s.gate.leave()
 		}
 		r.steps.Wait()
 		if r.chunk == nil {
-			return // the reader asks again by HTTP, and that request is counted
+			return // the opening failed; the gateway retries over HTTP, and the metrics count that request
 		}
 		status := http.StatusOK
 		if r.err != nil {
 			status = protocol.StatusOf(dfs.CodeOf(r.err))
 		}
 		s.metrics.responded(protocol.GetChunk.Pattern, status, r.took)
-		if r.readWell { // only now: a disk that fails in the middle of each chunk must not seem well
+		// Report success to the store only here, and not after each read. Otherwise a disk that fails in the
+		// middle of every chunk would seem healthy.
+		if r.lastReadOK {
 			s.store.ReadEnded(r.chunk, nil)
 		}
 		_ = r.chunk.Close() // only read from

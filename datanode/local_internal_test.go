@@ -76,12 +76,12 @@ func TestLocalReadsAreCounted(t *testing.T) {
 		b := newLocalBed(t)
 		s, replica, slots := b.server, b.open(1), 0
 		b.onRead.Store(new(func() error {
-			slots = s.reads.slots.Taken()
+			slots = s.reads.permits.Taken()
 			time.Sleep(time.Second)
 			return nil
 		}))
 		b.must(replica.Read(t.Context(), make([]byte, 1000), 0))
-		if after := s.reads.slots.Taken(); slots != 1 || after != 0 {
+		if after := s.reads.permits.Taken(); slots != 1 || after != 0 {
 			t.Errorf("%d slots are taken during a read, and %d after it", slots, after)
 		}
 		replica.Close()

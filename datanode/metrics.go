@@ -56,7 +56,7 @@ func newMetrics(store *chunkstore.Store) *metrics {
 		return float64(space.Free)
 	})
 	gauge("dfs_datanode_writable", "1 when the DataNode accepts new chunks.", func() float64 {
-		return boolean(store.Writable() == nil)
+		return boolToFloat(store.Writable() == nil)
 	})
 	gauge("dfs_datanode_volumes_silent", "Data directories whose disk does not respond.", func() float64 {
 		unresponsive := 0
@@ -94,17 +94,19 @@ func newSyncTimes() syncTimes {
 	}, []string{"dir"})}
 }
 
-func (s syncTimes) of(dir string) func(time.Duration) {
+// observer returns the function that records the duration of an fsync in dir.
+func (s syncTimes) observer(dir string) func(time.Duration) {
 	seconds := s.WithLabelValues(strings.ToValidUTF8(dir, "?"))
 	return func(took time.Duration) { seconds.Observe(took.Seconds()) }
 }
 
-// volumeCollector tells of each data directory.
+// volumeCollector exports the gauges of each data directory.
 type volumeCollector struct {
-	store                                                                *chunkstore.Store
-	capacity, free, used, chunks, writable, gone, trashBytes, trashFiles *prometheus.Desc
-	freeFiles                                                            *prometheus.Desc
-	segmentBytes, deadBytes                                              *prometheus.Desc
+	store *chunkstore.Store
+
+	capacity, free, freeFiles, used, chunks         *prometheus.Desc
+	writable, gone                                  *prometheus.Desc
+	trashBytes, trashFiles, segmentBytes, deadBytes *prometheus.Desc
 }
 
 func newVolumeCollector(store *chunkstore.Store) *volumeCollector {
@@ -148,8 +150,8 @@ func (c *volumeCollector) Collect(out chan<- prometheus.Metric) {
 		}
 		gauge(c.used, float64(v.Used))
 		gauge(c.chunks, float64(v.Chunks))
-		gauge(c.writable, boolean(v.Failure == nil))
-		gauge(c.gone, boolean(v.Gone))
+		gauge(c.writable, boolToFloat(v.Failure == nil))
+		gauge(c.gone, boolToFloat(v.Gone))
 		gauge(c.trashBytes, float64(v.TrashBytes))
 		gauge(c.trashFiles, float64(v.TrashFiles))
 		gauge(c.segmentBytes, float64(v.SegmentBytes))
@@ -157,7 +159,7 @@ func (c *volumeCollector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-func boolean(is bool) float64 {
+func boolToFloat(is bool) float64 {
 	if is {
 		return 1
 	}

@@ -11,7 +11,7 @@ import (
 
 const separationsAtATime = 4
 
-// findSiblings is chunkstore.Config.Siblings.
+// findSiblings asks the leader for the other shards of each chunk's stripe. It serves as chunkstore.Config.Siblings.
 func (d *DataNode) findSiblings(ctx context.Context, ids []dfs.ChunkID) ([]protocol.Siblings, error) {
 	ctx, cancel := context.WithTimeout(ctx, minTimeout)
 	defer cancel()
@@ -21,13 +21,13 @@ func (d *DataNode) findSiblings(ctx context.Context, ids []dfs.ChunkID) ([]proto
 }
 
 // separatePair serves the node that audits a stripe: it moves two shards to different disks if they share one,
-// and then confirms that. A move that has begun continues if that node stops waiting, so that its next request
-// succeeds.
+// and then confirms that they are apart. A move that has begun continues even if the auditing node stops waiting,
+// so that its next request succeeds.
 func (s *server) separatePair(w http.ResponseWriter, r *http.Request, id, partner dfs.ChunkID) error {
 	if err := s.mayConfirm(); err != nil {
 		return err
 	}
-	place, err := s.separations.take(w, r, func() {})
+	place, err := s.separations.take(w, r, neverCut)
 	if err != nil {
 		return err
 	}

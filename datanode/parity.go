@@ -9,7 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// describeParity tells which stripe a chunk says it is parity of, if any.
+// describeParity returns the size and checksum of a chunk. A parity chunk ends with a description of its stripe; if
+// the chunk has one, describeParity returns that stripe too.
 func (s *server) describeParity(id dfs.ChunkID) (found protocol.ChunkContent, err error) {
 	chunk, err := s.store.OpenChunk(id)
 	if err != nil {
@@ -18,7 +19,7 @@ func (s *server) describeParity(id dfs.ChunkID) (found protocol.ChunkContent, er
 	defer chunk.Close() // only read from
 	found.Stored = protocol.ChunkInfo(chunk.Info)
 	if chunk.Size <= dfs.BlockSize {
-		return found, nil
+		return found, nil // every shard of a stripe is larger than a block
 	}
 	tail := make([]byte, dfs.BlockSize) // no description is longer
 	if _, err := (watchedChunk{s, chunk}).ReadAt(tail, chunk.Size-dfs.BlockSize); err != nil {
@@ -36,7 +37,7 @@ func (s *server) computeParity(w http.ResponseWriter, r *http.Request, account *
 	for i := range layout.Shards {
 		layout.Shards[i].Holders = s.forward.nodes.resolve(r.Context(), layout.Shards[i].Holders)
 	}
-	place, err := s.assemblies.take(w, r, func() {})
+	place, err := s.assemblies.take(w, r, neverCut)
 	if err != nil {
 		return err
 	}

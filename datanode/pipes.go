@@ -16,10 +16,10 @@ var pipeAddress = &net.UnixAddr{Net: "pipe", Name: enrolment.InProcess}
 // nor TLS. It may be called after Open. Requests on it are authorized, verified and timed like any other.
 // It has no buffer, so whoever sends a body must read the response meanwhile.
 func (d *DataNode) Connect(ctx context.Context) (net.Conn, error) {
-	callers, own := net.Pipe()
+	clientEnd, serverEnd := net.Pipe()
 	select {
-	case d.pipes.offered <- servedPipe{own}:
-		return callers, nil
+	case d.pipes.offered <- servedPipe{serverEnd}:
+		return clientEnd, nil
 	case <-d.pipes.closed:
 		return nil, dfs.Errorf(dfs.Unavailable, "DataNode %s is shutting down", d.config.ID)
 	case <-ctx.Done():
@@ -63,7 +63,8 @@ type servedPipe struct{ net.Conn }
 // RemoteAddr implements net.Conn.
 func (servedPipe) RemoteAddr() net.Addr { return pipeAddress }
 
-// SetReadDeadline implements net.Conn. As on a socket, it is the next read that finds the caller gone.
+// SetReadDeadline implements net.Conn. A net.Pipe fails here once the other end is closed, but a socket does not.
+// The error is dropped so that, as on a socket, the next read reports that the client is gone.
 func (p servedPipe) SetReadDeadline(deadline time.Time) error {
 	_ = p.Conn.SetReadDeadline(deadline) // fails only when either end is closed
 	return nil

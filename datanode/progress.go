@@ -15,10 +15,10 @@ import (
 // this process ran. The store limits each disk by itself, to ten seconds; logging has no limit, since nobody
 // waits for it.
 const (
-	// heartbeatStandstill is how long a heartbeat may take before and after its
-	// call, which has a deadline of its own.
+	// heartbeatStandstill is how long the local work before or after a heartbeat's
+	// request may take. The request itself has its own timeout.
 	heartbeatStandstill = 30 * time.Second
-	// maintenanceStandstill is how long a look after the data directories may take.
+	// maintenanceStandstill is how long one check of the data directories may take.
 	maintenanceStandstill = time.Minute
 )
 
@@ -49,12 +49,12 @@ func (p *progress) standstill() error {
 
 // run logs when work stalls or resumes, until ctx ends.
 func (p *progress) run(ctx context.Context, log hclog.Logger) {
-	p.watch.Run(ctx, func(still error) {
-		if still == nil {
+	p.watch.Run(ctx, func(stall error) {
+		if stall == nil {
 			log.Info("this DataNode is no longer stalled")
 			return
 		}
-		log.Error("this DataNode is stalled and rejects new chunks", "what", still)
+		log.Error("this DataNode is stalled and rejects new chunks", "what", stall)
 	})
 }
 
@@ -64,7 +64,7 @@ func (m *metrics) registerProgress(p *progress, droppedLogLines func() uint64) {
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "dfs_datanode_standstill",
 			Help: "1 while this DataNode is stalled; its log names the task.",
-		}, func() float64 { return boolean(p.standstill() != nil) }),
+		}, func() float64 { return boolToFloat(p.standstill() != nil) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "dfs_datanode_log_lines_dropped_total",
 			Help: "Log lines dropped because the log output was blocked.",

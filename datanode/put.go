@@ -22,8 +22,8 @@ type upload struct {
 	id         dfs.ChunkID
 	partner    dfs.ChunkID // another shard of the stripe, whose disk to avoid; 0 for none
 	size       int64
-	crc        dfs.Checksum // unless trailed
-	trailed    bool         // the checksum follows the data, in an accesstoken.Trailer
+	crc        dfs.Checksum // from the header; unset with hasTrailer
+	hasTrailer bool         // the checksum follows the data, in an accesstoken.Trailer
 	pipeline   []dfs.NodeID // to forward to, in order
 	trace      string       // "" for none
 	signatures string       // the sender's proofs of access: for this node, and for each of the pipeline
@@ -34,7 +34,10 @@ func (s *server) parseUpload(r *http.Request) (upload, error) {
 	if err != nil {
 		return upload{}, err
 	}
-	up := upload{id: id, size: accesstoken.ChunkLength(r), trailed: accesstoken.HasTrailer(r), trace: inspect.TraceOf(r), signatures: r.Header.Get(protocol.HeaderGrant)}
+	up := upload{
+		id: id, size: accesstoken.ChunkLength(r), hasTrailer: accesstoken.HasTrailer(r),
+		trace: inspect.TraceOf(r), signatures: r.Header.Get(protocol.HeaderGrant),
+	}
 	switch {
 	case r.ContentLength < 0:
 		return upload{}, dfs.Errorf(dfs.Invalid, "the header Content-Length is needed")
@@ -44,10 +47,10 @@ func (s *server) parseUpload(r *http.Request) (upload, error) {
 		return upload{}, dfs.Errorf(dfs.TooLarge, "a chunk of %d bytes is too large: at most %d are possible", up.size, dfs.MaxChunkSize)
 	case r.Header.Get(protocol.HeaderChecksum) == "":
 		return upload{}, dfs.Errorf(dfs.Invalid, "the header %s with the chunk's CRC-32C is needed", protocol.HeaderChecksum)
-	case up.trailed && up.size < dfs.LargeChunk:
+	case up.hasTrailer && up.size < dfs.LargeChunk:
 		return upload{}, dfs.Errorf(dfs.Invalid, "a chunk of less than %d bytes needs its CRC-32C in the header %s", dfs.LargeChunk, protocol.HeaderChecksum)
 	}
-	if !up.trailed {
+	if !up.hasTrailer {
 		if up.crc, err = dfs.ParseChecksum(r.Header.Get(protocol.HeaderChecksum)); err != nil {
 			return upload{}, err
 		}
@@ -61,8 +64,8 @@ func (s *server) parseUpload(r *http.Request) (upload, error) {
 	return up, err
 }
 
-// parsePipeline accepts different node IDs, none of them self, few enough that
-// the chunk has at most MaxReplication replicas with this node's own.
+// parsePipeline parses a comma-separated list of node IDs. They must differ from each other and from self, and
+// together with self there may be at most dfs.MaxReplication.
 func parsePipeline(header string, self dfs.NodeID) ([]dfs.NodeID, error) {
 	if header == "" {
 		return nil, nil
@@ -95,39 +98,54 @@ func (s *server) putChunk(w http.ResponseWriter, r *http.Request) error {
 		}
 		return err
 	}
-	if s.hasAlready(r, up) {
+	if s.isRedundantHedge(r, up) {
 		protocol.WriteJSON(w, http.StatusCreated, protocol.ChunkReply{ID: up.id, Size: up.size, CRC32C: up.crc, Nodes: []dfs.NodeID{s.id}})
 		return nil
 	}
 	body := s.newIntake(w, r, up)
 	defer body.close()
-	// A chunk of one block is received into memory. So is one that the store packs into a segment, unless it has a
-	// partner, because only putLarge chooses the disk.
 	put := s.putLarge
-	if up.size <= dfs.BlockSize || up.partner == 0 && s.store.Packs(up.size) {
+	if s.isSmall(up) {
 		put = s.putSmall
 	}
-	below, err := put(r, up, body) // below: the results of the following nodes
+	forwarded, err := put(r, up, body)
 	if err != nil {
 		return err
 	}
-	// A direct upload without a pipeline may be a lost shard from the off-site copy, whose sender knows no partner.
-	if up.size > dfs.BlockSize && len(up.pipeline) == 0 && r.Header.Get(protocol.HeaderForwarded) == "" {
-		s.store.SweepChunk(up.id, false) // checks that it shares no disk with another shard of its stripe
+	// An upload to this node alone may restore a lost shard from the off-site copy. Its sender names no partner,
+	// so have the store check that the chunk shares no disk with another shard of its stripe.
+	toThisNodeAlone := len(up.pipeline) == 0 && !isForwarded(r)
+	if toThisNodeAlone && up.size > dfs.BlockSize { // a smaller chunk is never a shard
+		const reportAsUnchecked = false
+		s.store.SweepChunk(up.id, reportAsUnchecked)
 	}
-	s.metrics.forwardFailures.Add(float64(len(below.failed)))
+	s.metrics.forwardFailures.Add(float64(len(forwarded.failed)))
 	protocol.WriteJSON(w, http.StatusCreated, protocol.ChunkReply{
 		ID: up.id, Size: up.size, CRC32C: body.crc,
-		Nodes: append([]dfs.NodeID{s.id}, below.durable...), Failed: below.failed,
+		Nodes: append([]dfs.NodeID{s.id}, forwarded.durable...), Failed: forwarded.failed,
 	})
 	return nil
 }
 
-// hasAlready tells whether a hedged PUT, which a client sends when a pipeline is slow, is for a chunk that the
+// isForwarded tells whether an upload comes from the previous DataNode of a pipeline.
+func isForwarded(r *http.Request) bool { return r.Header.Get(protocol.HeaderForwarded) != "" }
+
+// isSmall tells whether an upload is received into memory: a chunk of one block, or a chunk that the store packs
+// into a segment. The latter must have no partner, because only putLarge can avoid the partner's disk.
+func (s *server) isSmall(up upload) bool {
+	if up.size <= dfs.BlockSize {
+		return true
+	}
+	return up.partner == 0 && s.store.Packs(up.size)
+}
+
+// isRedundantHedge tells whether a hedged PUT, which a client sends when a pipeline is slow, is for a chunk that the
 // pipeline has stored here already. It waits for a chunk that is being made durable. So hedging adds no writes
 // when all disks are equally slow.
-func (s *server) hasAlready(r *http.Request, up upload) bool {
-	if r.Header.Get(protocol.HeaderHedged) == "" || len(up.pipeline) > 0 || up.trailed {
+func (s *server) isRedundantHedge(r *http.Request, up upload) bool {
+	hedged := r.Header.Get(protocol.HeaderHedged) != ""
+	needsBody := len(up.pipeline) > 0 || up.hasTrailer // to forward it, or to learn its checksum
+	if !hedged || needsBody {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.limits.ForwardTimeout)
@@ -136,38 +154,38 @@ func (s *server) hasAlready(r *http.Request, up upload) bool {
 	return ok && held.Size == up.size && held.CRC32C == up.crc
 }
 
-// putLarge writes a chunk while it comes, and passes it on from what is written.
+// putLarge writes a chunk piece by piece as it arrives, and forwards it from the growing file. It returns the results
+// of the following nodes of the pipeline.
 func (s *server) putLarge(r *http.Request, up upload, body *intake) (result, error) {
 	if err := body.begin(transferBuffer); err != nil {
 		return result{}, err
 	}
+	// The buffer is not returned by defer, because a disk that hangs may still use it after a failed write. Once the
+	// writer exists, any failure before the last piece is written leaves the buffer to the garbage collector.
 	buffer := s.buffers.Get().(*[transferBuffer]byte)
 	piece := buffer[:min(up.size, transferBuffer)]
-	if err := body.fill(piece); err != nil {
+	if err := body.fillAndEnter(piece); err != nil {
 		s.buffers.Put(buffer)
 		return result{}, err
 	}
-	if err := body.enter(); err != nil {
-		s.buffers.Put(buffer)
-		return result{}, err
-	}
-	writer, err := s.store.CreateApart(up.id, up.partner, up.size, false) // false: not in the disk's reserve
+	const useDiskReserve = false
+	writer, err := s.store.CreateApart(up.id, up.partner, up.size, useDiskReserve)
 	if err != nil {
 		s.buffers.Put(buffer)
 		return result{}, err
 	}
 	defer writer.Abort()
-	down, err := s.forward.follow(r.Context(), up, writer) // forwards while the chunk is written
+	forwarding, err := s.forward.forwardGrowing(r.Context(), up, writer)
 	if err != nil {
 		return result{}, err
 	}
-	defer down.stop()
+	defer forwarding.stop()
 	for {
 		if _, err := writer.Write(piece); err != nil {
-			return result{}, err // a disk that hangs may still use the buffer
+			return result{}, err
 		}
-		down.grow(int64(len(piece)))
-		left := up.size - body.moved
+		forwarding.grow(int64(len(piece)))
+		left := up.size - body.received
 		if left == 0 {
 			break
 		}
@@ -177,26 +195,26 @@ func (s *server) putLarge(r *http.Request, up upload, body *intake) (result, err
 		}
 	}
 	s.buffers.Put(buffer)
-	if up.trailed {
+	if up.hasTrailer {
 		trailer, err := body.readTrailer()
 		if err != nil {
 			return result{}, err
 		}
-		down.trail(trailer)
+		forwarding.setTrailer(trailer)
 	}
 	if _, err := writer.Commit(body.crc); err != nil {
 		return result{}, err
 	}
-	below := down.wait() // the next node gets its bytes from the cache
-	// Config.Cache may keep a large chunk in the page cache only on the first node of its pipeline, or on none.
-	if up.size >= dfs.LargeChunk && !s.cache.keeps(r.Header.Get(protocol.HeaderForwarded) == "") {
+	forwarded := forwarding.wait() // before Uncache, because forwarding reads from the page cache
+	firstOfPipeline := !isForwarded(r)
+	if up.size >= dfs.LargeChunk && !s.cache.keeps(firstOfPipeline) {
 		writer.Uncache()
 	}
-	return below, nil
+	return forwarded, nil
 }
 
-// putSmall takes a chunk into memory first. What it writes and what it passes on
-// is the same memory.
+// putSmall receives a whole chunk into memory, and then writes and forwards it from there at the same time. It
+// returns the results of the following nodes of the pipeline.
 func (s *server) putSmall(r *http.Request, up upload, body *intake) (result, error) {
 	if err := body.begin(up.size); err != nil {
 		return result{}, err
@@ -205,25 +223,20 @@ func (s *server) putSmall(r *http.Request, up upload, body *intake) (result, err
 	buffers := &s.wholeBuffers[class]
 	buffer := buffers.Get().(*[]byte)
 	data := (*buffer)[:up.size]
-	err := body.fill(data)
-	if err == nil {
-		err = body.enter()
-	}
-	if err != nil {
+	if err := body.fillAndEnter(data); err != nil {
 		buffers.Put(buffer)
 		return result{}, err
 	}
-	down := s.forward.send(r.Context(), up, data)
-	var below result
-	if _, err = s.store.Put(up.id, data, up.crc); err == nil {
-		s.arrivals.stored(up.id)
-		below = down.wait()
+	forwarding := s.forward.forwardWhole(r.Context(), up, data)
+	if _, err := s.store.Put(up.id, data, up.crc); err != nil {
+		forwarding.stop()
+		return result{}, err // the buffer does not go back to the pool: a disk that hangs may still use it
 	}
-	down.stop()
-	if err == nil { // or a disk that hangs may still look at it
-		buffers.Put(buffer)
-	}
-	return below, err
+	s.arrivals.stored(up.id)
+	forwarded := forwarding.wait()
+	forwarding.stop()
+	buffers.Put(buffer)
+	return forwarded, nil
 }
 
 // intake reads the body of an upload. It reserves memory only after the first byte has arrived (begin), and
@@ -240,11 +253,11 @@ type intake struct {
 	account admission.Account
 	slot    *slot // nil before enter
 
-	started time.Time
-	set     time.Time // when the read deadline was last set
-	moved   int64     // bytes of the body that fill has delivered
-	first   [1]byte   // the byte that begin has read ahead
-	ahead   int       // 1 while first is not delivered, else 0
+	started     time.Time
+	deadlineSet time.Time // when the read deadline was last set
+	received    int64     // bytes of the body that fill has delivered
+	peeked      [1]byte   // the byte that begin has read ahead
+	peekedLen   int       // 1 while the peeked byte is not delivered, else 0
 }
 
 func (s *server) newIntake(w http.ResponseWriter, r *http.Request, up upload) *intake {
@@ -254,74 +267,85 @@ func (s *server) newIntake(w http.ResponseWriter, r *http.Request, up upload) *i
 	}
 }
 
-// begin waits for the first byte, and then for memory.
+// begin waits for the first byte of the body, and then reserves memory. The next fill delivers that byte.
 func (b *intake) begin(memory int64) error {
-	if err := b.fill(b.first[:]); err != nil {
+	if err := b.fill(b.peeked[:]); err != nil {
 		return err
 	}
-	b.moved, b.ahead = 0, 1
+	b.received = 0 // the next fill counts the peeked byte
+	b.peekedLen = 1
 	return b.account.Take(b.r.Context(), memory)
 }
 
-// fill fills a piece with the next bytes.
+// fillAndEnter reads the first piece of the body, and then waits for a slot.
+func (b *intake) fillAndEnter(piece []byte) error {
+	if err := b.fill(piece); err != nil {
+		return err
+	}
+	return b.enter()
+}
+
+// fill reads the next len(piece) bytes of the body into piece.
 func (b *intake) fill(piece []byte) error {
-	n := copy(piece, b.first[:b.ahead])
-	b.ahead = 0
-	b.moved += int64(n)
-	before := b.moved
-	defer func() { b.s.metrics.received.Add(float64(b.moved - before)) }()
+	n := copy(piece, b.peeked[:b.peekedLen])
+	b.peekedLen = 0
+	b.received += int64(n)
+	before := b.received // the metric has counted the peeked byte already
+	defer func() { b.s.metrics.received.Add(float64(b.received - before)) }()
 	for rest := piece[n:]; len(rest) > 0; {
-		if err := b.allow(); err != nil {
+		if err := b.renewDeadline(); err != nil {
 			return err
 		}
 		if b.slot != nil {
-			b.slot.waits() // waiting for the client, so this request may be cut off
+			b.slot.markIdle() // waiting for the client, so this request may be cut off
 		}
 		n, err := b.r.Body.Read(rest)
 		rest = rest[n:]
-		b.moved += int64(n)
+		b.received += int64(n)
 		if err != nil && len(rest) > 0 {
-			return b.s.bodyError(b.moved, b.up.size, err)
+			return b.s.bodyError(b.received, b.up.size, err)
 		}
 	}
 	if b.slot != nil {
-		b.slot.moves() // what follows takes as long as this node does
+		b.slot.markWorking() // any further delay is this node's, so the request may not be cut off
 	}
 	return nil
 }
 
-// readTrailer reads what follows the data, and checks who has signed it.
+// readTrailer reads the checksum that follows the data, sets b.crc, and verifies the trailer's signature.
 func (b *intake) readTrailer() (*accesstoken.Trailer, error) {
-	if err := b.allow(); err != nil {
+	if err := b.renewDeadline(); err != nil {
 		return nil, err
 	}
 	trailer := new(accesstoken.Trailer)
-	b.slot.waits()
+	b.slot.markIdle()
 	_, err := io.ReadFull(b.r.Body, trailer[:])
-	b.slot.moves()
+	b.slot.markWorking()
 	if err != nil {
-		return nil, b.s.bodyError(b.moved, b.r.ContentLength, err)
+		return nil, b.s.bodyError(b.received, b.r.ContentLength, err)
 	}
-	served, ok := b.w.(*recorder)
+	rec, ok := b.w.(*recorder) // the recorder has the signature of the request
 	if !ok {
 		return nil, dfs.Errorf(dfs.Internal, "the signature of the request is not known")
 	}
 	b.crc = trailer.Checksum()
-	return trailer, served.pass.Signature.CheckTrailer(trailer)
+	return trailer, rec.pass.Signature.CheckTrailer(trailer)
 }
 
-// allow renews the read deadline, at most once in a sixteenth of the idle timeout.
-func (b *intake) allow() error {
-	if now := time.Now(); b.set.IsZero() || now.Sub(b.set) > b.pace.idle/16 {
-		b.set = now
-		if err := b.control.SetReadDeadline(b.pace.deadline(b.started, b.moved)); err != nil {
-			return dfs.Errorf(dfs.Internal, "no deadline can be set: %w", err)
-		}
+// renewDeadline renews the read deadline, at most once in a sixteenth of the idle timeout.
+func (b *intake) renewDeadline() error {
+	now := time.Now()
+	if !b.deadlineSet.IsZero() && now.Sub(b.deadlineSet) <= b.pace.idle/16 {
+		return nil
+	}
+	b.deadlineSet = now
+	if err := b.control.SetReadDeadline(b.pace.deadline(b.started, b.received)); err != nil {
+		return dfs.Errorf(dfs.Internal, "no deadline can be set: %w", err)
 	}
 	return nil
 }
 
-// enter waits for a slot.
+// enter waits for a slot among the uploads that have the same number of following nodes.
 func (b *intake) enter() (err error) {
 	b.slot, err = b.s.writes[len(b.up.pipeline)].take(b.w, b.r, func() {
 		_ = b.control.SetReadDeadline(time.Now()) // fails only when the connection is closed

@@ -26,14 +26,15 @@ type recorder struct {
 // record wraps the writer and the body of a request. The handler must use the request that it returns.
 func record(w http.ResponseWriter, r *http.Request, limit time.Duration) (*recorder, *http.Request) {
 	control := http.NewResponseController(w)
-	_ = control.SetWriteDeadline(time.Time{}) // the last response's; fails only when the connection is closed
+	// Clear the deadline of the previous response on this connection.
+	_ = control.SetWriteDeadline(time.Time{}) // fails only when the connection is closed
 	rec := &recorder{ResponseWriter: w, body: &body{done: true}, cork: corkOf(r), limit: limit}
 	if r.Body == nil || r.Body == http.NoBody {
 		return rec, r
 	}
 	_ = control.SetReadDeadline(time.Now().Add(limit)) // fails only when the connection is closed
 	rec.body = &body{ReadCloser: r.Body, left: r.ContentLength, control: control}
-	// A copy: the server looks at the body of its own request in the end.
+	// Replace the body only in a copy of the request, because net/http inspects the original body after the handler.
 	r = r.WithContext(r.Context())
 	r.Body = rec.body
 	return rec, r
@@ -44,10 +45,12 @@ func (r *recorder) WriteHeader(status int) {
 	if r.status == 0 {
 		r.status = status
 		if !r.body.done {
-			admission.TurnAway(r.ResponseWriter) // the server would wait for the rest before it answers
+			admission.TurnAway(r.ResponseWriter) // else net/http would wait for the rest of the body before it answers
 		}
-		_ = http.NewResponseController(r.ResponseWriter).SetWriteDeadline(time.Now().Add(r.limit)) // fails only when the connection is closed
-		r.cork.hold()                                                                              // not before: what tells the caller to send the body must go out
+		control := http.NewResponseController(r.ResponseWriter)
+		_ = control.SetWriteDeadline(time.Now().Add(r.limit)) // fails only when the connection is closed
+		// Buffering begins only now, because an earlier "100 Continue" must reach the client at once.
+		r.cork.hold()
 	}
 	r.ResponseWriter.WriteHeader(status)
 }
@@ -59,7 +62,7 @@ func (r *recorder) Sign(status int, body []byte) {
 	}
 }
 
-// finish puts the response on its way.
+// finish flushes the response to the connection.
 func (r *recorder) finish() {
 	_ = http.NewResponseController(r.ResponseWriter).Flush() // fails when the caller is gone
 	_ = r.cork.release()                                     // the same

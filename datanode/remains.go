@@ -11,13 +11,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// getRemains answers getChunk for a DataNode that salvages a chunk; see protocol.HeaderSalvage.
+// getRemains serves a DataNode that salvages a damaged chunk (protocol.HeaderSalvage). It sends a range of whatever is
+// left of the chunk here, also in quarantine. The bytes may be wrong.
 func (s *server) getRemains(w http.ResponseWriter, r *http.Request, id dfs.ChunkID) error {
 	checksum, err := dfs.ParseChecksum(r.Header.Get(protocol.HeaderSalvage))
 	if err != nil {
 		return err
 	}
-	part, err := parseRange(r.Header, dfs.MaxChunkSize)
+	part, err := parseRange(r.Header, dfs.MaxChunkSize) // the size of a damaged chunk may be unknown
 	if err != nil || part.start%dfs.BlockSize != 0 || part.length > protocol.MaxSalvageRange {
 		return dfs.Errorf(dfs.Invalid, "%s needs a range that begins at a block and has at most %d bytes", protocol.HeaderSalvage, protocol.MaxSalvageRange)
 	}

@@ -36,7 +36,7 @@ const (
 	gatheringAtATime = edge.MaxGathering
 )
 
-// wholeSizes are those of the buffers for chunks that are taken into memory. A chunk gets the smallest that fits.
+// wholeSizes are the sizes of the buffers that receive a whole chunk. A chunk gets the smallest buffer that fits.
 var wholeSizes = [...]int64{8 << 10, dfs.BlockSize, transferBuffer, chunkstore.PackLimit}
 
 // server serves the HTTP API of a DataNode. Every request goes through respond.
@@ -58,12 +58,12 @@ type server struct {
 	metrics     *metrics
 	log         hclog.Logger
 	requestLog  *inspect.RequestLog
-	nonce       uint64      // random; identifies this process
-	desk        *probe.Desk // where others ask what this node reaches
+	nonce       uint64      // random and never 0; identifies this process
+	prober      *probe.Desk // dials other daemons for protocol.Reach
 
 	s3Endpoint string
 
-	budget        *admission.Budget          // of memory for what others send and do not take
+	budget        *admission.Budget          // of memory for buffered requests and responses
 	writes        [dfs.MaxReplication]*slots // indexed by the number of nodes that follow in the pipeline
 	reads         *slots                     // for GETs
 	decodes       *slots                     // for GETs that reconstruct a chunk
@@ -87,31 +87,36 @@ type endpoint struct {
 
 func newServer(n node, gate *gate, forward *forwarder, work *maintenance.Worker) *server {
 	limits := n.config.Limits
+	slotTimeout := limits.ForwardTimeout / 2
+	clusterID := func() dfs.ClusterID { return n.store.Identity().ClusterID }
+	dialer := &probe.Dialer{Peers: forward.peers, Now: n.config.Now}
 	s := &server{
-		id: n.config.ID, now: n.config.Now, limits: limits, cache: n.config.Cache, store: n.store, gate: gate, standing: n.standing, enrolment: n.enrolment,
-		forward: forward, maintenance: work, layouts: n.layouts, losses: n.losses, inspector: newInspector(n), metrics: n.metrics, log: n.log.Named("http"),
+		id: n.config.ID, now: n.config.Now, limits: limits, cache: n.config.Cache, store: n.store, gate: gate,
+		standing: n.standing, enrolment: n.enrolment, forward: forward, maintenance: work, layouts: n.layouts,
+		losses: n.losses, inspector: newInspector(n), metrics: n.metrics, log: n.log.Named("http"),
 		requestLog:    inspect.NewRequestLog(n.log.Named("http")),
 		s3Endpoint:    n.config.S3Endpoint,
 		nonce:         max(1, rand.Uint64()),
-		desk:          probe.NewDesk(&probe.Dialer{Peers: forward.peers, Now: n.config.Now}, func() dfs.ClusterID { return n.store.Identity().ClusterID }, nil),
-		reads:         newSlots("downloads", limits.Reads, limits.ForwardTimeout/2),
-		decodes:       newSlots("reconstructed downloads", decodesAtATime, limits.ForwardTimeout/2),
+		prober:        probe.NewDesk(dialer, clusterID, nil), // nil: a DataNode probes no Raft address
+		reads:         newSlots("downloads", limits.Reads, slotTimeout),
+		decodes:       newSlots("reconstructed downloads", decodesAtATime, slotTimeout),
 		gathering:     admission.NewSlots("buffered downloads", gatheringAtATime),
-		confirmations: newSlots("verifications", confirmationsAtATime, limits.ForwardTimeout/2),
-		separations:   newSlots("moves between disks", separationsAtATime, limits.ForwardTimeout/2),
+		confirmations: newSlots("verifications", confirmationsAtATime, slotTimeout),
+		separations:   newSlots("moves between disks", separationsAtATime, slotTimeout),
 		buffers:       sync.Pool{New: func() any { return new([transferBuffer]byte) }},
-		queries:       newSlots("questions", queriesAtATime, limits.ForwardTimeout/2),
-		assemblies:    newSlots("assemblies", assembliesAtATime, limits.ForwardTimeout/2),
+		queries:       newSlots("questions", queriesAtATime, slotTimeout),
+		assemblies:    newSlots("assemblies", assembliesAtATime, slotTimeout),
 		budget:        admission.NewBudget(n.config.Memory.Bytes()),
 	}
 	for i, size := range wholeSizes {
 		s.wholeBuffers[i].New = func() any { return new(make([]byte, size)) }
 	}
 	s.decoder = &stripe.Node{
-		Self: s.id, Store: s.store, Peers: forward.peers, Timeout: decodeTimeout, Allowed: paceOf(decodeTimeout).allowed, Count: func(int) {},
+		Self: s.id, Store: s.store, Peers: forward.peers,
+		Timeout: decodeTimeout, Allowed: paceOf(decodeTimeout).allowed, Count: func(int) {},
 	}
 	for behind := range s.writes {
-		s.writes[behind] = newSlots("uploads", limits.Writes, limits.ForwardTimeout/2)
+		s.writes[behind] = newSlots("uploads", limits.Writes, slotTimeout)
 	}
 	return s
 }
@@ -157,13 +162,14 @@ func (s *server) handler() http.Handler {
 			return dfs.Errorf(dfs.Invalid, "this is DataNode %s, which has no %.120q; --namenodes needs the address of a NameNode", s.id, path)
 		}))
 	}
-	nothing := s.refuseUnknown(func(path string) error {
+	notFound := s.refuseUnknown(func(path string) error {
 		return dfs.Errorf(dfs.NotFound, "a DataNode has no %.120q; %s", path, whereS3Is(s.s3Endpoint))
 	})
-	mux.HandleFunc("/", nothing)
-	return refusingS3(s.s3Endpoint, malformed.Paths(mux, nothing))
+	mux.HandleFunc("/", notFound)
+	return refusingS3(s.s3Endpoint, malformed.Paths(mux, notFound))
 }
 
+// refuseUnknown returns the handler for a path that a DataNode does not serve. It responds with the error from why.
 func (s *server) refuseUnknown(why func(path string) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		s.respond(w, r, endpoint{protocol.Route{Pattern: protocol.Unknown.Pattern}, refuse(why(r.URL.Path))})
@@ -183,11 +189,13 @@ func nameNodePatterns() []string {
 	return slices.Compact(patterns)
 }
 
-// choose finds the endpoint for a method. GET answers HEAD as well.
+// choose finds the endpoint for a method. GET answers HEAD as well. If there is none, choose sets the Allow header
+// and fails.
 func choose(w http.ResponseWriter, endpoints []endpoint, method string) (endpoint, error) {
 	var allowed []string
 	for _, e := range endpoints {
-		if e.Method == method || e.Method == http.MethodGet && method == http.MethodHead {
+		headOfGet := method == http.MethodHead && e.Method == http.MethodGet
+		if e.Method == method || headOfGet {
 			return e, nil
 		}
 		allowed = append(allowed, e.Method)
@@ -208,21 +216,24 @@ func refuseDelete(http.ResponseWriter, *http.Request) error {
 	return dfs.Errorf(dfs.Forbidden, "only the NameNode leader can have chunks deleted; delete the file instead")
 }
 
-// respond is what every request goes through.
+// respond serves one request with an endpoint. It refuses the request during shutdown, sends the handler's error if
+// the response has not begun, and records the request in the metrics and the log.
 func (s *server) respond(w http.ResponseWriter, r *http.Request, e endpoint) {
 	w.Header().Set(protocol.HeaderNodeID, string(s.id))
 	if cluster := s.store.Identity().ClusterID; cluster != "" {
 		w.Header().Set(protocol.HeaderClusterID, string(cluster))
 	}
-	recorder, r := record(w, r, s.limits.BodyTimeout)
+	rec, r := record(w, r, s.limits.BodyTimeout)
 	if !s.gate.enter() {
 		w.Header().Set("Connection", "close")
-		protocol.WriteError(recorder, s.shuttingDown())
-		recorder.finish()
+		protocol.WriteError(rec, s.shuttingDown())
+		rec.finish()
 		return
 	}
 	defer s.gate.leave()
-	if r.ContentLength == 0 { // with a body, the connection counts as busy only when that has come
+	// A busy connection is never closed to make room for others. A request with a body counts as busy only later,
+	// so that a client cannot hold a connection by withholding the body.
+	if r.ContentLength == 0 {
 		admission.ConnectionOf(r.Context()).Busy()
 	}
 	started := time.Now()
@@ -230,17 +241,20 @@ func (s *server) respond(w http.ResponseWriter, r *http.Request, e endpoint) {
 	defer func() {
 		// Connections may be closed as soon as the gate is empty, and a response
 		// must be on its way by then.
-		recorder.finish()
+		rec.finish()
 		took := time.Since(started)
-		s.metrics.responded(e.Pattern, recorder.status, took)
+		s.metrics.responded(e.Pattern, rec.status, took)
 		// Background work slows down while clients keep the node busy.
-		if err == nil && e.Class == protocol.ClientClass && r.Header.Get(protocol.HeaderBackground) == "" {
+		isClientLoad := e.Class == protocol.ClientClass && r.Header.Get(protocol.HeaderBackground) == ""
+		if err == nil && isClientLoad {
 			s.maintenance.ServedClient(took)
 		}
-		s.requestLog.Record(&e.Route, inspect.Ended{Request: r, Item: dfs.WholeRequest, Status: recorder.status, Took: took, Err: err})
+		ended := inspect.Ended{Request: r, Item: dfs.WholeRequest, Status: rec.status, Took: took, Err: err}
+		s.requestLog.Record(&e.Route, ended)
 	}()
-	if err = s.guarded(recorder, r, e); err != nil && recorder.status == 0 {
-		protocol.WriteError(recorder, err)
+	err = s.admitAndServe(rec, r, e)
+	if err != nil && rec.status == 0 {
+		protocol.WriteError(rec, err)
 	}
 }
 
@@ -248,9 +262,9 @@ func (s *server) shuttingDown() error {
 	return dfs.Errorf(dfs.Unavailable, "DataNode %s is shutting down; use another", s.id)
 }
 
-// guarded authorizes and validates a request, checks that it is meant for this node, and serves it. It recovers
+// admitAndServe authorizes and validates a request, checks that it is meant for this node, and serves it. It recovers
 // from a panic of the handler.
-func (s *server) guarded(w *recorder, r *http.Request, e endpoint) (err error) {
+func (s *server) admitAndServe(w *recorder, r *http.Request, e endpoint) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			s.log.Error("a handler panicked", "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
@@ -261,7 +275,7 @@ func (s *server) guarded(w *recorder, r *http.Request, e endpoint) (err error) {
 		}
 	}()
 	if w.pass, err = s.enrolment.Admit(r, &e.Route); err != nil {
-		if e.Pattern == protocol.Unknown.Pattern { // it may be the download of a public object, which has no signature
+		if e.Pattern == protocol.Unknown.Pattern { // this may be an unsigned S3 request that came to the wrong port
 			return dfs.Errorf(dfs.CodeOf(err), "%w; %s", err, whereS3Is(s.s3Endpoint))
 		}
 		return err
@@ -280,7 +294,7 @@ func (s *server) guarded(w *recorder, r *http.Request, e endpoint) (err error) {
 // checkRequest refuses a request with ambiguous headers or an invalid query.
 func checkRequest(r *http.Request, route protocol.Route) error {
 	if route.Method == "" {
-		return nil // it is refused for something else
+		return nil // the path or the method is unknown, and the endpoint refuses the request for that
 	}
 	if err := protocol.CheckHeader(r.Header); err != nil {
 		return err

@@ -17,6 +17,7 @@ const lackingTimeout = 5 * time.Second
 // drainPeers implements chunkstore.Peers with the DataNodes that the last heartbeat has named.
 type drainPeers struct{ s *server }
 
+// Lacking returns the chunks that no peer holds. A peer that does not respond counts as holding none.
 func (p drainPeers) Lacking(ctx context.Context, chunks []chunkstore.Info) []chunkstore.Info {
 	lacking := slices.Clone(chunks)
 	for _, node := range p.s.forward.nodes.others(p.s.id) {
@@ -50,6 +51,7 @@ func (p drainPeers) heldBy(ctx context.Context, node protocol.Target, chunks []c
 	return held, nil
 }
 
+// Discard removes the local replica of each chunk of which a peer has verified its own.
 func (p drainPeers) Discard(ctx context.Context, chunks []chunkstore.Info) {
 	p.s.maintenance.Discard(ctx, chunks, p.s.forward.nodes.others(p.s.id))
 }

@@ -12,45 +12,50 @@ import (
 )
 
 const (
-	// restingTime is how long a transfer may wait for its caller before it is cut off
-	// when others want its slot, and cutInterval how often those look for one.
-	restingTime = time.Second
+	// maxIdle is how long a request may wait for its client before it can be cut off for another request.
+	maxIdle = time.Second
+	// cutInterval is how often a request that waits for a slot looks for an idle request to cut off.
 	cutInterval = 250 * time.Millisecond
 )
 
 // slots bounds how many requests of a kind run at a time, with a share for each client address. Further
-// requests wait up to timeout. A request is "resting" while it waits for its client to send or read. After
-// restingTime, a resting request is cut off if another request needs its slot.
+// requests wait up to timeout. A request is idle while it waits for its client to send or read. After
+// maxIdle, an idle request is cut off if another request needs its slot.
 //
 // An upload holds its slot while it waits for a slot on the next node of its pipeline. To prevent deadlock
 // between crossing pipelines, a node has separate slots for each number of following nodes: an upload with two
 // nodes to go waits only for a slot of uploads with one to go.
 type slots struct {
-	slots   *admission.Slots // does the counting and the queueing
+	permits *admission.Slots // does the counting and the queueing
 	count   int              // of all slots
-	timeout time.Duration    // how long a request waits for one
+	timeout time.Duration    // how long a request waits for a slot
 
-	mu      sync.Mutex
-	resting map[string]*list.List // of *slot, by address, the longest first; guarded by mu
+	mu   sync.Mutex
+	idle map[string]*list.List // of *slot, by client address, the longest idle first; no list is empty; guarded by mu
 }
 
 // slot is one request's permission to run.
 type slot struct {
-	of      *slots
-	address string
-	cut     func() // ends what waits for the caller
+	pool    *slots
+	address string // of the client
+	cut     func() // interrupts the request's read from, or write to, its client
 
-	since time.Time     // when it began to rest; guarded by of.mu
-	rest  *list.Element // nil when it is not resting, or is being cut off; guarded by of.mu
+	idleSince time.Time     // guarded by pool.mu
+	idleEntry *list.Element // in pool.idle; nil while the request works or is being cut off; guarded by pool.mu
 }
 
 func newSlots(what string, count int, timeout time.Duration) *slots {
-	return &slots{slots: admission.NewSlots(what, count), count: count, timeout: timeout, resting: make(map[string]*list.List)}
+	return &slots{
+		permits: admission.NewSlots(what, count), count: count, timeout: timeout, idle: make(map[string]*list.List),
+	}
 }
 
-// take waits for a slot for a request. Cut must end whatever waits for the caller at
-// that time; it may be called at any time. It fails with OverLimit when no slot becomes
-// free in time, and with Unavailable when the caller goes.
+// neverCut is the cut function of a request that never calls markIdle, and so is never cut off.
+func neverCut() {}
+
+// take waits for a slot for a request. The function cut must interrupt the request's wait for its client, and may be
+// called at any time. take fails with OverLimit when no slot becomes free in time, and with Unavailable when the
+// client disconnects.
 func (s *slots) take(w http.ResponseWriter, r *http.Request, cut func()) (*slot, error) {
 	address := admission.Address(r.RemoteAddr)
 	if err := s.wait(r.Context(), address); err != nil {
@@ -60,23 +65,25 @@ func (s *slots) take(w http.ResponseWriter, r *http.Request, cut func()) (*slot,
 		return nil, err
 	}
 	admission.ConnectionOf(r.Context()).Busy()
-	return &slot{of: s, address: address, cut: cut}, nil
+	return &slot{pool: s, address: address, cut: cut}, nil
 }
 
-// wait takes a slot for an address. While none is free, it tries to cut off a resting request every
-// cutInterval.
+// wait takes a slot for an address. While none is free, it tries to cut off an idle request every cutInterval.
 func (s *slots) wait(ctx context.Context, address string) error {
-	err := s.slots.Take(address)
-	for deadline := time.Now().Add(s.timeout); err != nil; {
+	err := s.permits.Take(address)
+	deadline := time.Now().Add(s.timeout)
+	for err != nil {
 		left := time.Until(deadline)
 		if dfs.CodeOf(err) != dfs.OverLimit || left <= 0 {
 			return err
 		}
-		s.cutResting(address)
+		s.cutIdle(address)
+		round := min(left, cutInterval)
 		began := time.Now()
-		err = s.slots.Wait(ctx, address, min(left, cutInterval))
-		if pause := min(left, cutInterval) - time.Since(began); err != nil && pause > 0 {
-			select { // Wait has failed early, because too many wait already; do not spin
+		err = s.permits.Wait(ctx, address, round)
+		// Wait fails early when its queue is full. Then sleep out the round, so that the loop does not spin.
+		if pause := round - time.Since(began); err != nil && pause > 0 {
+			select {
 			case <-ctx.Done():
 			case <-time.After(pause):
 			}
@@ -85,32 +92,35 @@ func (s *slots) wait(ctx context.Context, address string) error {
 	return nil
 }
 
-// cutResting cuts off the longest-resting request of the address that wants a slot. If there is none to cut and
-// all slots are taken, it tries the address with the most resting requests.
-func (s *slots) cutResting(address string) {
-	full := s.slots.Taken() >= s.count
+// cutIdle tries to free a slot for an address. It prefers to cut off an idle request of that same address, and
+// otherwise tries the address with the most idle requests.
+func (s *slots) cutIdle(address string) {
+	full := s.permits.Taken() >= s.count
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.cutOldest(s.resting[address]) || !full {
+	if s.cutOldest(s.idle[address]) {
 		return
 	}
-	var most *list.List
-	for _, of := range s.resting {
-		if most == nil || of.Len() > most.Len() {
-			most = of
+	if !full {
+		return // the address has used up its own share, so cutting off others would not help
+	}
+	var longest *list.List
+	for _, requests := range s.idle {
+		if longest == nil || requests.Len() > longest.Len() {
+			longest = requests
 		}
 	}
-	s.cutOldest(most)
+	s.cutOldest(longest)
 }
 
-// cutOldest cuts off the first request of a list, if that has rested for restingTime, and tells whether it did. The
-// caller holds mu.
-func (s *slots) cutOldest(of *list.List) bool {
-	if of == nil {
+// cutOldest cuts off the first request of a list if that has been idle for maxIdle, and tells whether it did. The
+// list may be nil. The caller holds mu.
+func (s *slots) cutOldest(requests *list.List) bool {
+	if requests == nil {
 		return false
 	}
-	one := of.Front().Value.(*slot)
-	if time.Since(one.since) < restingTime {
+	one := requests.Front().Value.(*slot)
+	if time.Since(one.idleSince) < maxIdle {
 		return false
 	}
 	one.leave()
@@ -118,55 +128,56 @@ func (s *slots) cutOldest(of *list.List) bool {
 	return true
 }
 
-// waits marks the request as resting: it waits for its client, and may be cut off.
-func (t *slot) waits() {
-	t.of.mu.Lock()
-	defer t.of.mu.Unlock()
-	t.leave()
-	of := t.of.resting[t.address]
-	if of == nil {
-		of = list.New()
-		t.of.resting[t.address] = of
+// markIdle notes that the request waits for its client from now on, and may be cut off.
+func (t *slot) markIdle() {
+	t.pool.mu.Lock()
+	defer t.pool.mu.Unlock()
+	t.leave() // a request that is idle already moves to the back
+	requests := t.pool.idle[t.address]
+	if requests == nil {
+		requests = list.New()
+		t.pool.idle[t.address] = requests
 	}
-	t.since, t.rest = time.Now(), of.PushBack(t)
+	t.idleSince = time.Now()
+	t.idleEntry = requests.PushBack(t)
 }
 
-// moves marks the request as working again.
-func (t *slot) moves() {
-	t.of.mu.Lock()
-	defer t.of.mu.Unlock()
+// markWorking notes that the request no longer waits for its client, and may not be cut off.
+func (t *slot) markWorking() {
+	t.pool.mu.Lock()
+	defer t.pool.mu.Unlock()
 	t.leave()
 }
 
-// leave takes the request out of the list of resting ones. The caller holds of.mu.
+// leave takes the request out of the list of idle requests, if it is there. The caller holds pool.mu.
 func (t *slot) leave() {
-	if t.rest == nil {
+	if t.idleEntry == nil {
 		return
 	}
-	of := t.of.resting[t.address]
-	of.Remove(t.rest)
-	t.rest = nil
-	if of.Len() == 0 {
-		delete(t.of.resting, t.address)
+	requests := t.pool.idle[t.address]
+	requests.Remove(t.idleEntry)
+	t.idleEntry = nil
+	if requests.Len() == 0 {
+		delete(t.pool.idle, t.address)
 	}
 }
 
 // release gives the slot to others.
 func (t *slot) release() {
-	t.moves()
-	t.of.slots.Give(t.address)
+	t.markWorking()
+	t.pool.permits.Give(t.address)
 }
 
 // pace is the minimum speed of a chunk transfer: no pause may exceed idle, and n bytes may take grace + n/rate
-// seconds in all. It is slower than that of other requests, because part of the chunk may be on its way to a
-// disk.
+// seconds in all. This is more lenient than the minimum for other requests, because a chunk transfer may also wait
+// for a disk.
 type pace struct {
 	idle  time.Duration // without a byte
 	grace time.Duration // for the whole transfer, on top of what rate allows
 	rate  int64         // bytes per second
 }
 
-// paceOf is that of a transfer that may stand still for limit.
+// paceOf returns the pace of a transfer that may stand still for limit.
 func paceOf(limit time.Duration) pace {
 	return pace{idle: limit, grace: 3 * limit, rate: slowestRate}
 }
@@ -174,7 +185,7 @@ func paceOf(limit time.Duration) pace {
 // slowestRate is how many bytes of a chunk have to move in a second.
 const slowestRate = 16 << 10
 
-// deadline is when the next byte must have moved.
+// deadline returns when the next byte must have been transferred, given the start and the bytes transferred so far.
 func (p pace) deadline(started time.Time, moved int64) time.Time {
 	allowed := started.Add(p.allowed(moved))
 	if idle := time.Now().Add(p.idle); idle.Before(allowed) {

@@ -51,7 +51,7 @@ func TestSlots(t *testing.T) {
 			return
 		}
 		second.release()
-		if s.slots.Taken() != 0 || len(s.resting) != 0 {
+		if s.permits.Taken() != 0 || len(s.idle) != 0 {
 			t.Error("a slot is lost")
 		}
 	})
@@ -83,11 +83,11 @@ func TestSlotsOfThoseWhoWait(t *testing.T) {
 			}
 			slots[i] = taken
 		}
-		slots[2].waits()
-		time.Sleep(restingTime / 2)
-		slots[1].waits()
-		slots[3].waits()
-		slots[3].moves()
+		slots[2].markIdle()
+		time.Sleep(maxIdle / 2)
+		slots[1].markIdle()
+		slots[3].markIdle()
+		slots[3].markWorking()
 		time.Sleep(time.Hour) // nobody wants a slot
 		if len(cut) > 0 {
 			t.Fatalf("%v lost their slots for nobody", cut)

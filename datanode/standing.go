@@ -21,10 +21,10 @@ type standing struct {
 // neither is set.
 type Standing struct {
 	Accepted, Refused bool
-	Key               dfs.Fingerprint // by which it wants to be known; "" without a secret
+	Key               dfs.Fingerprint // of the key with which the DataNode enrols; "" without a secret
 }
 
-// Standing may be called after Open.
+// Standing returns whether the NameNodes accept or refuse this node. It may be called after Open.
 func (d *DataNode) Standing() Standing {
 	s := d.standing
 	s.mu.Lock()
@@ -39,42 +39,41 @@ func (s *standing) isAccepted() bool {
 	return s.accepted && s.rejection == nil
 }
 
-// wasAccepted tells whether the NameNodes have accepted any heartbeat of this process.
-func (s *standing) wasAccepted() bool {
+// wasEverAccepted tells whether the NameNodes have accepted any heartbeat of this process.
+func (s *standing) wasEverAccepted() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.accepted
 }
 
-// accept notes an accepted heartbeat, and tells whether that is news.
+// accept notes an accepted heartbeat, and tells whether that changes the standing.
 func (s *standing) accept() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	news := !s.accepted || s.rejection != nil
+	changed := !s.accepted || s.rejection != nil
 	s.accepted, s.rejection = true, nil
-	return news
+	return changed
 }
 
-// refuse notes a rejection, and tells whether that is news.
+// refuse notes a rejection, and tells whether it differs from the rejection that was in force.
 func (s *standing) refuse(err error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	news := s.rejection == nil || s.rejection.Error() != err.Error()
+	changed := s.rejection == nil || s.rejection.Error() != err.Error()
 	s.rejection = err
-	return news
+	return changed
 }
 
-// refused returns the rejection that is in force, or nil, in words that anybody may
-// read.
+// refused returns the rejection that is in force, or nil. Any caller may see its message.
 func (s *standing) refused() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return inOwnWords(s.rejection)
+	return redacted(s.rejection)
 }
 
-// inOwnWords replaces the text of a rejection with a fixed one that any caller may see. The NameNode's text may
+// redacted replaces the text of a rejection with a fixed one that any caller may see. The NameNode's text may
 // name other daemons and their addresses, so it goes only to the log.
-func inOwnWords(rejection error) error {
+func redacted(rejection error) error {
 	if rejection == nil {
 		return nil
 	}
@@ -99,14 +98,13 @@ func (s *standing) standstill() error {
 	return s.progress.standstill()
 }
 
-// ill returns why a person has to do something: the rejection that is in force, or
-// work that stands still; or nil.
-func (s *standing) ill() error { return cmp.Or(s.refused(), s.standstill()) }
+// fault returns a problem that needs an operator: the rejection that is in force, or stalled work. Else it returns nil.
+func (s *standing) fault() error { return cmp.Or(s.refused(), s.standstill()) }
 
-// check tells why the node takes no chunks: the rejection in force, work that
-// stands still, or Unavailable before the first accepted heartbeat.
+// check returns nil if the node may take chunks. Otherwise it returns the fault, or Unavailable before the first
+// accepted heartbeat.
 func (s *standing) check() error {
-	if err := s.ill(); err != nil {
+	if err := s.fault(); err != nil {
 		return err
 	}
 	s.mu.Lock()

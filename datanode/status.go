@@ -23,16 +23,10 @@ func (s *server) statChunks(w http.ResponseWriter, r *http.Request) error {
 	if err := s.decode(w, r, protocol.StatChunks, &account, &request); err != nil {
 		return err
 	}
-	if len(request.IDs) > dfs.MaxChunksPerReport {
-		return dfs.Errorf(dfs.TooLarge, "%d chunks are too many for one request: ask for at most %d", len(request.IDs), dfs.MaxChunksPerReport)
+	if err := checkStatRequest(request); err != nil {
+		return err
 	}
-	if request.Await && (request.Verify || len(request.IDs) != 1) {
-		return dfs.Errorf(dfs.Invalid, "await takes exactly one chunk, and cannot be combined with verify")
-	}
-	if request.Partner != 0 && (request.Await || len(request.IDs) != 1 || request.IDs[0] == request.Partner) {
-		return dfs.Errorf(dfs.Invalid, "partner takes exactly one other chunk, and cannot be combined with await")
-	}
-	if request.Await { // without a slot, which other commits need
+	if request.Await { // wait before taking a slot, so that the wait holds up no other request
 		s.arrivals.await(r.Context(), request.IDs[0], func() bool {
 			_, held := s.store.Stat(request.IDs[0])
 			return held
@@ -44,7 +38,7 @@ func (s *server) statChunks(w http.ResponseWriter, r *http.Request) error {
 	if request.Partner != 0 {
 		return s.separatePair(w, r, request.IDs[0], request.Partner)
 	}
-	place, err := s.queries.take(w, r, func() {})
+	place, err := s.queries.take(w, r, neverCut)
 	if err != nil {
 		return err
 	}
@@ -62,6 +56,22 @@ func (s *server) statChunks(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	protocol.WriteJSON(w, http.StatusOK, reply)
+	return nil
+}
+
+// checkStatRequest refuses too many chunks, and options that cannot be combined.
+func checkStatRequest(request protocol.StatChunksRequest) error {
+	if len(request.IDs) > dfs.MaxChunksPerReport {
+		return dfs.Errorf(dfs.TooLarge, "%d chunks are too many for one request: ask for at most %d", len(request.IDs), dfs.MaxChunksPerReport)
+	}
+	oneChunk := len(request.IDs) == 1
+	if request.Await && (request.Verify || !oneChunk) {
+		return dfs.Errorf(dfs.Invalid, "await takes exactly one chunk, and cannot be combined with verify")
+	}
+	oneOtherChunk := oneChunk && request.IDs[0] != request.Partner
+	if request.Partner != 0 && (request.Await || !oneOtherChunk) {
+		return dfs.Errorf(dfs.Invalid, "partner takes exactly one other chunk, and cannot be combined with await")
+	}
 	return nil
 }
 
@@ -115,12 +125,12 @@ func (s *server) reach(w http.ResponseWriter, r *http.Request) error {
 	if err := s.decode(w, r, protocol.Reach, &account, &request); err != nil {
 		return err
 	}
-	place, err := s.queries.take(w, r, func() {})
+	place, err := s.queries.take(w, r, neverCut)
 	if err != nil {
 		return err
 	}
 	defer place.release()
-	reply, err := s.desk.Reach(r.Context(), request)
+	reply, err := s.prober.Reach(r.Context(), request)
 	if err != nil {
 		return err
 	}
@@ -128,19 +138,18 @@ func (s *server) reach(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// health is bad when a person has to do something before this node works.
-// While some directories serve it does work, and the response names the others.
+// health responds with 503 if an operator has to act before this node works, and else with 200. The node counts as
+// working while some of its directories do. Even with 200, the status text tells of a failed directory, or of loading.
 func (s *server) health(w http.ResponseWriter, _ *http.Request) error {
-	err := s.standing.ill()                // refused by the NameNodes, or stuck
-	reading := s.store.Ready()             // not nil while the directories are being loaded
+	trouble := s.standing.fault()          // refused by the NameNodes, or stalled
+	loading := s.store.Ready()             // not nil while the directories are being loaded
 	reason, obstacle := s.store.Obstacle() // why the store takes no new chunks
-	if err == nil {
-		err = obstacle
-		if code := dfs.CodeOf(err); code == dfs.NoSpace || code == dfs.Unavailable {
-			err = nil // a full node still serves reads, and one that is loading needs no operator
-		}
+	// A full node still serves reads, and a loading node needs no operator.
+	fullOrLoading := dfs.CodeOf(obstacle) == dfs.NoSpace || dfs.CodeOf(obstacle) == dfs.Unavailable
+	if trouble == nil && !fullOrLoading {
+		trouble = obstacle
 	}
-	reply := s.statusOf(cmp.Or(err, reading))
+	reply := s.statusOf(cmp.Or(trouble, loading))
 	reply.Reason = string(reason)
 	reply.Volumes = []protocol.VolumeHealth{}
 	for _, v := range s.store.Volumes() {
@@ -154,17 +163,17 @@ func (s *server) health(w http.ResponseWriter, _ *http.Request) error {
 		}
 		if v.Failure != nil {
 			volume.Status = dfs.MessageOf(v.Failure)
-			if err == nil {
+			if trouble == nil { // the trouble of the whole node takes precedence
 				reply.Status = fmt.Sprintf("the data directory %s does not work (%s)", v.Dir, volume.Status)
 			}
 		}
 		reply.Volumes = append(reply.Volumes, volume)
 	}
-	writeHealth(w, err, reply)
+	writeHealth(w, trouble, reply)
 	return nil
 }
 
-// ready is bad while the node is not a working part of its cluster.
+// ready responds with 200 if the node is accepted, is not stalled and has loaded its directories, and else with 503.
 func (s *server) ready(w http.ResponseWriter, _ *http.Request) error {
 	err := s.standing.check()
 	if err == nil {
@@ -182,9 +191,10 @@ func (s *server) statusOf(err error) protocol.HealthReply {
 	return reply
 }
 
-// writeHealth tells strangers no more than a status: the rest names directories.
+// writeHealth sends the reply, with 503 if there is trouble. A caller that is not authorized gets only a bare status,
+// because the full reply names directories.
 func writeHealth(w http.ResponseWriter, trouble error, reply any) {
-	if r, ok := w.(*recorder); !ok || r.pass.Stranger {
+	if rec, ok := w.(*recorder); !ok || rec.pass.Stranger {
 		reply = protocol.BareHealth(trouble == nil)
 	}
 	protocol.WriteJSON(w, statusCode(trouble), reply)

@@ -65,12 +65,13 @@ type tailReader struct {
 	offset int64
 
 	began  time.Time     // when the first byte was asked for
-	waited time.Duration // for the writer, since then
+	waited time.Duration // spent in await, waiting for the upload
 }
 
-// tooSlow returns an error if the next node reads slower than the minimum pace. A node that takes a byte now
-// and then never stalls, but would hold up all nodes before it.
-func (r *tailReader) tooSlow() error {
+// checkPace returns an error if the next node reads slower than the minimum pace. The guard would not notice a node
+// that reads only a trickle, yet that node would hold up all nodes before it. Time spent in await does not count
+// against the next node, so checkPace may be called before or after await.
+func (r *tailReader) checkPace() error {
 	if r.began.IsZero() {
 		r.began = time.Now()
 	}
@@ -87,7 +88,7 @@ func (r *tailReader) Read(p []byte) (int, error) {
 	if r.offset == r.tail.size {
 		return 0, io.EOF
 	}
-	if err := r.tooSlow(); err != nil {
+	if err := r.checkPace(); err != nil {
 		return 0, err
 	}
 	available, err := r.await()
@@ -102,24 +103,29 @@ func (r *tailReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// WriteTo implements io.WriterTo: what lies in a file is sent by the kernel.
-func (r *tailReader) WriteTo(w io.Writer) (all int64, err error) {
-	for r.guard.Moved(); r.offset < r.tail.size && err == nil; r.guard.Moved() {
-		available, waitErr := r.await()
-		if waitErr == nil {
-			waitErr = r.tooSlow()
+// WriteTo implements io.WriterTo, so that data in a file can go out by sendfile.
+func (r *tailReader) WriteTo(w io.Writer) (written int64, _ error) {
+	r.guard.Moved()
+	for r.offset < r.tail.size {
+		available, err := r.await()
+		if err != nil {
+			return written, err
 		}
-		if waitErr != nil {
-			return all, waitErr
+		if err := r.checkPace(); err != nil {
+			return written, err
 		}
-		var n int64
-		n, err = r.tail.send(w, r.offset, min(available-r.offset, transferBuffer))
+		n, err := r.tail.send(w, r.offset, min(available-r.offset, transferBuffer))
 		r.offset += n
-		all += n
+		written += n
+		r.guard.Moved()
+		if err != nil {
+			return written, err
+		}
 	}
-	return all, err
+	return written, nil
 }
 
+// send writes n bytes from offset to w, in the cheapest way that the kind of data allows.
 func (t *tail) send(w io.Writer, offset, n int64) (int64, error) {
 	if t.memory != nil {
 		written, err := w.Write(t.memory[offset : offset+n])
@@ -129,16 +135,16 @@ func (t *tail) send(w io.Writer, offset, n int64) (int64, error) {
 	if !ok {
 		return io.Copy(w, io.NewSectionReader(t.data, offset, n))
 	}
-	if _, err := file.Seek(offset, io.SeekStart); err != nil {
+	if _, err := file.Seek(offset, io.SeekStart); err != nil { // sendfile needs the file itself, not a SectionReader
 		return 0, err
 	}
 	return io.CopyN(w, file, n)
 }
 
-// Close implements io.Closer. The data is the transfer's.
+// Close implements io.Closer. It does nothing, because the transfer owns the file and closes it.
 func (r *tailReader) Close() error { return nil }
 
-// await waits until there is something to read.
+// await waits until there is data beyond r.offset, and returns how many bytes of the chunk are available in all.
 func (r *tailReader) await() (available int64, err error) {
 	defer func(began time.Time) { r.waited += time.Since(began) }(time.Now())
 	for {

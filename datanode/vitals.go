@@ -12,11 +12,11 @@ import (
 // vitals returns the statistics in a heartbeat that the leader only displays. It waits for no disk.
 func (h *heartbeater) vitals() *health.Vitals {
 	v := &health.Vitals{
-		Scrub:       h.scrubbed(),
+		Scrub:       h.scrubProgress(),
 		Quarantined: h.store.Quarantined(), ReadBytes: valueOf(h.metrics.sent), WrittenBytes: valueOf(h.metrics.received),
 	}
-	if h.server != nil {
-		v.Server = h.server()
+	if h.serverHealth != nil {
+		v.Server = h.serverHealth()
 	}
 	volumes := h.store.Volumes()
 	for _, d := range volumes[:min(len(volumes), health.MaxDisks)] {
@@ -24,14 +24,15 @@ func (h *heartbeater) vitals() *health.Vitals {
 			Dir: d.Dir, Capacity: d.Capacity, Used: d.Used, Free: d.Free, Reason: string(d.Obstacle), FileSystem: d.FileSystem,
 			Encryption: encryptionOf(h.keyring, d.Dir, d.Obstacle),
 			Kind:       string(d.Kind), Chunks: d.Chunks, Loading: d.Loading, LoadedPercent: d.LoadedPercent,
-			ScrubbedPercent: scrubbedPercent(h.scrubbedIn(d.Dir), d.Chunks), Draining: d.Draining, DrainProblem: d.DrainProblem,
-			ToBalance: d.ToBalance,
+			ScrubbedPercent: scrubbedPercent(h.dirScrubProgress(d.Dir), d.Chunks),
+			Draining:        d.Draining, DrainProblem: d.DrainProblem, ToBalance: d.ToBalance,
 		})
 	}
 	return v
 }
 
-// scrubbedPercent is 100 only when the pass has ended: chunks come and go meanwhile.
+// scrubbedPercent returns the progress of a scrub pass over a directory with so many chunks. It stays below 100
+// until the pass has ended, because the number of chunks changes during a pass.
 func scrubbedPercent(pass chunkstore.ScrubState, chunks int64) int {
 	if pass.Done {
 		return 100
@@ -49,6 +50,6 @@ func scrubVitals(work *maintenance.Worker) health.Scrub {
 
 func valueOf(counter prometheus.Counter) int64 {
 	var m model.Metric
-	_ = counter.Write(&m) // fails for no counter
+	_ = counter.Write(&m) // never fails for a counter
 	return int64(m.GetCounter().GetValue())
 }
