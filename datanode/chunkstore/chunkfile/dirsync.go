@@ -19,7 +19,7 @@ type syncRound struct {
 // do returns after an fsync that began after the call.
 func (g *syncGroup) do(fsync func() error) error {
 	g.mu.Lock()
-	round, before := g.next, g.running
+	round, previous := g.next, g.running
 	leads := round == nil
 	if leads {
 		round = &syncRound{done: make(chan struct{})}
@@ -27,15 +27,15 @@ func (g *syncGroup) do(fsync func() error) error {
 	}
 	g.mu.Unlock()
 	if leads {
-		g.lead(round, before, fsync)
+		g.lead(round, previous, fsync)
 	}
 	<-round.done
 	return round.err
 }
 
-func (g *syncGroup) lead(round, before *syncRound, fsync func() error) {
-	if before != nil {
-		<-before.done
+func (g *syncGroup) lead(round, previous *syncRound, fsync func() error) {
+	if previous != nil {
+		<-previous.done
 	}
 	g.mu.Lock()
 	g.running, g.next = round, nil // later callers may have renamed too late for this fsync

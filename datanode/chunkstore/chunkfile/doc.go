@@ -37,8 +37,8 @@
 // that is merely full, or a directory that could not be opened for its fsync,
 // costs only the chunk.
 //
-// Loading fsyncs each directory that has chunks before it believes in them: the
-// last process may have died before it could.
+// Loading fsyncs each directory before it counts the chunks there as held: the
+// last process may have died between a rename and its fsync.
 //
 // # Locks
 //

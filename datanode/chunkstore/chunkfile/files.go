@@ -16,16 +16,16 @@ import (
 // ShardCount is how many directories ("shards") the chunk files are spread over.
 const ShardCount = 256
 
-// Files are the chunks of one data directory that have files of their own, and
-// where such files go when they are not held any more.
+// Files manages the chunks of one data directory that have files of their own. It also moves
+// their files into the trash or into quarantine.
 type Files struct {
-	// Incarnation of the process, for names that were never used; to be set before
-	// anything is written or given up.
+	// Incarnation counts the starts of the DataNode, and keeps new file names apart from those of
+	// earlier starts. It must be set before any file is loaded, written or removed.
 	Incarnation uint64
 
-	disk   *disk.Disk
-	named  atomic.Uint64         // counts the names that were made up, to keep them unique
-	shards [ShardCount]syncGroup // lets the writers in one directory share an fsync
+	disk    *disk.Disk
+	nameSeq atomic.Uint64         // numbers the generated file names, to keep them unique
+	shards  [ShardCount]syncGroup // lets the writers in one directory share an fsync
 
 	unlisted     atomic.Int64 // see Unlisted
 	loadedShards atomic.Int64 // see LoadedPercent
@@ -66,13 +66,13 @@ func (c *Files) Path(id dfs.ChunkID) string {
 	return filepath.Join(c.ShardOf(id), id.String())
 }
 
-// newName is a name for a file of a chunk that is no longer held.
+// newName returns a unique name for a chunk's file in the trash, in quarantine or in the temporary directory.
 func (c *Files) newName(id dfs.ChunkID) string {
-	return fmt.Sprintf("%s-%d-%d", id, c.Incarnation, c.named.Add(1))
+	return fmt.Sprintf("%s-%d-%d", id, c.Incarnation, c.nameSeq.Add(1))
 }
 
-// quarantineName is newName for the quarantine. The suffix tells such a file from the good second
-// copies that releases up to 0.8.0 have put there.
+// quarantineName returns a unique name for a damaged file in quarantine. The suffix distinguishes it
+// from the intact duplicates that releases up to 0.8.0 have put there.
 func (c *Files) quarantineName(id dfs.ChunkID) string { return c.newName(id) + ".bad" }
 
 // EmptyTemp removes what an earlier process was writing.
@@ -117,8 +117,8 @@ func (c *Files) Quarantine(id dfs.ChunkID) error {
 	return disk.QuarantineError(id, c.putAside(id, c.QuarantineDir(), c.quarantineName(id)))
 }
 
-// QuarantineData is Quarantine for a chunk that has no file of its own: it writes the
-// one that it would have.
+// QuarantineData writes a chunk file with the given data into quarantine. It is for a damaged
+// chunk that has no file of its own.
 func (c *Files) QuarantineData(foot Footer, data []byte) error {
 	return c.writeFile(filepath.Join(c.QuarantineDir(), c.quarantineName(foot.ID)), foot, data)
 }
@@ -139,11 +139,13 @@ func (c *Files) writeFile(path string, foot Footer, data []byte) error {
 	if err != nil {
 		return err
 	}
-	if err = c.disk.Write(f, append(data, foot.Encode()...)); err == nil {
+	err = c.disk.Write(f, append(data, foot.Encode()...))
+	if err == nil {
 		err = c.disk.SyncFile(f)
 	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		_ = c.disk.Remove(path) // the error says enough
+	err = errors.Join(err, f.Close())
+	if err != nil {
+		_ = c.disk.Remove(path) // the first error is the one to report
 	}
 	return err
 }
@@ -156,12 +158,14 @@ func (c *Files) putAside(id dfs.ChunkID, dir, name string) error {
 	if !disk.IsMissing(err) {
 		return err
 	}
-	if _, missing := os.Lstat(from); missing != nil {
+	// Either the file or the target directory is missing.
+	if _, statErr := os.Lstat(from); statErr != nil {
 		return err
 	}
-	made := c.disk.Mkdir(dir)
-	if _, missing := os.Stat(dir); made != nil && missing != nil { // another removal may have been quicker
-		return made
+	mkdirErr := c.disk.Mkdir(dir)
+	// A failed Mkdir does no harm if the directory exists now: a concurrent call may have made it.
+	if _, statErr := os.Stat(dir); mkdirErr != nil && statErr != nil {
+		return mkdirErr
 	}
 	return c.disk.Replace(from, to)
 }

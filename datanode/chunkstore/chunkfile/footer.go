@@ -18,6 +18,16 @@ const (
 	maxFooterSize = maxBlocks*checksumSize + trailerSize
 )
 
+// The offsets of the fields within the trailer, which begins with the magic.
+const (
+	versionAt   = 8
+	blockSizeAt = 12
+	idAt        = 16
+	dataSizeAt  = 24
+	dataCRCAt   = 32
+	footerCRCAt = 36
+)
+
 // Info describes a chunk.
 type Info struct {
 	ID     dfs.ChunkID
@@ -69,12 +79,12 @@ func decodeFooter(tail []byte, length int64) (Footer, error) {
 	if len(tail) < trailerSize {
 		return Footer{}, disk.Damagef("the file has only %d bytes", length)
 	}
-	t := tail[len(tail)-trailerSize:]
-	size := binary.LittleEndian.Uint64(t[24:]) // t: magic 0, format 8, ID 16, size 24, checksums 32 and 36
+	trailer := tail[len(tail)-trailerSize:]
+	size := binary.LittleEndian.Uint64(trailer[dataSizeAt:])
 	switch {
-	case string(t[:8]) != magic:
+	case string(trailer[:versionAt]) != magic:
 		return Footer{}, disk.Damage("there is no footer at the end")
-	case !bytes.Equal(t[8:16], formatFields()):
+	case !bytes.Equal(trailer[versionAt:idAt], formatFields()):
 		return Footer{}, classifyFormat(tail, length)
 	case size < 1 || size > dfs.MaxChunkSize:
 		return Footer{}, disk.Damagef("a data size of %d bytes is not possible", size)
@@ -82,14 +92,16 @@ func decodeFooter(tail []byte, length int64) (Footer, error) {
 		return Footer{}, disk.Damagef("the file has %d bytes instead of %d", length, SizeOf(int64(size)))
 	}
 	f := Footer{
-		ID:     dfs.ChunkID(binary.LittleEndian.Uint64(t[16:])),
+		ID:     dfs.ChunkID(binary.LittleEndian.Uint64(trailer[idAt:])),
 		Size:   int64(size),
-		CRC32C: dfs.Checksum(binary.LittleEndian.Uint32(t[32:]))}
-	if need := footerSize(f.Size); need > int64(len(tail)) {
-		return Footer{}, errors.New("the footer was not read wholly") // the caller's fault; never of a file
+		CRC32C: dfs.Checksum(binary.LittleEndian.Uint32(trailer[dataCRCAt:])),
 	}
-	all := tail[int64(len(tail))-footerSize(f.Size):]
-	if uint32(dfs.ChecksumOf(all[:len(all)-checksumSize])) != binary.LittleEndian.Uint32(t[36:]) {
+	footerStart := int64(len(tail)) - footerSize(f.Size)
+	if footerStart < 0 { // the caller has passed too short a tail; no file can cause this
+		return Footer{}, errors.New("the footer was not read wholly")
+	}
+	covered := tail[footerStart : len(tail)-checksumSize] // the footer without its own checksum
+	if uint32(dfs.ChecksumOf(covered)) != binary.LittleEndian.Uint32(trailer[footerCRCAt:]) {
 		return Footer{}, disk.Damage("the footer's checksum is wrong")
 	}
 	if f.ID == 0 {
@@ -97,12 +109,12 @@ func decodeFooter(tail []byte, length int64) (Footer, error) {
 	}
 	f.Blocks = make([]dfs.Checksum, blockCount(f.Size))
 	for i := range f.Blocks {
-		f.Blocks[i] = dfs.Checksum(binary.LittleEndian.Uint32(all[i*checksumSize:]))
+		f.Blocks[i] = dfs.Checksum(binary.LittleEndian.Uint32(covered[i*checksumSize:]))
 	}
 	return f, nil
 }
 
-// formatFields are the fields that tell how to read the others.
+// formatFields returns the encoded format version and block size, which determine how the rest of a footer is read.
 func formatFields() []byte {
 	b := binary.LittleEndian.AppendUint32(nil, formatVersion)
 	return binary.LittleEndian.AppendUint32(b, dfs.BlockSize)
@@ -111,11 +123,12 @@ func formatFields() []byte {
 // classifyFormat decides whether unknown format fields mean a newer format or damage. It puts this version's
 // fields in their place: if the footer is then valid, it was written in this format and the fields are damaged.
 func classifyFormat(tail []byte, length int64) error {
-	fields := tail[len(tail)-trailerSize+8:][:8]
+	trailerStart := len(tail) - trailerSize
 	restored := bytes.Clone(tail)
-	copy(restored[len(tail)-trailerSize+8:], formatFields())
-	version, size := binary.LittleEndian.Uint32(fields), binary.LittleEndian.Uint32(fields[4:])
+	copy(restored[trailerStart+versionAt:], formatFields())
 	if _, err := decodeFooter(restored, length); err == nil {
+		version := binary.LittleEndian.Uint32(tail[trailerStart+versionAt:])
+		size := binary.LittleEndian.Uint32(tail[trailerStart+blockSizeAt:])
 		return disk.Damagef("the footer says format version %d and block size %d, which is not what was written", version, size)
 	}
 	return disk.ErrNewer

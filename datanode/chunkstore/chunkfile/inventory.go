@@ -14,12 +14,12 @@ import (
 
 // The inventory is a file that lists the ID, size and checksum of each chunk file, so that a start need not
 // open them all. It is only a cache: Load still lists the directories, and examines the files that the
-// inventory lacks.
+// inventory lacks. The file has a head, the entries in the order of their IDs, and a CRC-32C of both.
 
 const (
 	inventoryMagic = "DFSINV\x00\x01"
 	inventoryHead  = 16 // bytes: the magic and the incarnation
-	inventoryEntry = 16 // bytes: ID, size, CRC-32C
+	inventoryEntry = 16 // bytes: ID (8), size (4), CRC-32C (4)
 
 	// MinInventory is the fewest files for which an inventory is written. Fewer files are examined in a moment,
 	// which also finds those that were damaged meanwhile.
@@ -30,10 +30,10 @@ const (
 // InventoryPath is where the list of the files lies.
 func (c *Files) InventoryPath() string { return filepath.Join(c.disk.Dir, "inventory") }
 
-// SaveInventory writes down the files that are held, given in the order of their IDs, so that
-// no later Load need open them. It fails like the disk, and then leaves the old inventory.
+// SaveInventory writes the inventory of the held files, which must come in the order of their IDs. With fewer than
+// MinInventory files, it removes the inventory instead. After an error of the disk, the old inventory stays.
 func (c *Files) SaveInventory(held iter.Seq[Info]) error {
-	c.unlisted.Store(0) // also if this fails: a full disk is not tried again after each file
+	c.unlisted.Store(0) // even if saving fails, so that a full disk is not tried again after each new file
 	data := binary.LittleEndian.AppendUint64([]byte(inventoryMagic), c.Incarnation)
 	for info := range held {
 		data = binary.LittleEndian.AppendUint64(data, uint64(info.ID))
@@ -46,7 +46,8 @@ func (c *Files) SaveInventory(held iter.Seq[Info]) error {
 	case count > maxInventory: // too large; an older inventory is still valid
 		return nil
 	}
-	return c.disk.WriteFile(c.InventoryPath(), binary.LittleEndian.AppendUint32(data, uint32(dfs.ChecksumOf(data))))
+	data = binary.LittleEndian.AppendUint32(data, uint32(dfs.ChecksumOf(data)))
+	return c.disk.WriteFile(c.InventoryPath(), data)
 }
 
 // DropInventory removes the inventory durably, so that the next Load examines every file.
@@ -63,8 +64,8 @@ func (c *Files) DropInventory() error {
 // Unlisted counts the files that were written or examined since the inventory was saved.
 func (c *Files) Unlisted() int64 { return c.unlisted.Load() }
 
-// loadInventory returns what an earlier process held at some time, by shard and in order. On any
-// doubt it returns nothing.
+// loadInventory returns the entries of the inventory by shard, each list sorted by ID. It returns no entries
+// if the inventory is missing, unreadable or invalid.
 func (c *Files) loadInventory() (known [ShardCount][]Info) {
 	if _, err := os.Lstat(c.InventoryPath()); disk.IsMissing(err) {
 		return known
@@ -97,12 +98,14 @@ func (c *Files) readInventory() ([]byte, error) {
 	return data, c.disk.ReadWhole(f, data, 0)
 }
 
-// decodeInventory reads an inventory that was written by the last incarnation or an earlier one.
+// decodeInventory parses an inventory that was written by lastIncarnation, the previous start, or by an earlier one.
 // Chunks never change, so its age does not matter.
 func decodeInventory(data []byte, lastIncarnation uint64) (known [ShardCount][]Info, err error) {
-	little, end := binary.LittleEndian, len(data)-checksumSize
+	little := binary.LittleEndian
+	end := len(data) - checksumSize // of the entries
+	validLength := end >= inventoryHead && (end-inventoryHead)%inventoryEntry == 0
 	switch {
-	case end < inventoryHead || (end-inventoryHead)%inventoryEntry != 0 || !bytes.HasPrefix(data, []byte(inventoryMagic)):
+	case !validLength || !bytes.HasPrefix(data, []byte(inventoryMagic)):
 		return known, disk.Damage("it is not an inventory that this version can read")
 	case uint32(dfs.ChecksumOf(data[:end])) != little.Uint32(data[end:]):
 		return known, disk.Damage("its checksum is wrong")
@@ -110,20 +113,28 @@ func decodeInventory(data []byte, lastIncarnation uint64) (known [ShardCount][]I
 		return known, disk.Damage("it is newer than the directory")
 	}
 	entries := slices.Chunk(data[inventoryHead:end], inventoryEntry)
+	// Count the entries first, so that each list is allocated once: there may be millions.
 	var counts [ShardCount]int
 	for entry := range entries {
-		counts[shardOf(dfs.ChunkID(little.Uint64(entry)))]++
+		id := dfs.ChunkID(little.Uint64(entry))
+		counts[shardOf(id)]++
 	}
 	for shard, count := range counts {
 		known[shard] = make([]Info, 0, count)
 	}
 	var last dfs.ChunkID
 	for entry := range entries {
-		info := Info{dfs.ChunkID(little.Uint64(entry)), int64(little.Uint32(entry[8:])), dfs.Checksum(little.Uint32(entry[12:]))}
+		info := Info{
+			ID:     dfs.ChunkID(little.Uint64(entry)),
+			Size:   int64(little.Uint32(entry[8:])),
+			CRC32C: dfs.Checksum(little.Uint32(entry[12:])),
+		}
 		if info.ID <= last || info.Size < 1 || info.Size > dfs.MaxChunkSize {
 			return known, disk.Damagef("what it says of chunk %s is not possible", info.ID)
 		}
-		last, known[shardOf(info.ID)] = info.ID, append(known[shardOf(info.ID)], info)
+		last = info.ID
+		shard := shardOf(info.ID)
+		known[shard] = append(known[shard], info)
 	}
 	return known, nil
 }

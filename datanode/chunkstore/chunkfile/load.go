@@ -29,14 +29,14 @@ type Content struct {
 
 // Load finds the chunks, directory by directory, from the files' names and footers. Their data is not read: that
 // would take hours. Of the files that the inventory (a cached list; inventory.go) has, only one in each directory is
-// opened. Moved is called whenever the disk has responded, to show that it does not hang.
-func (c *Files) Load(ctx context.Context, moved func()) ([]Content, error) {
-	return c.LoadExcept(ctx, moved, func(dfs.ChunkID) bool { return false })
+// opened. Load calls progress whenever the disk has responded, to show that the disk does not hang.
+func (c *Files) Load(ctx context.Context, progress func()) ([]Content, error) {
+	return c.LoadExcept(ctx, progress, func(dfs.ChunkID) bool { return false })
 }
 
 // LoadExcept is Load while chunks are being written. It leaves out the chunks for which skip returns true, and
 // calls skip after it has listed their directory.
-func (c *Files) LoadExcept(ctx context.Context, moved func(), skip func(dfs.ChunkID) bool) ([]Content, error) {
+func (c *Files) LoadExcept(ctx context.Context, progress func(), skip func(dfs.ChunkID) bool) ([]Content, error) {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(readers)
 	if c.disk.Kind() == disk.HDD {
@@ -46,8 +46,8 @@ func (c *Files) LoadExcept(ctx context.Context, moved func(), skip func(dfs.Chun
 	shards := make([]Content, ShardCount)
 	for shard := range ShardCount {
 		group.Go(func() (err error) {
-			shards[shard], err = c.examineShard(ctx, shard, known[shard], moved, skip)
-			known[shard] = nil // there may be millions
+			shards[shard], err = c.examineShard(ctx, shard, known[shard], progress, skip)
+			known[shard] = nil // frees the entries early: there may be millions in all
 			c.loadedShards.Add(1)
 			return err
 		})
@@ -58,18 +58,19 @@ func (c *Files) LoadExcept(ctx context.Context, moved func(), skip func(dfs.Chun
 // LoadedPercent tells how far Load has come.
 func (c *Files) LoadedPercent() int { return int(c.loadedShards.Load() * 100 / ShardCount) }
 
-// examineShard lists one directory. It trusts known, the inventory's entries for that directory, if the first
-// listed file still matches its entry. Otherwise it reads the footer of every file.
-func (c *Files) examineShard(ctx context.Context, shard int, known []Info, moved func(), skip func(dfs.ChunkID) bool) (Content, error) {
+// examineShard finds the chunks in one directory. For a file that is in known, the inventory's entries for this
+// directory, it takes the entry instead of reading the footer. But it checks the first such file as a sample, and
+// ignores known altogether if the sample does not match its entry.
+func (c *Files) examineShard(ctx context.Context, shard int, known []Info, progress func(), skip func(dfs.ChunkID) bool) (Content, error) {
 	var content Content
-	moved()
+	progress()
 	entries, err := disk.ReadDir(c.shardDir(shard))
 	if err != nil {
 		return content, disk.Unreadable(c.disk.Dir, err)
 	}
 	if len(entries) > 0 {
-		// The last process may have died between a rename and its fsync. Such a
-		// chunk would be reported, and a repeated PUT of it acknowledged.
+		// The last process may have died between a rename and its fsync. Without this fsync, a chunk that is
+		// not durable would be reported, and a repeated PUT of it acknowledged.
 		if err := disk.UnlessReadOnly(c.disk.SyncDir(c.shardDir(shard))); err != nil {
 			return content, disk.Unreadable(c.disk.Dir, err)
 		}
@@ -88,25 +89,26 @@ func (c *Files) examineShard(ctx context.Context, shard int, known []Info, moved
 		if skip(id) {
 			continue
 		}
-		at, listed := slices.BinarySearchFunc(known, id, func(info Info, id dfs.ChunkID) int { return cmp.Compare(info.ID, id) })
-		if listed && !sampled { // one sample reveals what affects all files, like a change of owner
+		at, inInventory := slices.BinarySearchFunc(known, id, compareID)
+		if inInventory && !sampled { // one sample reveals what affects all files, like a change of owner
 			sampled = true
-			if info, err := c.examine(id, false); err != nil || info != known[at] {
-				known, listed = nil, false
+			if info, err := c.Stat(id); err != nil || info != known[at] {
+				known = nil
+				inInventory = false
 			}
 		}
-		if listed && e.Type().IsRegular() {
+		if inInventory && e.Type().IsRegular() {
 			content.Held = append(content.Held, known[at])
 			continue
 		}
-		moved()
+		progress()
 		info, err := c.examine(id, e.Type().IsRegular())
 		if err == nil {
 			c.unlisted.Add(1)
 			content.Held = append(content.Held, info)
 			continue
 		}
-		damaged, err := c.classify(id, err)
+		damaged, err := c.handleBadFile(id, err)
 		if err != nil {
 			return content, err
 		}
@@ -117,9 +119,11 @@ func (c *Files) examineShard(ctx context.Context, shard int, known []Info, moved
 	return content, nil
 }
 
-// classify handles a file that could not be examined. A file with damaged content goes into quarantine, and an
+func compareID(info Info, id dfs.ChunkID) int { return cmp.Compare(info.ID, id) }
+
+// handleBadFile handles a file that could not be examined. A file with damaged content goes into quarantine, and an
 // unreadable file is skipped. An error means that the whole volume cannot be used now.
-func (c *Files) classify(id dfs.ChunkID, why error) (damaged bool, err error) {
+func (c *Files) handleBadFile(id dfs.ChunkID, why error) (damaged bool, err error) {
 	var bad disk.Damage
 	switch {
 	case errors.As(why, &bad):
@@ -137,11 +141,11 @@ func (c *Files) classify(id dfs.ChunkID, why error) (damaged bool, err error) {
 // Stat reads the footer of the file of a chunk. It fails like Open.
 func (c *Files) Stat(id dfs.ChunkID) (Info, error) { return c.examine(id, false) }
 
-// examine reads the footer of a chunk's file. Regular says that a listing has just shown a regular file, which
-// allows a cheaper open.
-func (c *Files) examine(id dfs.ChunkID, regular bool) (Info, error) {
+// examine reads the footer of a chunk's file. If a listing has just shown that the file is a regular one,
+// knownRegular allows a cheaper open.
+func (c *Files) examine(id dfs.ChunkID, knownRegular bool) (Info, error) {
 	open := c.disk.Open
-	if regular {
+	if knownRegular {
 		open = c.disk.OpenListed
 	}
 	f, err := open(c.Path(id))

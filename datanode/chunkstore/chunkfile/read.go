@@ -37,14 +37,14 @@ func (c *Files) readFooter(f *os.File) (Footer, error) {
 	return decodeFooter(tail, stat.Size())
 }
 
-// Verify reads the file of a chunk wholly. It fails like Open and Check.
-func (c *Files) Verify(id dfs.ChunkID, moved func()) error {
-	_, err := c.VerifyFile(c.Path(id), moved)
+// Verify reads the whole file of a chunk and checks its checksums. It fails like Open and Check.
+func (c *Files) Verify(id dfs.ChunkID, progress func()) error {
+	_, err := c.VerifyFile(c.Path(id), progress)
 	return err
 }
 
 // VerifyFile is Verify for a chunk file at any path. It returns what the footer says.
-func (c *Files) VerifyFile(path string, moved func()) (Info, error) {
+func (c *Files) VerifyFile(path string, progress func()) (Info, error) {
 	f, err := c.disk.Open(path)
 	if err != nil {
 		return Info{}, err
@@ -54,12 +54,12 @@ func (c *Files) VerifyFile(path string, moved func()) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	return foot.Info, c.Check(f, 0, foot, moved)
+	return foot.Info, c.Check(f, 0, foot, progress)
 }
 
-// Check reads all data of a chunk, which begins at start in a file, and compares it with its footer. It
-// fails with a damage, or with the error of the disk.
-func (c *Files) Check(f *os.File, start int64, foot Footer, moved func()) error {
+// Check reads all data of a chunk, which begins at start in a file, and compares it with its footer. It calls
+// progress after each block. It fails with a disk.Damage, or with the error of the disk.
+func (c *Files) Check(f *os.File, start int64, foot Footer, progress func()) error {
 	buffer := make([]byte, min(foot.Size, dfs.BlockSize))
 	ahead := c.disk.NewReadAhead(f, start, foot.Size)
 	for i, want := range foot.Blocks {
@@ -74,7 +74,7 @@ func (c *Files) Check(f *os.File, start int64, foot Footer, moved func()) error 
 		case dfs.ChecksumOf(block) != want:
 			return disk.Damagef("the block at byte %d is not what was written", offset)
 		}
-		moved()
+		progress()
 	}
 	if !foot.AddsUp() {
 		return disk.Damage("the checksum of the whole is wrong")

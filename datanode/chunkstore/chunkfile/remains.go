@@ -32,7 +32,8 @@ func (c *Files) Remains(id dfs.ChunkID, checksum dfs.Checksum, offset, length in
 		}
 		data := make([]byte, length)
 		for at := int64(0); at < length; at += dfs.BlockSize {
-			_ = c.disk.ReadAt(f, data[at:min(at+dfs.BlockSize, length)], offset+at) // a bad sector fails its block's checksum
+			// Read block by block, so that a bad sector spoils only one. The block's checksum reveals the failure.
+			_ = c.disk.ReadAt(f, data[at:min(at+dfs.BlockSize, length)], offset+at)
 		}
 		found = append(found, Remnant{data, foot.Blocks})
 	}
