@@ -16,20 +16,21 @@ func (l *ChunkMap) AdoptStripe(now Moment, data, parity []Stored) error {
 	}
 	s := &Stripe{ID: parity[0].ID, Parity: uint8(len(parity)), Phase: Sealed}
 	for _, shard := range data {
-		if outdated := l.stripes.of(shard.ID); outdated != nil {
+		if outdated := l.stripes.of(shard.ID); outdated != nil { // CheckAdoption has found that it protects nothing
 			l.dropStripe(now, outdated)
 		}
 	}
 	for _, shard := range data {
 		s.Data = append(s.Data, shard.ID)
-		if l.adoptChunk(shard).Refs == 0 {
+		c := l.adoptChunk(shard)
+		if c.Refs == 0 {
 			s.Unused = now.Clock
 		}
 	}
 	for _, shard := range parity {
 		l.adoptChunk(shard)
 	}
-	l.Lost = chunk.Without(l.Lost, s.Shards()[len(data):]) // the parity chunks are known again
+	l.Lost = chunk.Without(l.Lost, s.parityChunks()) // they are known again
 	l.stripes.set(s)
 	return nil
 }
@@ -79,28 +80,31 @@ func (r Reader) Holders(id dfs.ChunkID) (nums []chunk.NodeNum) {
 // dfs.Invalid for a stripe that will never be adopted, and dfs.Conflict.
 func (r Reader) CheckAdoption(data, parity []Stored) error {
 	l := r.chunkMap
-	if code := (dfs.Redundancy{Data: uint8(len(data)), Parity: uint8(len(parity))}); !code.Coded() {
+	code := dfs.Redundancy{Data: uint8(len(data)), Parity: uint8(len(parity))}
+	if !code.Coded() {
 		return dfs.Errorf(dfs.Invalid, "%d+%d is not an erasure code", len(data), len(parity))
 	}
 	var sizes []int64
 	used := false
 	for i, shard := range data {
-		c, known := l.Chunks.Get(shard.ID)
-		matches := known && int64(c.Size) == shard.Size && c.Checksum == shard.Checksum && (l.Committed(shard.ID) || l.Open.Unused(&c))
-		gone := !known && shard.ID != 0 && shard.ID < l.NextChunk
-		repeated := slices.ContainsFunc(slices.Concat(data[:i], parity), func(other Stored) bool { return other.ID == shard.ID })
-		if !matches && !gone || repeated || !dfs.Codable(shard.Size) {
+		hasSameID := func(other Stored) bool { return other.ID == shard.ID }
+		repeated := slices.ContainsFunc(data[:i], hasSameID) || slices.ContainsFunc(parity, hasSameID)
+		if repeated || !l.adoptableData(shard) {
 			return dfs.Errorf(dfs.Invalid, "chunk %s is not what the parity describes", shard.ID)
 		}
-		if other := l.stripes.of(shard.ID); other != nil && !l.superseded(other) {
+		if other := l.stripes.of(shard.ID); other != nil && l.protects(other) {
 			return dfs.Errorf(dfs.Conflict, "chunk %s is in a stripe already", shard.ID)
 		}
 		sizes = append(sizes, shard.Size)
-		used = used || c.Refs > 0
+		if l.hasRefs(shard.ID) {
+			used = true
+		}
 	}
 	for i, shard := range parity {
 		_, known := l.Chunks.Get(shard.ID)
-		if known || !l.IsLost(shard.ID) || shard.ID != parity[0].ID+dfs.ChunkID(i) || shard.Size != dfs.ParitySize(sizes) {
+		lost := !known && l.IsLost(shard.ID)
+		consecutive := shard.ID == parity[0].ID+dfs.ChunkID(i)
+		if !lost || !consecutive || shard.Size != dfs.ParitySize(sizes) {
 			return dfs.Errorf(dfs.Invalid, "chunk %s is no parity from before the restore", shard.ID)
 		}
 	}
@@ -110,13 +114,32 @@ func (r Reader) CheckAdoption(data, parity []Stored) error {
 	return nil
 }
 
-// superseded tells whether a stripe protects nothing: it is not sealed, or the history that was given
-// up has deleted its parity.
-func (l *ChunkMap) superseded(s *Stripe) bool {
-	for _, id := range s.Shards()[len(s.Data):] {
-		if slices.ContainsFunc(l.Reader().Holders(id), func(num chunk.NodeNum) bool { return l.holds(num, id) }) {
-			return s.Phase == Encoding // some parity is left
+// adoptableData tells whether a chunk, as the parity describes it, can be a data shard of an adopted stripe.
+func (l *ChunkMap) adoptableData(shard Stored) bool {
+	c, known := l.Chunks.Get(shard.ID)
+	switch {
+	case !dfs.Codable(shard.Size):
+		return false
+	case !known: // its ID must have been issued
+		return shard.ID != 0 && shard.ID < l.NextChunk
+	case int64(c.Size) != shard.Size || c.Checksum != shard.Checksum:
+		return false
+	}
+	return l.Committed(shard.ID) || l.Open.Unused(&c) // an open upload could still change it
+}
+
+// protects tells whether a stripe protects its data: it has been sealed, and a DataNode that is not down holds some
+// of its parity. The history that was given up may have deleted all parity of a stripe that this state knows.
+func (l *ChunkMap) protects(s *Stripe) bool {
+	if s.Phase == Encoding {
+		return false
+	}
+	for _, id := range s.parityChunks() {
+		for _, num := range l.Reader().Holders(id) {
+			if l.holds(num, id) {
+				return true
+			}
 		}
 	}
-	return true
+	return false
 }

@@ -20,34 +20,45 @@ import (
 // maxBackupMarks is enough for the hourly backups of seven NameNodes. Beyond it marks are merged.
 const maxBackupMarks = 256
 
-// backupMark stands for the backups from one log index to another. Mostly that is a single one.
-// Marks are in the order of their indexes, and neither next nor recorded falls from one to the next.
+// backupMark stands for the backups with log indexes from first to last. Unless marks were merged, that is one backup.
+// Marks are sorted by index, and next and recorded never decrease from one mark to the following one.
 type backupMark struct {
 	first, last uint64
 	next        dfs.ChunkID // none of the backups has a chunk from this ID on
 	recorded    int64       // the clock when the last of them was noted
 }
 
-// markFrom returns the position of the mark that covers a log index and true, or else the position of the first
+// follows tells whether m may come after previous in the list of marks.
+func (m *backupMark) follows(previous *backupMark) bool {
+	return m.first > previous.last && m.next >= previous.next
+}
+
+// findMark returns the position of the mark that covers a log index and true, or else the position of the first
 // later mark and false.
-func (t *backupTable) markFrom(index uint64) (at int, has bool) {
+func (t *backupTable) findMark(index uint64) (at int, found bool) {
 	at = sort.Search(len(t.marks), func(i int) bool { return t.marks[i].last >= index })
 	return at, at < len(t.marks) && t.marks[at].first <= index
 }
 
-// markNaming returns the newest mark whose backups may refer to a chunk that has been garbage since a log index.
-func (t *backupTable) markNaming(id dfs.ChunkID, since uint64) (backupMark, bool) {
-	before := sort.Search(len(t.marks), func(i int) bool { return t.marks[i].first >= since })
-	if before == 0 {
+// markReferringTo returns the newest mark whose backups may refer to a garbage chunk, and whether there is such a mark.
+func (t *backupTable) markReferringTo(id dfs.ChunkID, garbageSince uint64) (backupMark, bool) {
+	// Only the marks that begin before the chunk became garbage count. The last of them has the highest next.
+	earlier := sort.Search(len(t.marks), func(i int) bool { return t.marks[i].first >= garbageSince })
+	if earlier == 0 {
 		return backupMark{}, false
 	}
-	return t.marks[before-1], id < t.marks[before-1].next
+	mark := t.marks[earlier-1]
+	return mark, id < mark.next
 }
 
-// lacksMark tells whether the backup of a log index is yet to get a mark.
+// lacksMark tells whether the backup at a log index needs a mark and has none. No backup needs a mark before
+// MarkBackups is called, and neither does a backup that may have lost chunks already.
 func (t *backupTable) lacksMark(index uint64) bool {
-	_, has := t.markFrom(index)
-	return t.marked && !has && index > t.incomplete
+	if !t.marked || index <= t.incomplete {
+		return false
+	}
+	_, found := t.findMark(index)
+	return !found
 }
 
 // markBackup adds a mark for the backup at a log index, if it lacks one.
@@ -57,8 +68,8 @@ func (l *ChunkMap) markBackup(now Moment, index uint64) {
 		return
 	}
 	mark := backupMark{first: index, last: index, next: l.NextChunk, recorded: now.Clock}
-	at, _ := t.markFrom(index)
-	if at < len(t.marks) { // another NameNode's later backup was reported first
+	at, _ := t.findMark(index)
+	if at < len(t.marks) { // another NameNode's later backup was reported first; its values keep the marks in order
 		mark.next = t.marks[at].next
 		mark.recorded = t.marks[at].recorded
 	}
@@ -72,12 +83,16 @@ func (l *ChunkMap) markBackup(now Moment, index uint64) {
 // more. Otherwise it merges the two neighbors that span the least time. That is safe: a merged mark holds back
 // more garbage than its backups need, never less.
 func (t *backupTable) shortenMarks(now Moment) {
-	if oldest := t.marks[0]; oldest.last < t.Complete && now.Clock-oldest.recorded > GarbageHold.Milliseconds() {
+	oldest := t.marks[0]
+	superseded := oldest.last < t.Complete
+	expired := now.Clock-oldest.recorded > GarbageHold.Milliseconds()
+	if superseded && expired {
 		t.incomplete = max(t.incomplete, oldest.last)
 		t.marks = t.marks[1:]
 		return
 	}
-	span := func(i int) int64 { return t.marks[i+1].recorded - t.marks[i-1].recorded } // of marks i and i+1 merged
+	// Marks i and i+1 together span the time from mark i-1 to mark i+1. Mark 0 has no known start, and is never merged.
+	span := func(i int) int64 { return t.marks[i+1].recorded - t.marks[i-1].recorded }
 	best := 1
 	for i := 2; i+1 < len(t.marks); i++ {
 		if span(i) < span(best) {
@@ -88,48 +103,53 @@ func (t *backupTable) shortenMarks(now Moment) {
 	t.marks = slices.Delete(t.marks, best, best+1)
 }
 
-// recordDeleted notes which backups may have become incomplete, now that no DataNode holds a chunk any more.
-// The chunk had been garbage from the log index since on.
-func (t *backupTable) recordDeleted(id dfs.ChunkID, since uint64) {
-	mark, named := t.markNaming(id, since)
-	if !named {
+// recordDeleted notes which backups may have become incomplete, now that no DataNode holds a garbage chunk any more.
+func (t *backupTable) recordDeleted(id dfs.ChunkID, garbageSince uint64) {
+	mark, found := t.markReferringTo(id, garbageSince)
+	if !found {
 		return
 	}
-	if t.newestMayHave(id, since) {
+	if t.newestMayHave(id, garbageSince) {
 		t.Lost++
 	}
-	t.incomplete = max(t.incomplete, min(mark.last, since-1))
+	lastAffected := min(mark.last, garbageSince-1) // a merged mark may reach beyond garbageSince
+	t.incomplete = max(t.incomplete, lastAffected)
 }
 
-// newestMayHave tells whether the newest complete backup may refer to a chunk that has been garbage since a log
-// index. Without a mark for that backup, it falls back on the coarser MayHave.
-func (t *backupTable) newestMayHave(id dfs.ChunkID, since uint64) bool {
-	at, _ := t.markFrom(t.Complete)
-	if at == len(t.marks) {
-		return t.MayHave(id, since)
+// newestMayHave tells whether the newest complete backup may refer to a garbage chunk. If neither that backup nor a
+// later one has a mark, it falls back on the coarser MayHave.
+func (t *backupTable) newestMayHave(id dfs.ChunkID, garbageSince uint64) bool {
+	at, _ := t.findMark(t.Complete)
+	switch {
+	case at == len(t.marks):
+		return t.MayHave(id, garbageSince)
+	case t.Complete == 0: // no backup is complete yet
+		return false
 	}
-	return t.Complete > 0 && since > t.Complete && id < t.marks[at].next
+	return garbageSince > t.Complete && id < t.marks[at].next
 }
 
-// MarkBackups has the chunk map keep a mark of each backup from now on. One mark stands for all so far.
+// MarkBackups makes the chunk map keep a mark for each backup from now on. All earlier backups get one common mark.
 func (l *ChunkMap) MarkBackups(now Moment) {
 	t := &l.backups
 	t.marked = true
 	if t.Begun == 0 {
 		return
 	}
-	// That mark reaches back to before the garbage that is still held back, and to the newest complete backup.
-	first := min(Reader{l}.YoungGarbage(time.UnixMilli(now.Clock))-1, t.Begun)
+	// The common mark must begin before all garbage that is still held back, and cover the newest complete backup.
+	heldSince := l.Reader().YoungGarbage(time.UnixMilli(now.Clock))
+	first := min(heldSince-1, t.Begun)
 	if t.Complete > 0 {
 		first = min(first, t.Complete)
 	}
 	t.marks = []backupMark{{first: first, last: t.Begun, next: t.NextChunk, recorded: now.Clock}}
 }
 
-// restartMarks dates all marks now, because their times are wrong. It first drops the marks of backups that are
-// incomplete and older than the newest finished one.
+// restartMarks sets the time of every mark to now, for when the recorded times are wrong. It first drops the marks of
+// backups that may have lost chunks and are older than the newest complete backup.
 func (t *backupTable) restartMarks(now Moment) {
-	t.marks = slices.DeleteFunc(slices.Clone(t.marks), func(m backupMark) bool { return m.last <= t.incomplete && m.last < t.Complete })
+	obsolete := func(m backupMark) bool { return m.last <= t.incomplete && m.last < t.Complete }
+	t.marks = slices.DeleteFunc(slices.Clone(t.marks), obsolete)
 	for i := range t.marks {
 		t.marks[i].recorded = now.Clock
 	}
@@ -138,7 +158,10 @@ func (t *backupTable) restartMarks(now Moment) {
 // KnowsBackups tells whether RecordBackups would add nothing.
 func (r Reader) KnowsBackups(begun, complete uint64) bool {
 	t := &r.chunkMap.backups
-	return begun <= t.Begun && complete <= t.Complete && !t.lacksMark(begun) && !t.lacksMark(complete)
+	if begun > t.Begun || complete > t.Complete {
+		return false
+	}
+	return !t.lacksMark(begun) && !t.lacksMark(complete)
 }
 
 // NewestBackupMayHave tells whether the newest complete namespace backup may refer to some garbage.
@@ -147,30 +170,36 @@ func (r Reader) NewestBackupMayHave(g *Garbage) bool {
 }
 
 // RecentBackupMayHave tells whether a namespace backup that was begun after a time may refer to some garbage.
-// Below level 10 there are no marks. It then returns true if the chunk became garbage after that time, and its
-// ID was issued before the newest backup. An orphan has no date there, so it counts as recent garbage.
 func (r Reader) RecentBackupMayHave(g *Garbage, after time.Time) bool {
 	t := &r.chunkMap.backups
-	if !t.marked {
-		_, dated := r.chunkMap.Garbage.Get(g.ID)
-		return g.ID < t.NextChunk && (!dated || g.Since >= r.YoungGarbage(after.Add(GarbageHold)))
+	if !t.marked { // below level 10, go by the chunk's ID and age alone
+		return g.ID < t.NextChunk && r.becameGarbageAfter(g, after)
 	}
-	mark, named := t.markNaming(g.ID, g.Since)
-	return named && mark.recorded > after.UnixMilli()
+	mark, found := t.markReferringTo(g.ID, g.Since)
+	return found && mark.recorded > after.UnixMilli()
 }
 
-// IncompleteBackups returns the time up to which namespace backups may refer to chunks that are
-// deleted, or the zero time. Backups.Lost tells whether the newest is among them.
+// becameGarbageAfter tells whether a chunk may have become garbage after a time.
+func (r Reader) becameGarbageAfter(g *Garbage, after time.Time) bool {
+	if _, dated := r.chunkMap.Garbage.Get(g.ID); !dated { // an orphan, whose age is not known
+		return true
+	}
+	// Garbage that arose after that time is the garbage that is still young one GarbageHold later.
+	return g.Since >= r.YoungGarbage(after.Add(GarbageHold))
+}
+
+// IncompleteBackups returns the time up to which namespace backups may refer to deleted chunks, or the zero time if
+// no backup does. Backups.Lost tells whether the newest backup is affected.
 func (r Reader) IncompleteBackups() time.Time {
 	t := &r.chunkMap.backups
-	after := sort.Search(len(t.marks), func(i int) bool { return t.marks[i].first > t.incomplete })
-	if after == 0 || t.incomplete == 0 {
+	affected := sort.Search(len(t.marks), func(i int) bool { return t.marks[i].first > t.incomplete })
+	if affected == 0 || t.incomplete == 0 {
 		return time.Time{}
 	}
-	return time.UnixMilli(t.marks[after-1].recorded)
+	return time.UnixMilli(t.marks[affected-1].recorded)
 }
 
-// CodeBackupMarks is the section that files.json has from level 10 on.
+// CodeBackupMarks writes or reads the marks, which are a section of files.json from level 10 on.
 func (l *ChunkMap) CodeBackupMarks(x *document.Coder) {
 	t := &l.backups
 	if x.Reads() {
@@ -190,11 +219,12 @@ func (l *ChunkMap) CodeBackupMarks(x *document.Coder) {
 			document.Int(x, "noted_ms", &m.recorded)
 		}
 	}, func(m *backupMark) error {
-		last := len(t.marks) - 1
-		if m.first > m.last || last >= 0 && (m.first <= t.marks[last].last || m.next < t.marks[last].next) {
+		count := len(t.marks)
+		inOrder := count == 0 || m.follows(&t.marks[count-1])
+		if m.first > m.last || !inOrder {
 			return errors.New("it is not in order")
 		}
-		if len(t.marks) == maxBackupMarks {
+		if count == maxBackupMarks {
 			return errors.New("there are too many")
 		}
 		t.marks = append(t.marks, *m)

@@ -13,8 +13,8 @@ import (
 type Backups struct {
 	Begun, Complete uint64      // log indexes of the newest begun and the newest finished backup; 0 for none
 	Noted           int64       // the clock when Begun or Complete last rose
-	NextChunk       dfs.ChunkID // no backup has a chunk from this on
-	Lost            int64       // chunks that the newest may refer to, and that are gone; level 9 does not count them
+	NextChunk       dfs.ChunkID // no backup refers to a chunk with this ID or a higher one
+	Lost            int64       // deleted chunks that the newest complete backup may refer to; not counted at level 9
 }
 
 // MayHave tells whether the newest complete backup, or one that is being written, may refer to a
@@ -27,8 +27,8 @@ func (b Backups) MayHave(id dfs.ChunkID, garbageSince uint64) bool {
 type backupTable struct {
 	Backups
 
-	// Only level 8 keeps this, for NameNodes of 0.7.0: known chunks, and the log index of the last
-	// compaction that replaced each.
+	// replaced maps a chunk to the log index of the last compaction that took it out of a file. It is filled only
+	// at level 8, so that this version reaches the same state as a NameNode of release 0.7.0.
 	replaced ordered.Map[dfs.ChunkID, uint64]
 
 	// These are kept from level 10 on; see backupmarks.go.
@@ -42,30 +42,25 @@ func (t backupTable) copy() backupTable {
 	return t
 }
 
-// needs tells whether the newest backup may refer to a chunk that compaction has replaced since. Only level 8
-// records those.
-func (t *backupTable) needs(id dfs.ChunkID) bool {
-	index, _ := t.replaced.Get(id)
-	return index > t.Complete && id < t.NextChunk
-}
-
-// forget drops a chunk that no DataNode holds any more, and counts it as Lost if the newest backup needs it.
-func (t *backupTable) forget(id dfs.ChunkID) {
-	if t.needs(id) {
+// forgetReplaced removes a chunk that no DataNode holds any more from t.replaced. It counts the chunk as Lost if
+// the newest complete backup may refer to it.
+func (t *backupTable) forgetReplaced(id dfs.ChunkID) {
+	replacedAt, _ := t.replaced.Get(id)
+	if t.MayHave(id, replacedAt) {
 		t.Lost++
 	}
 	t.replaced.Delete(id)
 }
 
-// RecordReplaced notes when compaction takes a chunk out of a file, just before it does. The chunk may become
-// garbage only later, when a snapshot or a copy goes.
+// RecordReplaced notes that compaction is about to take a chunk out of a file. The chunk may become garbage only
+// later, when a snapshot or a copy of the file is deleted.
 func (l *ChunkMap) RecordReplaced(now Moment, id dfs.ChunkID) {
-	if c, _ := l.Chunks.Get(id); c.Refs > 0 {
+	if l.hasRefs(id) {
 		l.backups.replaced.Set(id, now.Index)
 	}
 }
 
-// ForgetReplaced drops what RecordReplaced was told.
+// ForgetReplaced drops all that RecordReplaced has noted, and resets Backups.Lost.
 func (l *ChunkMap) ForgetReplaced() {
 	l.backups.replaced = ordered.NewMap[dfs.ChunkID, uint64]()
 	l.backups.Lost = 0
@@ -86,13 +81,13 @@ func (l *ChunkMap) RecordBackups(now Moment, begun, complete uint64) {
 		b.Complete = complete
 		b.Lost = 0
 		if complete <= b.incomplete { // chunks were deleted while it was being written
-			b.Lost = 1
+			b.Lost = 1 // how many is not known
 		}
 		b.Noted = now.Clock
 	}
 }
 
-// CodeBackups is the fields that the header of files.json has from level 8 on.
+// CodeBackups writes or reads the fields about backups, which the header of files.json has from level 8 on.
 func (l *ChunkMap) CodeBackups(x *document.Coder) {
 	document.SomeNumber(x, "backup_begun", &l.backups.Begun, math.MaxUint64)
 	document.SomeNumber(x, "backup_complete", &l.backups.Complete, math.MaxUint64)

@@ -14,8 +14,7 @@ func (l *ChunkMap) CheckTargets(targets [][]chunk.NodeNum, already int) error {
 	if len(targets) > dfs.MaxChunksPerAllocation {
 		return dfs.Errorf(dfs.TooLarge, "%d chunks were asked for at once; at most %d are allowed", len(targets), dfs.MaxChunksPerAllocation)
 	}
-	// Chunks that went wrong are replaced by new ones, so an upload may use up
-	// more than a file can have.
+	// A client replaces a chunk whose write has failed by a new one, so an upload may need more chunks than its file.
 	if already+len(targets) > 2*dfs.MaxChunksPerFile {
 		return dfs.Errorf(dfs.TooLarge, "the upload has used up %d chunks; a file has at most %d, so choose a larger chunk size", already, dfs.MaxChunksPerFile)
 	}
@@ -52,11 +51,11 @@ func (l *ChunkMap) CheckCommit(id dfs.UploadID, u *upload.Upload, position int, 
 		return err
 	}
 	named := make(map[dfs.ChunkID]struct{}, len(chunks))
-	shared := newSharing(id, u, position)
+	dedup := newDedupCheck(id, u, position)
 	for i := range chunks {
 		stored := &chunks[i]
 		_, twice := named[stored.ID]
-		if shared.allows(l, stored, twice) { // a deduplicated chunk, which may be named twice
+		if dedup.allows(l, stored, twice) { // a deduplicated chunk, which may be named twice
 			continue
 		}
 		if twice {
@@ -85,12 +84,18 @@ func (l *ChunkMap) checkChunk(id dfs.UploadID, u *upload.Upload, position int, s
 // chunk size.
 func (l *ChunkMap) CheckStored(stored *Stored, replication int, chunkSize int64) error {
 	needed := dfs.MinReplicas(replication)
-	if l.Nodes.Servers { // 'dfs server' stores files from its first machine on
-		needed = 1 // the leader knows whether the write began with one DataNode
+	if l.Nodes.Servers {
+		// A cluster run by 'dfs server' stores files even while it has one machine. Only the leader knows whether
+		// the write began in such a cluster, so the leader checks the number of replicas.
+		needed = 1
 	}
-	switch known, _ := l.Chunks.Get(stored.ID); {
 	// DataNodes have examined a compressed or deduplicated chunk before (content.go), and the commit must agree.
-	case known.Content().Length > 0 && (int64(known.Size) != stored.Size || known.Checksum != stored.Checksum || int64(known.Length()) > chunkSize):
+	known, _ := l.Chunks.Get(stored.ID)
+	examined := known.Content().Length > 0
+	differs := int64(known.Size) != stored.Size || known.Checksum != stored.Checksum
+	tooLong := int64(known.Length()) > chunkSize
+	switch {
+	case examined && (differs || tooLong):
 		return dfs.Errorf(dfs.Invalid, "chunk %s is not the one that was examined, or holds more than %d bytes, the chunk size", stored.ID, chunkSize)
 	case stored.Size < 1 || stored.Size > chunkSize:
 		return dfs.Errorf(dfs.Invalid, "chunk %s has %d bytes; 1 to %d, the chunk size, are possible", stored.ID, stored.Size, chunkSize)

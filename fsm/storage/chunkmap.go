@@ -20,14 +20,19 @@ type ChunkMap struct {
 	Chunks      *chunk.Table
 	Unconfirmed ordered.Set[Replica] // known from a commit, not yet from the node itself
 	Orphans     ordered.Set[OrphanReplica]
-	Unissued    ordered.Map[dfs.ChunkID, int]    // orphans whose ID was never handed out, and on how many nodes; no upload gets such an ID
-	Garbage     ordered.Map[dfs.ChunkID, uint64] // chunks that nothing uses and some node holds, and the log index since when
-	Lost        []chunk.Range                    // chunk IDs of histories that were given up, in order; replaced, never changed
+	// Unissued has the orphans that are kept aside, because this history did not issue their IDs. It maps each ID to
+	// the number of DataNodes that hold the chunk. No upload gets such an ID.
+	Unissued ordered.Map[dfs.ChunkID, int]
+	Garbage  ordered.Map[dfs.ChunkID, uint64] // the log index at which each garbage chunk became garbage
+	Lost     []chunk.Range                    // chunk IDs of given-up histories, in order; replaced, never changed
 
 	stripes stripeTable
 	backups backupTable
 	ages    []ageMark // date the garbage by its log index; oldest first; replaced, never changed
 }
+
+// maxChunkID is the highest chunk ID. No ID comes after it, and adding 1 to it would wrap.
+const maxChunkID = ^dfs.ChunkID(0)
 
 // Moment describes the log entry that is being applied: its index, its time, and the rules of the feature
 // level.
@@ -93,8 +98,14 @@ func newOrphanTree() ordered.Set[OrphanReplica] {
 	})
 }
 
-// Committed tells whether a chunk is in use and its upload has ended. Until then nothing else may
-// refer to it: the upload can seal it again with another size, and Renew drops it.
+// hasRefs tells whether a chunk is known and has a reference.
+func (l *ChunkMap) hasRefs(id dfs.ChunkID) bool {
+	c, _ := l.Chunks.Get(id)
+	return c.Refs > 0
+}
+
+// Committed tells whether a chunk is in use and its upload has ended. Only such a chunk may be shared or put into a
+// stripe: an open upload can still seal its chunks again with other sizes, and Renew drops them.
 func (l *ChunkMap) Committed(id dfs.ChunkID) bool {
 	c, _ := l.Chunks.Get(id)
 	_, uploading := l.Open.Uploads.Get(c.Upload)
@@ -110,17 +121,18 @@ func (l *ChunkMap) Release(now Moment, ids []dfs.ChunkID) {
 		}
 		known.Refs--
 		l.Chunks.Set(id, known)
-		if l.settle(now, id, &known); known.Refs == 0 {
+		l.settle(now, id, &known)
+		if known.Refs == 0 {
 			l.recordUnused(now, id)
 		}
 	}
 }
 
-// settle decides what becomes of a chunk. It has to be called whenever one loses
-// a reference, its upload or a replica: what nothing uses is garbage from then
-// on, and forgotten when no node holds it any more.
+// settle turns an unused chunk into garbage, or forgets it if no DataNode holds it any more. It must be called
+// whenever a chunk loses a reference or a replica, and when its upload ends.
 func (l *ChunkMap) settle(now Moment, id dfs.ChunkID, c *chunk.Chunk) {
-	switch since, garbage := l.Garbage.Get(id); {
+	since, garbage := l.Garbage.Get(id)
+	switch {
 	case !l.Open.Unused(c): // still in use
 	case l.stripes.of(id) != nil: // an unused shard stays, because it protects the other shards
 	case l.IsLost(id): // AdoptStripe has brought it back after a restore; only the operator may delete it
@@ -131,7 +143,7 @@ func (l *ChunkMap) settle(now Moment, id dfs.ChunkID, c *chunk.Chunk) {
 		}
 		l.Garbage.Delete(id)
 		l.Chunks.Delete(id)
-		l.backups.forget(id)
+		l.backups.forgetReplaced(id)
 	case !garbage: // unused and still stored
 		l.Garbage.Set(id, now.Index)
 		l.recordGarbage(now)
@@ -149,19 +161,19 @@ func (l *ChunkMap) MiscountedWith(held []dfs.ChunkID, counted map[dfs.ChunkID]ui
 		held = append(append(held, u.Sealed...), u.Claimed...)
 	}
 	slices.Sort(held)
-	for id, c := range l.Chunks.Scan {
+	for id, c := range l.Chunks.Scan { // in order of IDs like held, whose front is consumed in step
 		holders := counted[id]
 		delete(counted, id)
 		for ; len(held) > 0 && held[0] <= id; held = held[1:] {
 			if held[0] == id {
 				holders++
 			} else {
-				wrong++ // it is held, and was forgotten
+				wrong++ // a reference to a chunk that is not in the table
 			}
 		}
 		if holders != c.Refs {
 			wrong++
 		}
 	}
-	return wrong + int64(len(held)+len(counted))
+	return wrong + int64(len(held)+len(counted)) // what is left also refers to chunks that are not in the table
 }

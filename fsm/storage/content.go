@@ -11,7 +11,8 @@ import (
 // This file supports compressed and deduplicated chunks. Their dfs.Content has the length, checksum and digest
 // of the bytes that readers get, which may differ from the stored bytes.
 
-// Examined is a chunk of an upload or a pool, as it is stored and as DataNodes have read it.
+// Examined is what DataNodes have found when they read a chunk of an upload or a pool. Size and Checksum describe
+// the stored bytes, and Content the bytes that readers get.
 type Examined struct {
 	Upload   dfs.UploadID
 	ID       dfs.ChunkID
@@ -35,13 +36,18 @@ func (e *Examined) Code(x *codec.Coder) {
 	x.SHA256(&e.Content.Digest)
 }
 
-// SetContent records what a chunk holds. It does nothing once that is settled: by an earlier
-// call, or because the chunk was sealed.
+// SetContent records the size, checksum and content of an examined chunk. If the content has a digest, it also marks
+// the chunk's upload as Dedup. It does nothing if e is not valid, or if the chunk has a size already.
 func (l *ChunkMap) SetContent(e *Examined) {
 	c, ok := l.Chunks.Get(e.ID)
-	u, _ := l.Open.Uploads.Get(e.Upload)
-	// The chunk must belong to that open upload or pool, have no size yet, and be no larger than its content.
-	if !ok || c.Upload != e.Upload || u == nil && !l.Open.PoolOpen(e.Upload) || c.Size != 0 || e.Size < 1 || e.Size > int64(e.Content.Length) {
+	if !ok || c.Upload != e.Upload {
+		return
+	}
+	u, _ := l.Open.Uploads.Get(e.Upload) // nil for a pool
+	open := u != nil || l.Open.PoolOpen(e.Upload)
+	sized := c.Size != 0 // by an earlier call, or because the chunk was sealed
+	validSize := e.Size >= 1 && e.Size <= int64(e.Content.Length)
+	if !open || sized || !validSize {
 		return
 	}
 	c.Size, c.Checksum = int32(e.Size), e.Checksum
@@ -66,8 +72,9 @@ func (l *ChunkMap) Length(stored *Stored) int64 {
 // Claim gives an open upload a reference to a chunk that a file already uses, so that the upload can share the
 // chunk instead of storing the same bytes again. The reference lasts until the upload ends.
 func (l *ChunkMap) Claim(now Moment, id dfs.UploadID, u *upload.Upload, claimed dfs.ChunkID) {
-	changed := touched(now, u)
-	changed.Claimed, changed.Dedup = append(changed.Claimed, claimed), true
+	changed := touchedCopy(now, u)
+	changed.Claimed = append(changed.Claimed, claimed)
+	changed.Dedup = true
 	l.Chunks.Retain([]dfs.ChunkID{claimed})
 	l.Open.Sealed++
 	l.Open.Uploads.Set(id, changed)
@@ -79,30 +86,33 @@ func (l *ChunkMap) releaseClaims(now Moment, u *upload.Upload) {
 	l.Open.Sealed -= len(u.Claimed)
 }
 
-// sharing validates the deduplicated chunks of a commit, which are those that name no DataNode. Such a chunk
+// dedupCheck validates the deduplicated chunks of a commit, which are those that name no DataNode. Such a chunk
 // must have been claimed, or be a repetition of a chunk of the same upload that has a digest.
-type sharing struct {
+type dedupCheck struct {
 	id       dfs.UploadID
-	position int
+	position int           // in the file, of the commit's first chunk
 	claimed  []dfs.ChunkID // sorted
 }
 
-func newSharing(id dfs.UploadID, u *upload.Upload, position int) sharing {
-	return sharing{id, position, slices.Sorted(slices.Values(u.Claimed))}
+func newDedupCheck(id dfs.UploadID, u *upload.Upload, position int) dedupCheck {
+	return dedupCheck{id, position, slices.Sorted(slices.Values(u.Claimed))}
 }
 
-// allows tells whether stored is a valid deduplicated chunk. again says that the same command has named it
+// allows tells whether stored is a valid deduplicated chunk. namedBefore says that the same command has named it
 // before.
-func (s sharing) allows(l *ChunkMap, stored *Stored, again bool) bool {
+func (d dedupCheck) allows(l *ChunkMap, stored *Stored, namedBefore bool) bool {
 	if len(stored.Nodes) > 0 {
 		return false
 	}
-	if _, claimed := slices.BinarySearch(s.claimed, stored.ID); claimed {
+	if _, claimed := slices.BinarySearch(d.claimed, stored.ID); claimed {
 		return true
 	}
 	c, _ := l.Chunks.Get(stored.ID)
-	// A repetition is of a chunk that this command has named, or that an earlier step of the commit has sealed.
-	return c.Upload == s.id && !c.Content().Digest.IsZero() && (again || c.Refs > 0 && s.position > 0)
+	if c.Upload != d.id || c.Content().Digest.IsZero() {
+		return false
+	}
+	sealedBefore := c.Refs > 0 && d.position > 0 // by an earlier step of the commit; position 0 undoes those steps
+	return namedBefore || sealedBefore
 }
 
 // ContentOf returns what readers get of a chunk that is compressed or has a digest, and zero for any other.

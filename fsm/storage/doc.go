@@ -21,10 +21,11 @@
 //
 //   - chunkmap.go: the tables, and when a chunk becomes garbage
 //   - upload.go, pool.go: how chunks are allocated and sealed; check.go: the checks before that
+//   - content.go: compressed and deduplicated chunks
 //   - report.go: what DataNodes say they hold; sweep.go: how a forgotten DataNode is removed
-//   - stripe.go: chunks that parity protects; striperecord.go: their records
-//   - backups.go, backupmarks.go: which garbage the namespace backups may refer to
-//   - lost.go: chunks of a history that was given up
+//   - stripe.go, replacestripe.go: chunks that parity protects; striperecord.go: their records
+//   - backups.go, backupmarks.go, garbageage.go: which garbage the namespace backups may refer to
+//   - lost.go, adopt.go: chunks and stripes of a history that was given up
 //   - reader.go, unused.go: what may be asked without changing anything
 //   - snapshot.go, validate.go: the records, and what is checked when they are read
 package storage

@@ -25,6 +25,12 @@ type ageMark struct {
 	clock int64
 }
 
+// follows tells whether m may come after previous in the list of marks.
+func (m ageMark) follows(previous ageMark) bool {
+	return m.index >= previous.index && m.clock > previous.clock
+}
+
+// young tells whether some of the mark's garbage may still be younger than GarbageHold at a clock.
 func (m ageMark) young(clock int64) bool {
 	return clock-m.clock < (GarbageHold + ageStep).Milliseconds()
 }
@@ -32,20 +38,22 @@ func (m ageMark) young(clock int64) bool {
 // recordGarbage is called when a chunk becomes garbage. It adds an ageMark unless the last one is less than
 // ageStep old, and then drops the marks that have expired.
 func (l *ChunkMap) recordGarbage(now Moment) {
-	last := len(l.ages) - 1
-	if !now.DatesGarbage || last >= 0 && now.Clock-l.ages[last].clock < ageStep.Milliseconds() {
+	if !now.DatesGarbage {
+		return
+	}
+	if last := len(l.ages) - 1; last >= 0 && now.Clock-l.ages[last].clock < ageStep.Milliseconds() {
 		return
 	}
 	young := slices.DeleteFunc(slices.Clone(l.ages), func(m ageMark) bool { return !m.young(now.Clock) })
 	l.ages = append(young, ageMark{now.Index, now.Clock})
 }
 
-// RestartGarbageAges has all garbage and backups count as new. It is for when the dates so far are unknown or wrong.
+// RestartGarbageAges dates all garbage and all backups now. Call it when their dates are unknown or wrong.
 func (l *ChunkMap) RestartGarbageAges(now Moment) {
 	l.backups.restartMarks(now)
 	l.ages = nil
 	if l.Garbage.Len() > 0 {
-		l.ages = []ageMark{{1, now.Clock}}
+		l.ages = []ageMark{{index: 1, clock: now.Clock}} // covers the whole log
 	}
 }
 
@@ -60,7 +68,7 @@ func (r Reader) YoungGarbage(now time.Time) uint64 {
 	return math.MaxUint64
 }
 
-// CodeGarbageAges is the section that files.json has from level 9 on.
+// CodeGarbageAges writes or reads the age marks, which are a section of files.json from level 9 on.
 func (l *ChunkMap) CodeGarbageAges(x *document.Coder) {
 	document.Records(x, "garbage_ages", func(yield func(*ageMark) bool) {
 		for _, m := range l.ages {
@@ -74,7 +82,8 @@ func (l *ChunkMap) CodeGarbageAges(x *document.Coder) {
 			document.Int(x, "since_ms", &m.clock)
 		}
 	}, func(m *ageMark) error {
-		if last := len(l.ages) - 1; m.index == 0 || last >= 0 && (m.index < l.ages[last].index || m.clock <= l.ages[last].clock) {
+		inOrder := len(l.ages) == 0 || m.follows(l.ages[len(l.ages)-1])
+		if m.index == 0 || !inOrder {
 			return errors.New("it is not in order")
 		}
 		l.ages = append(l.ages, *m)

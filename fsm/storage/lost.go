@@ -20,19 +20,18 @@ func (l *ChunkMap) Renew(now Moment, jump func(counter uint64) uint64) {
 	l.Nodes.Renew(now.Clock)
 }
 
-// closeUploads takes all open uploads and pools, and their chunks, out of the
-// state, and returns the IDs of the chunks. What nodes hold of them are orphans
-// of a lost history from then on.
+// closeUploads removes all open uploads, pools and unsealed stripes from the state. The chunks that were allocated to
+// them become lost, and their replicas become orphans. It returns the IDs of those chunks.
 func (l *ChunkMap) closeUploads(now Moment) (lost []chunk.Range) {
-	for _, u := range l.Open.Uploads.Scan {
-		l.unseal(now, new(*u)) // it may hold references to chunks of existing files
+	for _, u := range l.Open.Uploads.Scan { // an upload may hold references to chunks of existing files
+		l.unseal(now, new(*u)) // on a copy, because unseal changes the upload
 		l.releaseClaims(now, u)
 	}
 	ids := l.closeStripes()
 	l.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
-		_, upload := l.Open.Uploads.Get(c.Upload)
-		_, pool := l.Open.Pools.Get(c.Upload)
-		if upload || pool {
+		_, inUpload := l.Open.Uploads.Get(c.Upload)
+		_, inPool := l.Open.Pools.Get(c.Upload)
+		if inUpload || inPool {
 			ids = append(ids, id)
 		}
 		return true
@@ -41,7 +40,8 @@ func (l *ChunkMap) closeUploads(now Moment) (lost []chunk.Range) {
 	for _, id := range ids {
 		lost = chunk.AppendID(lost, id)
 	}
-	l.Lost = chunk.Merged(append(slices.Clone(lost), l.Lost...)) // what becomes an orphan now is one of these
+	// The IDs must be in l.Lost before makeOrphan runs, so that it keeps the chunks aside.
+	l.Lost = chunk.Merged(append(slices.Clone(lost), l.Lost...))
 	for _, id := range ids {
 		l.makeOrphan(now, id)
 	}
@@ -58,14 +58,14 @@ func (l *ChunkMap) makeOrphan(now Moment, id dfs.ChunkID) {
 	l.Chunks.Delete(id)
 	l.Garbage.Delete(id)
 	for _, num := range c.Replicas() {
-		if _, waiting := l.Unconfirmed.Delete(Replica{Node: num, Chunk: id}); waiting {
-			continue // it is not among what the node reported
+		if _, unconfirmed := l.Unconfirmed.Delete(Replica{Node: num, Chunk: id}); unconfirmed {
+			continue // the node has not reported it
 		}
 		l.Orphans.Set(OrphanReplica{num, id, now.Index})
 		if n, ok := l.Nodes.Rows.Get(num); ok {
-			more := *n
-			more.Orphans++
-			l.Nodes.Rows.Set(num, &more)
+			changed := *n
+			changed.Orphans++
+			l.Nodes.Rows.Set(num, &changed)
 		}
 		l.countUnissued(id)
 	}
@@ -88,9 +88,9 @@ func (l *ChunkMap) DropLost(after, through dfs.ChunkID, limit int) (last dfs.Chu
 	}
 	var ids []dfs.ChunkID
 	last = after
-	if after < through {
+	if after < through { // so after+1 does not wrap
 		l.Unissued.Ascend(after+1, func(id dfs.ChunkID, _ int) bool {
-			if id > through || id >= l.NextChunk {
+			if id > through || id >= l.NextChunk { // IDs from NextChunk on stay aside, so that no upload gets them
 				return false
 			}
 			if len(ids) == limit {

@@ -42,7 +42,7 @@ type Chunk struct {
 	Refs     int // files that use it
 	Replicas []chunk.NodeNum
 	Damaged  []chunk.NodeNum // where a replica was found damaged and no new one has taken its place
-	Parity   []chunk.NodeNum // of a file that is to be read: as Reader.ParityHolders returns them
+	Parity   []chunk.NodeNum // the result of Reader.ParityHolders; set only for a file that is to be read
 	Content  *dfs.Content    // nil unless it is compressed or has a digest; not to be changed
 }
 
@@ -54,8 +54,8 @@ func (c *Chunk) Length() int64 {
 	return int64(c.Content.Length)
 }
 
-// ToRead returns the ID, size and checksum that readers of its content go by. For a compressed chunk, that is
-// another form of its ID, which stands for the decompressed bytes.
+// ToRead returns the ID, size and checksum with which a client reads the chunk's content. For a compressed chunk,
+// all three describe the decompressed bytes.
 func (c *Chunk) ToRead() (dfs.ChunkID, int64, dfs.Checksum) {
 	if c.Length() == c.Size {
 		return c.ID, c.Size, c.Checksum
@@ -63,9 +63,12 @@ func (c *Chunk) ToRead() (dfs.ChunkID, int64, dfs.Checksum) {
 	return c.ID.Decompressed(), c.Length(), c.Content.Checksum
 }
 
-// ChunkOf shows the chunk with a list of its replicas.
+// ChunkOf converts a chunk of the table to a Chunk. The caller supplies the list of its replicas.
 func ChunkOf(id dfs.ChunkID, c *chunk.Chunk, replicas []chunk.NodeNum) Chunk {
-	return Chunk{id, int64(c.Size), c.Checksum, int(c.Refs), replicas, c.Damaged(), nil, c.SharedContent()}
+	return Chunk{
+		ID: id, Size: int64(c.Size), Checksum: c.Checksum, Refs: int(c.Refs),
+		Replicas: replicas, Damaged: c.Damaged(), Content: c.SharedContent(),
+	}
 }
 
 // Chunk returns what is known of a chunk.
@@ -83,18 +86,17 @@ func (r Reader) NextChunk() dfs.ChunkID { return r.chunkMap.NextChunk }
 // Reported tells whether the node itself reported that it holds the chunk.
 func (r Reader) Reported(num chunk.NodeNum, id dfs.ChunkID) bool {
 	if c, ok := r.chunkMap.Chunks.Get(id); ok {
-		_, waiting := r.chunkMap.Unconfirmed.Get(Replica{Node: num, Chunk: id})
-		return !waiting && c.HeldBy(num)
+		_, unconfirmed := r.chunkMap.Unconfirmed.Get(Replica{Node: num, Chunk: id})
+		return !unconfirmed && c.HeldBy(num)
 	}
 	_, known := r.chunkMap.Orphans.Get(OrphanReplica{Node: num, Chunk: id})
 	return known
 }
 
-// ReportedBetween calls fn with the chunks above after and up to
-// through that the node itself reported to hold. Replicas that are known only
-// from a commit are left out: their report may still be on its way.
+// ReportedBetween calls fn with each chunk that the node itself has reported, and for which after < ID <= through.
+// Known chunks come first, then orphans. Unconfirmed replicas are left out: their report may still be on its way.
 func (r Reader) ReportedBetween(num chunk.NodeNum, after, through dfs.ChunkID, fn func(dfs.ChunkID)) {
-	if after == ^dfs.ChunkID(0) { // the highest ID: after+1 would wrap
+	if after == maxChunkID {
 		return
 	}
 	r.chunkMap.Chunks.Ascend(after+1, func(id dfs.ChunkID, c *chunk.Chunk) bool {
@@ -102,7 +104,7 @@ func (r Reader) ReportedBetween(num chunk.NodeNum, after, through dfs.ChunkID, f
 			return false
 		}
 		if c.HeldBy(num) {
-			if _, waiting := r.chunkMap.Unconfirmed.Get(Replica{Node: num, Chunk: id}); !waiting {
+			if _, unconfirmed := r.chunkMap.Unconfirmed.Get(Replica{Node: num, Chunk: id}); !unconfirmed {
 				fn(id)
 			}
 		}
@@ -118,14 +120,14 @@ func (r Reader) ReportedBetween(num chunk.NodeNum, after, through dfs.ChunkID, f
 }
 
 // UnreportedBytes returns the size of a node's replicas that are known only from a commit. The free space
-// that the node has last reported may still include them. It looks at no more than so many replicas.
-func (r Reader) UnreportedBytes(num chunk.NodeNum, most int) (bytes int64) {
-	r.chunkMap.Unconfirmed.Ascend(Replica{Node: num}, func(waiting Replica) bool {
-		if waiting.Node != num || most == 0 {
+// that the node has last reported may still include them. It looks at no more than limit replicas.
+func (r Reader) UnreportedBytes(num chunk.NodeNum, limit int) (bytes int64) {
+	r.chunkMap.Unconfirmed.Ascend(Replica{Node: num}, func(replica Replica) bool {
+		if replica.Node != num || limit == 0 {
 			return false
 		}
-		most--
-		if c, ok := r.chunkMap.Chunks.Get(waiting.Chunk); ok {
+		limit--
+		if c, ok := r.chunkMap.Chunks.Get(replica.Chunk); ok {
 			bytes += int64(c.Size)
 		}
 		return true
@@ -140,16 +142,15 @@ func (r Reader) Empty(num chunk.NodeNum) bool {
 	if !ok || n.Held != 0 || n.Count != 0 {
 		return false
 	}
-	empty := true
-	r.chunkMap.Unconfirmed.Ascend(Replica{Node: num}, func(waiting Replica) bool {
-		empty = waiting.Node != num
+	hasUnconfirmed := false
+	r.chunkMap.Unconfirmed.Ascend(Replica{Node: num}, func(first Replica) bool {
+		hasUnconfirmed = first.Node == num
 		return false
 	})
-	return empty
+	return !hasUnconfirmed
 }
 
-// InPool tells whether the chunk is one of an open pool that no file has got,
-// and which nodes are said to hold it.
+// InPool tells whether the chunk is still in an open pool. If so, held tells whether a node is said to hold the chunk.
 func (r Reader) InPool(id dfs.ChunkID) (held func(chunk.NodeNum) bool, ok bool) {
 	c, known := r.chunkMap.Chunks.Get(id)
 	if !known || !r.PoolOpen(c.Upload) {
@@ -158,26 +159,27 @@ func (r Reader) InPool(id dfs.ChunkID) (held func(chunk.NodeNum) bool, ok bool) 
 	return c.HeldBy, true
 }
 
-// Untouched tells whether the chunk is still in an open pool, and no DataNode is said to hold it. If that is
-// false for a chunk that was never handed to a client, then either a DataNode holds it from a history that was
-// given up, or a caller has made the ID up.
+// Untouched tells whether the chunk is still in an open pool, and no DataNode is said to hold it. Even a chunk that
+// was never handed to a client can fail this test: a DataNode may hold its ID from a history that was given up, or a
+// caller may have guessed the ID.
 func (r Reader) Untouched(id dfs.ChunkID) bool {
 	c, known := r.chunkMap.Chunks.Get(id)
 	return known && r.PoolOpen(c.Upload) && c.ReplicaCount() == 0
 }
 
 // InFlight calls fn for each replica that is probably being written now: its chunk is allocated to an open
-// upload, and its target has not reported it. In each upload, InFlight looks only near the last chunk that a
-// DataNode holds. window returns how many chunks to look at on either side of that position; 0 skips the
-// upload.
+// upload, and its target has not reported it. A client writes near the last chunk that is stored, so InFlight looks
+// only there. window returns for an upload how many chunks to look at on either side; 0 skips the upload.
 func (r Reader) InFlight(window func(upload.Summary) int, fn func(target chunk.NodeNum, chunkSize int64)) {
 	r.chunkMap.Open.Uploads.Scan(func(id dfs.UploadID, u *upload.Upload) bool {
-		few := window(upload.Summary{ID: id, Touched: u.Touched, Chunks: len(u.Allocated), Stored: len(u.Allocated) - u.Promised})
-		if few == 0 {
+		allocated := len(u.Allocated)
+		radius := window(upload.Summary{ID: id, Touched: u.Touched, Chunks: allocated, Stored: allocated - u.Promised})
+		if radius == 0 {
 			return true
 		}
 		next := r.afterStored(u)
-		for _, a := range u.Allocated[max(0, next-few):min(next+few, len(u.Allocated))] {
+		from, to := max(0, next-radius), min(next+radius, allocated)
+		for _, a := range u.Allocated[from:to] {
 			c, ok := r.chunkMap.Chunks.Get(a.ID)
 			if !ok {
 				continue

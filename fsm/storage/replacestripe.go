@@ -6,9 +6,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// ReplaceStripe allocates new parity for those chunks of a stripe that are in use, which data must
-// list, and returns the ID of the new stripe. That one is dropped if another of its chunks is deleted
-// before it is sealed.
+// ReplaceStripe begins a new stripe over the data chunks of the stripe old that are still in use, and returns its ID.
+// data must list exactly those chunks. The new stripe is dropped if one of them loses its last reference before the
+// stripe is sealed.
 func (l *ChunkMap) ReplaceStripe(old dfs.ChunkID, data []dfs.ChunkID) (dfs.ChunkID, error) {
 	s := &Stripe{Data: data, Phase: Encoding, Replaces: old}
 	if err := l.checkReplacement(s); err != nil {
@@ -26,15 +26,14 @@ func (l *ChunkMap) ReplaceStripe(old dfs.ChunkID, data []dfs.ChunkID) (dfs.Chunk
 	return l.addStripe(s, sizes), nil
 }
 
+// checkReplacement makes sure that s may replace the stripe s.Replaces.
 func (l *ChunkMap) checkReplacement(s *Stripe) error {
 	old, ok := l.stripes.byID.Get(s.Replaces)
-	if !ok || old.Phase == Encoding || s.Phase != Encoding || l.Reader().BeingReplaced(old.ID) {
+	replaceable := ok && old.Phase != Encoding && !l.Reader().BeingReplaced(old.ID)
+	if !replaceable || s.Phase != Encoding { // a stripe that is read from a snapshot may claim any phase
 		return dfs.Errorf(dfs.Conflict, "stripe %s was given up, is not sealed, or is being replaced already", s.Replaces)
 	}
-	used := slices.DeleteFunc(slices.Clone(old.Data), func(id dfs.ChunkID) bool {
-		c, _ := l.Chunks.Get(id)
-		return c.Refs == 0
-	})
+	used := slices.DeleteFunc(slices.Clone(old.Data), func(id dfs.ChunkID) bool { return !l.hasRefs(id) })
 	if !slices.Equal(used, s.Data) {
 		return dfs.Errorf(dfs.Conflict, "other chunks of stripe %s are in use than its replacement has", old.ID)
 	}

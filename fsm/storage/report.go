@@ -14,14 +14,13 @@ import (
 // asks for a full inventory when they differ. doc.go explains orphans and unconfirmed replicas.
 
 // Bounds of what DataNodes can make the chunk map keep. They hold from level 2 on.
-// Decision 0024 says why these numbers.
+// docs/decisions/0024-bounds-of-the-state.md explains the numbers.
 const (
 	// MaxReplicas bounds the DataNodes that are said to hold one chunk: twice as many
 	// as any file may have. Reports of further replicas are ignored.
 	MaxReplicas = 2 * dfs.MaxReplication
-	// maxOrphans bounds the chunks on DataNodes that the namespace does not know, and
-	// MaxOrphansEach those of one of them. A DataNode that reports more is told of none
-	// that it may delete, because its reports and the state do not agree.
+	// maxOrphans bounds the orphans of all DataNodes, and MaxOrphansEach those of one DataNode. Further orphans
+	// are not recorded. The reports of their DataNode then disagree with the state, so it is told to delete no orphan.
 	maxOrphans     = 1 << 22
 	MaxOrphansEach = 1 << 20
 )
@@ -72,22 +71,26 @@ func (r *Report) EncodedSize() int {
 	return len(x.Bytes())
 }
 
-// TakeReport takes in one node's report and tells whether a full inventory of the
-// node is needed. A report of an earlier start is ignored; one that was taken
-// in before is only a sign of life.
+// TakeReport applies one node's report, and tells whether a full inventory of the node is needed. A report from
+// another start of the node is ignored. A report that is older than the last applied one counts only as a sign of life.
 func (l *ChunkMap) TakeReport(now Moment, r *Report) (needInventory bool) {
 	old, ok := l.Nodes.Present(r.Node)
 	if !ok || r.Incarnation != old.Incarnation {
 		return false
 	}
 	n := *old
-	n.Liveness, n.LastHeartbeat, n.Healed = fleet.Up, now.Clock, false
+	n.Liveness = fleet.Up
+	n.LastHeartbeat = now.Clock
+	n.Healed = false
 	if n.Seq == 0 { // the first report of this start
 		n.RestartUntil = 0
 	}
-	if r.Seq >= n.Seq { // equal: another part of the same report, or the same again, which changes nothing
+	// An equal Seq is applied too: it is another part of a long report, or a repetition, which changes nothing.
+	if r.Seq >= n.Seq {
 		n.Seq = r.Seq
-		n.Capacity, n.Used, n.Free, n.Writable, n.Count = r.Capacity, r.Used, r.Free, r.Writable, r.Count
+		n.Capacity, n.Used, n.Free = r.Capacity, r.Used, r.Free
+		n.Writable = r.Writable
+		n.Count = r.Count
 		l.changeReplicas(now, &n, r)
 		n.Inventoried = n.Held == r.Count && n.Digest == r.Digest
 	}
@@ -122,8 +125,8 @@ func (l *ChunkMap) addReplica(now Moment, n *fleet.Row, id dfs.ChunkID) {
 	if now.Bounded && count >= MaxReplicas && !c.HeldBy(n.Num) {
 		return
 	}
-	if !c.AddReplica(n.Num) { // the replica was known: the report may confirm it
-		if _, waiting := l.Unconfirmed.Delete(Replica{Node: n.Num, Chunk: id}); waiting {
+	if added := c.AddReplica(n.Num); !added { // the replica was known: the report may confirm it
+		if _, unconfirmed := l.Unconfirmed.Delete(Replica{Node: n.Num, Chunk: id}); unconfirmed {
 			n.Hold(id)
 		}
 		return
@@ -139,7 +142,8 @@ func (l *ChunkMap) addOrphan(now Moment, n *fleet.Row, id dfs.ChunkID) {
 	if _, known := l.Orphans.Get(OrphanReplica{Node: n.Num, Chunk: id}); known {
 		return
 	}
-	if now.Bounded && (n.Orphans >= MaxOrphansEach || l.Orphans.Len() >= maxOrphans) {
+	full := n.Orphans >= MaxOrphansEach || l.Orphans.Len() >= maxOrphans
+	if now.Bounded && full {
 		return
 	}
 	l.Orphans.Set(OrphanReplica{n.Num, id, now.Index})
@@ -151,11 +155,13 @@ func (l *ChunkMap) addOrphan(now Moment, n *fleet.Row, id dfs.ChunkID) {
 // countUnissued counts one more DataNode that holds an orphan, if this history did not issue the orphan's ID.
 // Such a chunk comes from a history that was given up, and is kept aside.
 func (l *ChunkMap) countUnissued(id dfs.ChunkID) {
-	if nodes, unissued := l.Unissued.Get(id); unissued || id >= l.NextChunk || l.IsLost(id) {
+	nodes, unissued := l.Unissued.Get(id)
+	if unissued || id >= l.NextChunk || l.IsLost(id) {
 		l.Unissued.Set(id, nodes+1)
 	}
 }
 
+// dropOrphan undoes addOrphan. It does nothing if the node has no such orphan.
 func (l *ChunkMap) dropOrphan(n *fleet.Row, id dfs.ChunkID) {
 	if _, known := l.Orphans.Delete(OrphanReplica{Node: n.Num, Chunk: id}); !known {
 		return
@@ -169,14 +175,14 @@ func (l *ChunkMap) dropOrphan(n *fleet.Row, id dfs.ChunkID) {
 	}
 }
 
-// dropDamaged takes note that the node's replica was damaged. The chunk
-// remembers it until it has a new replica instead.
+// dropDamaged drops a replica that the node has found damaged. The chunk lists the node as Damaged until it gets a
+// new replica.
 func (l *ChunkMap) dropDamaged(now Moment, n *fleet.Row, id dfs.ChunkID) {
-	if !l.dropReplica(now, n, id) {
+	if dropped := l.dropReplica(now, n, id); !dropped {
 		return
 	}
 	c, known := l.Chunks.Get(id)
-	if !known {
+	if !known { // it was unused, and dropReplica has taken it out of the table
 		return
 	}
 	if now.Bounded && len(c.Damaged()) >= MaxReplicas {
@@ -186,8 +192,8 @@ func (l *ChunkMap) dropDamaged(now Moment, n *fleet.Row, id dfs.ChunkID) {
 	l.Chunks.Set(id, c)
 }
 
-// dropReplica takes note that the node does not hold the chunk any more, and
-// tells whether it was known to.
+// dropReplica takes note that the node does not hold the chunk any more, as a replica or as an orphan. It returns true
+// if it has removed a replica of a known chunk.
 func (l *ChunkMap) dropReplica(now Moment, n *fleet.Row, id dfs.ChunkID) bool {
 	l.dropOrphan(n, id)
 	c, known := l.Chunks.Get(id)
@@ -197,8 +203,8 @@ func (l *ChunkMap) dropReplica(now Moment, n *fleet.Row, id dfs.ChunkID) bool {
 	if !c.DropReplica(n.Num) {
 		return false
 	}
-	if _, waiting := l.Unconfirmed.Delete(Replica{Node: n.Num, Chunk: id}); !waiting {
-		n.LetGo(id)
+	if _, unconfirmed := l.Unconfirmed.Delete(Replica{Node: n.Num, Chunk: id}); !unconfirmed {
+		n.LetGo(id) // the node's sums include only confirmed replicas
 	}
 	l.Chunks.Set(id, c)
 	if c.ReplicaCount() == 0 { // its last replica, so an open upload counts it as promised again
@@ -223,8 +229,8 @@ func (l *ChunkMap) dropUnconfirmed(now Moment, n *fleet.Row) {
 	}
 }
 
-// olderThan tells whether the replica has been unconfirmed for longer than so many milliseconds. It also holds for
-// a date in the future, which is from before the clock was set back.
+// olderThan tells whether the replica has been unconfirmed for longer than the given time. A replica with a date in
+// the future counts as old too, because it dates from before the clock was set back.
 func (r Replica) olderThan(milliseconds int64, now Moment) bool {
 	return r.Since+milliseconds < now.Clock || r.Since > now.Clock
 }
@@ -234,8 +240,11 @@ func (r Replica) olderThan(milliseconds int64, now Moment) bool {
 func (l *ChunkMap) Overdue(now Moment, num chunk.NodeNum, age time.Duration) bool {
 	stale := false
 	l.Unconfirmed.Ascend(Replica{Node: num}, func(r Replica) bool {
-		stale = r.Node == num && r.olderThan(age.Milliseconds(), now)
-		return r.Node == num && !stale
+		if r.Node != num {
+			return false
+		}
+		stale = r.olderThan(age.Milliseconds(), now)
+		return !stale
 	})
 	return stale
 }

@@ -12,65 +12,70 @@ import (
 
 // CodeChunks writes the chunks into a snapshot, or reads them into an empty ChunkMap.
 func (l *ChunkMap) CodeChunks(x *document.Coder) {
-	r := new(chunkRecord) // reused for every record
-	document.Pipelined(x, "chunks", func() {
+	write := func() {
+		r := new(chunkRecord) // reused for every record
 		l.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
-			r.of(l, id, c).code(x)
+			r.fill(l, id, c)
+			r.code(x)
 			return x.Good()
 		})
-	}, func(r *chunkRecord) {
+	}
+	parse := func(r *chunkRecord) {
 		*r = chunkRecord{replicas: r.replicas[:0]}
 		r.code(x)
-	}, func(r *chunkRecord) error { return r.take(l) })
+	}
+	take := func(r *chunkRecord) error { return r.take(l) }
+	document.Pipelined(x, "chunks", write, parse, take)
 }
 
-// CodeLost is CodeChunks for the IDs of histories that were given up.
+// CodeLost writes or reads the chunk IDs of histories that were given up.
 func (l *ChunkMap) CodeLost(x *document.Coder) {
 	x.Section("lost", func() {
 		for _, r := range l.Lost {
 			(*lostRecord)(&r).code(x)
 		}
-	}, func() error { return read(x, l, new(lostRecord)) })
+	}, func() error { return readRecord(x, l, new(lostRecord)) })
 }
 
-// CodeReplicas is CodeChunks for the replicas that are unconfirmed or orphans.
+// CodeReplicas writes or reads the unconfirmed replicas and the orphans.
 func (l *ChunkMap) CodeReplicas(x *document.Coder, now Moment) {
-	waiting, o := new(Replica), new(orphanRecord) // reused for every record: there may be millions
+	replica, orphan := new(Replica), new(orphanRecord) // reused for every record: there may be millions
 	x.Section("unconfirmed", func() {
 		l.Unconfirmed.Scan(func(r Replica) bool {
 			r.code(x)
 			return x.Good()
 		})
 	}, func() error {
-		*waiting = Replica{}
-		return read(x, l, waiting)
+		*replica = Replica{}
+		return readRecord(x, l, replica)
 	})
 	x.Section("orphans", func() {
-		l.Orphans.Scan(func(known OrphanReplica) bool {
-			_, unissued := l.Unissued.Get(known.Chunk)
-			*o = orphanRecord{OrphanReplica: known, unissued: unissued}
-			o.code(x)
+		l.Orphans.Scan(func(o OrphanReplica) bool {
+			_, unissued := l.Unissued.Get(o.Chunk)
+			*orphan = orphanRecord{OrphanReplica: o, unissued: unissued}
+			orphan.code(x)
 			return x.Good()
 		})
 	}, func() error {
-		*o = orphanRecord{applied: now.Index}
-		return read(x, l, o)
+		*orphan = orphanRecord{applied: now.Index}
+		return readRecord(x, l, orphan)
 	})
 }
 
-// read reads a record and puts it into the chunk map.
-func read(x *document.Coder, l *ChunkMap, record interface {
-	code(*document.Coder)
-	take(*ChunkMap) error
-}) error {
-	if record.code(x); !x.Good() {
-		return nil // x has the fault
-	}
-	return record.take(l)
+// record is a record of a snapshot.
+type record interface {
+	code(*document.Coder) // writes or reads the fields
+	take(*ChunkMap) error // puts what was read into the chunk map
 }
 
-// The records of a snapshot. Each has a method code, which names its fields and goes both
-// ways, and one called take, which puts what was read into the chunk map.
+// readRecord reads a record and puts it into the chunk map.
+func readRecord(x *document.Coder, l *ChunkMap, r record) error {
+	r.code(x)
+	if !x.Good() {
+		return nil // x has the fault
+	}
+	return r.take(l)
+}
 
 // checksumDigits is how long the text of a checksum is.
 const checksumDigits = 8
@@ -90,14 +95,18 @@ type chunkRecord struct {
 	replaced uint64 // log index at which compaction took it out of a file; 0 except at level 8
 }
 
-// of fills r with a chunk that is to be written, and returns r.
-func (r *chunkRecord) of(l *ChunkMap, id dfs.ChunkID, c *chunk.Chunk) *chunkRecord {
-	r.id, r.chunk, r.replicas, r.damaged, r.since = id, *c, c.AppendReplicas(r.replicas[:0]), c.Damaged(), 0
-	if r.content = c.Content(); c.Refs == 0 {
+// fill sets r to a chunk that is to be written.
+func (r *chunkRecord) fill(l *ChunkMap, id dfs.ChunkID, c *chunk.Chunk) {
+	r.id = id
+	r.chunk = *c
+	r.replicas = c.AppendReplicas(r.replicas[:0])
+	r.damaged = c.Damaged()
+	r.content = c.Content()
+	r.since = 0
+	if c.Refs == 0 { // only such a chunk can be garbage
 		r.since, _ = l.Garbage.Get(id)
 	}
 	r.replaced, _ = l.backups.replaced.Get(id)
-	return r
 }
 
 func (r *chunkRecord) code(x *document.Coder) {
@@ -126,7 +135,7 @@ func (r *chunkRecord) take(l *ChunkMap) error {
 	}
 	replicas := r.replicas
 	if len(replicas) > chunk.FewReplicas {
-		replicas = slices.Clone(replicas) // the chunk keeps this slice, and the record is reused
+		replicas = slices.Clone(replicas) // SetReplicas keeps a list this long, and the record's array is reused
 	}
 	r.chunk.SetReplicas(replicas)
 	r.chunk.SetDamaged(r.damaged)
@@ -137,7 +146,7 @@ func (r *chunkRecord) take(l *ChunkMap) error {
 	if r.since > 0 {
 		l.Garbage.Load(r.id, r.since)
 	}
-	if l.Chunks.Set(r.id, r.chunk) {
+	if twice := l.Chunks.Set(r.id, r.chunk); twice {
 		return document.ErrTwice
 	}
 	return nil
@@ -154,7 +163,8 @@ func (r *lostRecord) code(x *document.Coder) {
 }
 
 func (r *lostRecord) take(l *ChunkMap) error {
-	if r.First == 0 || r.Count == 0 || r.Count > math.MaxUint64-uint64(r.First) {
+	overflows := r.Count > math.MaxUint64-uint64(r.First)
+	if r.First == 0 || r.Count == 0 || overflows {
 		return errors.New("it is no range")
 	}
 	if last := len(l.Lost) - 1; last >= 0 && r.First <= l.Lost[last].End() {
@@ -192,8 +202,8 @@ func (r *orphanRecord) code(x *document.Coder) {
 		document.ID(x, "chunk", &r.Chunk)
 		document.Number(x, "since", &r.Since, math.MaxUint64)
 		if x.Reads() {
-			var clock int64
-			document.Int(x, "since_ms", &clock) // of older snapshots, which have no since
+			var ignored int64
+			document.Int(x, "since_ms", &ignored) // older snapshots have this field instead of "since"
 		}
 		document.SomeBool(x, "unissued", &r.unissued)
 	}

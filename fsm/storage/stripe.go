@@ -53,6 +53,8 @@ func (s *Stripe) Shards() []dfs.ChunkID {
 	return shards
 }
 
+func (s *Stripe) parityChunks() []dfs.ChunkID { return s.Shards()[len(s.Data):] }
+
 // stripeTable holds the stripes, and finds them by their shards.
 type stripeTable struct {
 	byID        ordered.Map[dfs.ChunkID, *Stripe]
@@ -62,7 +64,12 @@ type stripeTable struct {
 }
 
 func newStripeTable() stripeTable {
-	return stripeTable{ordered.NewMap[dfs.ChunkID, *Stripe](), ordered.NewMap[dfs.ChunkID, dfs.ChunkID](), ordered.NewMap[dfs.ChunkID, struct{}](), ordered.NewMap[dfs.ChunkID, dfs.ChunkID]()}
+	return stripeTable{
+		byID:        ordered.NewMap[dfs.ChunkID, *Stripe](),
+		byData:      ordered.NewMap[dfs.ChunkID, dfs.ChunkID](),
+		encoding:    ordered.NewMap[dfs.ChunkID, struct{}](),
+		replacement: ordered.NewMap[dfs.ChunkID, dfs.ChunkID](),
+	}
 }
 
 func (t stripeTable) copy() stripeTable {
@@ -85,11 +92,10 @@ func (t *stripeTable) of(id dfs.ChunkID) *Stripe {
 	if t.byID.Len() == 0 {
 		return nil
 	}
-	if first, ok := t.byData.Get(id); ok {
-		id = first
+	if stripeID, isData := t.byData.Get(id); isData {
+		id = stripeID // the first step of the loop finds it
 	}
-	// Parity chunks have no index. Their IDs follow that of their stripe, so the stripe is a few IDs back at
-	// most.
+	// Parity chunks have no index. Parity chunk i has the ID of its stripe plus i, so search backwards for the stripe.
 	for back := range dfs.ChunkID(dfs.MaxParityShards) {
 		if s, ok := t.byID.Get(id - back); ok && back < dfs.ChunkID(s.Parity) {
 			return s
@@ -145,7 +151,8 @@ func (l *ChunkMap) BeginStripe(data []dfs.ChunkID, parity uint8) (dfs.ChunkID, e
 	sizes := make([]int64, len(data))
 	for i, id := range data {
 		c, _ := l.Chunks.Get(id)
-		switch sizes[i] = int64(c.Size); {
+		sizes[i] = int64(c.Size)
+		switch {
 		case !l.Committed(id):
 			return 0, dfs.Errorf(dfs.Conflict, "chunk %s belongs to no file", id)
 		case !dfs.Codable(sizes[i]):
@@ -196,7 +203,9 @@ func (l *ChunkMap) SealStripeAt(now Moment, id dfs.ChunkID, retained []chunk.Nod
 		return err
 	}
 	shards := s.Shards()
-	if len(retained) != len(shards) || len(checksums) != int(s.Parity) || !now.AllowsPairs && repeats(retained) {
+	complete := len(retained) == len(shards) && len(checksums) == int(s.Parity)
+	forbiddenPair := !now.AllowsPairs && repeats(retained)
+	if !complete || forbiddenPair {
 		return dfs.Errorf(dfs.Invalid, "stripe %s needs a DataNode of its own for each shard, and a checksum for each parity chunk", id)
 	}
 	if most := dfs.ShardsPerNode(int(s.Parity)); mostOnOneNode(retained) > most {
@@ -232,15 +241,16 @@ func mostOnOneNode(retained []chunk.NodeNum) (most int) {
 	return most
 }
 
-// DissolveStripe moves a sealed stripe to Dissolving. From then on, no surplus replica of its chunks is deleted
-// for the sake of the stripe. There is no way back to Sealed.
+// DissolveStripe moves a sealed stripe to Dissolving. From then on its chunks need their full number of replicas
+// again, and are no longer reduced to one. There is no way back to Sealed.
 func (l *ChunkMap) DissolveStripe(id dfs.ChunkID) error {
 	s, err := l.stripeIn(id, Sealed)
-	if err == nil {
-		s.Phase = Dissolving
-		l.stripes.set(&s)
+	if err != nil {
+		return err
 	}
-	return err
+	s.Phase = Dissolving
+	l.stripes.set(&s)
+	return nil
 }
 
 // DropStripe removes a stripe and frees its parity. The length of wanted selects one of two cases:
@@ -282,8 +292,8 @@ func (l *ChunkMap) dropStripe(now Moment, s *Stripe) {
 	}
 }
 
-// AbandonWeaker drops every unsealed stripe whose code is less durable than so many replicas. It cannot limit
-// that to the stripes of one file, because the state has no index from a chunk to its files.
+// AbandonWeaker drops every unsealed stripe whose code survives fewer losses than the given replication. It cannot
+// limit that to the stripes of one file, because the state has no index from a chunk to its files.
 func (l *ChunkMap) AbandonWeaker(now Moment, replication int) {
 	for _, s := range l.stripes.unsealed() {
 		if s.Code().Replication() < replication {
@@ -297,16 +307,12 @@ func (l *ChunkMap) AbandonWeaker(now Moment, replication int) {
 // left. Otherwise the stripe notes when it first had an unused chunk.
 func (l *ChunkMap) recordUnused(now Moment, id dfs.ChunkID) {
 	s := l.stripes.of(id)
-	if s != nil {
-		l.dropReplacement(now, s)
+	if s == nil {
+		return
 	}
-	used := func(id dfs.ChunkID) bool {
-		c, _ := l.Chunks.Get(id)
-		return c.Refs > 0
-	}
+	l.dropReplacement(now, s)
 	switch {
-	case s == nil: // the chunk is in no stripe
-	case s.Phase == Encoding || !slices.ContainsFunc(s.Data, used):
+	case s.Phase == Encoding || !slices.ContainsFunc(s.Data, l.hasRefs):
 		l.dropStripe(now, s)
 	case s.Unused == 0:
 		changed := *s
@@ -315,12 +321,12 @@ func (l *ChunkMap) recordUnused(now Moment, id dfs.ChunkID) {
 	}
 }
 
-// closeStripes is for Renew. It takes the stripes that are not sealed out of the state, and returns
-// their parity chunks: the history that is given up may have sealed them.
+// closeStripes removes the unsealed stripes for Renew, and returns their parity chunks. Those must be kept aside
+// and not deleted, because the history that is given up may have sealed the stripes.
 func (l *ChunkMap) closeStripes() (parity []dfs.ChunkID) {
 	for _, s := range l.stripes.unsealed() {
 		l.stripes.delete(s)
-		parity = append(parity, s.Shards()[len(s.Data):]...)
+		parity = append(parity, s.parityChunks()...)
 	}
 	return parity
 }
@@ -346,7 +352,7 @@ func (r Reader) ShardsOf(s *Stripe) []Chunk {
 	return shards
 }
 
-// ParityHolders returns the DataNodes that can reconstruct a data chunk for a reader.
+// ParityHolders returns the DataNodes that hold the parity of a data chunk, and so can reconstruct it for a reader.
 func (r Reader) ParityHolders(id dfs.ChunkID) (holders []chunk.NodeNum) {
 	s := r.chunkMap.stripes.of(id)
 	if s == nil || s.Phase == Encoding {

@@ -8,7 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// CodeStripes is CodeChunks for the stripes. It comes after the chunks.
+// CodeStripes writes the stripes into a snapshot, or reads them. Call it after CodeChunks.
 func (l *ChunkMap) CodeStripes(x *document.Coder) {
 	document.Pipelined(x, "stripes", func() {
 		l.Reader().Stripes(func(s *Stripe) bool {
@@ -19,7 +19,7 @@ func (l *ChunkMap) CodeStripes(x *document.Coder) {
 		*s = Stripe{Data: s.Data[:0]}
 		s.code(x)
 	}, func(s *Stripe) error {
-		kept := *s
+		kept := *s // Pipelined reuses s and its Data
 		kept.Data = slices.Clone(s.Data)
 		return l.takeStripe(&kept)
 	})
@@ -32,7 +32,7 @@ func (s *Stripe) code(x *document.Coder) {
 		document.Number(x, "parity", &s.Parity, dfs.MaxParityShards)
 		document.Positive(x, "phase", &s.Phase, uint64(Dissolving))
 		document.SomeInt(x, "unused_ms", &s.Unused)
-		document.SomeHex(x, "replaces", &s.Replaces, 16)
+		document.SomeHex(x, "replaces", &s.Replaces, document.IDDigits)
 	}
 }
 
@@ -60,10 +60,13 @@ func (l *ChunkMap) takeStripe(s *Stripe) error {
 	for i, id := range shards {
 		c, known := l.Chunks.Get(id)
 		_, garbage := l.Garbage.Get(id)
+		isData := i < len(s.Data)
+		usable := known && !garbage && c.Size != 0
+		referencedParity := !isData && c.Refs > 0
 		switch {
-		case !known || garbage || c.Size == 0 || i >= len(s.Data) && c.Refs > 0:
+		case !usable || referencedParity:
 			return fmt.Errorf("chunk %s cannot be a shard of stripe %s", id, s.ID)
-		case s.Replaces != 0 && i < len(s.Data): // a replacement shares its data chunks with the old stripe
+		case isData && s.Replaces != 0: // a replacement shares its data chunks with the old stripe
 		case l.stripes.hasShard(id, c.Refs) || slices.Contains(shards[:i], id):
 			return fmt.Errorf("chunk %s is a shard twice", id)
 		}

@@ -8,11 +8,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// MaxSweep bounds how many chunks one SweepNode looks at: readers wait for it.
+// MaxSweep bounds how many chunks one call of Sweep or DropLost looks at, because readers of the state wait meanwhile.
 const MaxSweep = 1 << 16
 
-// Sweep removes what refers to a forgotten DataNode among the next limit chunks, and its row
-// when nothing is left.
+// Sweep does one step of removing a forgotten DataNode from the state. It removes the DataNode from the next limit
+// chunks, and drops up to limit of its orphans. The last step deletes the DataNode's row, and returns more as false.
 func (l *ChunkMap) Sweep(now Moment, num chunk.NodeNum, limit int) (more bool, err error) {
 	if limit < 1 || limit > MaxSweep {
 		return false, dfs.Errorf(dfs.Invalid, "%d chunks cannot be looked at in one step: choose 1 to %d", limit, MaxSweep)
@@ -39,8 +39,8 @@ func (l *ChunkMap) Sweep(now Moment, num chunk.NodeNum, limit int) (more bool, e
 	return false, nil
 }
 
-// advanceSweep moves the sweep of n on by limit chunks, and returns those of them
-// that the node holds or held a damaged replica of.
+// advanceSweep moves n.Swept on by up to limit chunks. It returns the passed chunks that list the node as a holder or
+// as Damaged, and whether more chunks follow.
 func (l *ChunkMap) advanceSweep(n *fleet.Row, limit int) (held []dfs.ChunkID, more bool) {
 	count := 0
 	l.Chunks.Ascend(n.Swept+1, func(id dfs.ChunkID, c *chunk.Chunk) bool {
@@ -58,13 +58,14 @@ func (l *ChunkMap) advanceSweep(n *fleet.Row, limit int) (held []dfs.ChunkID, mo
 	return held, more
 }
 
-// forgetDamaged takes the node off those with a damaged replica of the chunk.
+// forgetDamaged removes a node from the Damaged list of a chunk.
 func (l *ChunkMap) forgetDamaged(num chunk.NodeNum, id dfs.ChunkID) {
 	c, known := l.Chunks.Get(id)
 	if !known || !slices.Contains(c.Damaged(), num) {
 		return
 	}
-	c.SetDamaged(slices.DeleteFunc(slices.Clone(c.Damaged()), func(n chunk.NodeNum) bool { return n == num }))
+	others := slices.DeleteFunc(slices.Clone(c.Damaged()), func(n chunk.NodeNum) bool { return n == num })
+	c.SetDamaged(others)
 	l.Chunks.Set(id, c)
 }
 

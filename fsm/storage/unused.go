@@ -12,16 +12,15 @@ import (
 // Orphan is a chunk on a node that the namespace does not know.
 type Orphan struct {
 	ID    dfs.ChunkID
-	Since uint64 // log index of the report that it was first heard of in
+	Since uint64 // log index at which it became an orphan
 	// Issued is false if this history has not issued the chunk's ID. The chunk then comes from a history that
 	// was given up, and is kept aside (see doc.go).
 	Issued bool
 }
 
-// OrphansAfter calls fn with the orphans on a node of IDs above after, in order,
-// until it returns false.
+// OrphansAfter calls fn with each orphan on a node whose ID is greater than after, in order, until fn returns false.
 func (r Reader) OrphansAfter(num chunk.NodeNum, after dfs.ChunkID, fn func(Orphan) bool) {
-	if after == ^dfs.ChunkID(0) { // the highest ID: after+1 would wrap
+	if after == maxChunkID {
 		return
 	}
 	r.chunkMap.Orphans.Ascend(OrphanReplica{Node: num, Chunk: after + 1}, func(o OrphanReplica) bool {
@@ -32,7 +31,8 @@ func (r Reader) OrphansAfter(num chunk.NodeNum, after dfs.ChunkID, fn func(Orpha
 			return true
 		}
 		_, unissued := r.chunkMap.Unissued.Get(o.Chunk)
-		return fn(Orphan{o.Chunk, o.Since, !unissued && o.Chunk < r.chunkMap.NextChunk})
+		issued := !unissued && o.Chunk < r.chunkMap.NextChunk
+		return fn(Orphan{ID: o.Chunk, Since: o.Since, Issued: issued})
 	})
 }
 
@@ -50,8 +50,8 @@ type Garbage struct {
 	Replicas []chunk.NodeNum
 }
 
-// Orphaned returns how many replicas on DataNodes belong to no file and no
-// open upload. The time it takes grows with the garbage.
+// Orphaned returns how many replicas belong to no file and no open upload: the orphans, and the replicas of all
+// garbage. It visits every garbage chunk.
 func (r Reader) Orphaned() int64 {
 	count := int64(r.chunkMap.Orphans.Len())
 	r.GarbageAfter(0, func(g Garbage) bool {
@@ -61,16 +61,15 @@ func (r Reader) Orphaned() int64 {
 	return count
 }
 
-// GarbageAfter calls fn with the garbage of IDs above after, in order, until it
-// returns false.
+// GarbageAfter calls fn with each garbage chunk whose ID is greater than after, in order, until fn returns false.
 func (r Reader) GarbageAfter(after dfs.ChunkID, fn func(Garbage) bool) {
 	r.OldGarbageAfter(after, math.MaxUint64, fn)
 }
 
-// OldGarbageAfter is GarbageAfter with Replicas only for what is garbage since the log index
-// cutoff or longer. The rest is not looked up, and so costs next to nothing.
+// OldGarbageAfter is like GarbageAfter, but fills in Replicas only for chunks with Since <= cutoff. fn gets newer
+// garbage without Replicas, which saves a lookup for each chunk.
 func (r Reader) OldGarbageAfter(after dfs.ChunkID, cutoff uint64, fn func(Garbage) bool) {
-	if after == ^dfs.ChunkID(0) {
+	if after == maxChunkID {
 		return
 	}
 	r.chunkMap.Garbage.Ascend(after+1, func(id dfs.ChunkID, since uint64) bool {
@@ -85,17 +84,16 @@ func (r Reader) OldGarbageAfter(after dfs.ChunkID, cutoff uint64, fn func(Garbag
 	})
 }
 
-// KeptChunk is a chunk of a history that was given up, or of one that this
-// state never knew, and the DataNodes that hold it.
+// KeptChunk is a chunk that is kept aside (see doc.go), with the DataNodes that hold it.
 type KeptChunk struct {
 	ID    dfs.ChunkID
 	Nodes []chunk.NodeNum
 }
 
-// KeptAfter calls fn with the chunks that are kept aside, of IDs above after, in
-// order, until it returns false.
+// KeptAfter calls fn with each chunk that is kept aside and whose ID is greater than after, in order, until fn
+// returns false.
 func (r Reader) KeptAfter(after dfs.ChunkID, fn func(KeptChunk) bool) {
-	if after == ^dfs.ChunkID(0) {
+	if after == maxChunkID {
 		return
 	}
 	r.chunkMap.Unissued.Ascend(after+1, func(id dfs.ChunkID, _ int) bool {
@@ -111,7 +109,7 @@ func (r Reader) KeptAfter(after dfs.ChunkID, fn func(KeptChunk) bool) {
 }
 
 // KeptAside returns how many chunks are kept aside because this history did not issue their IDs, and how many
-// of them DropLost can release. An ID at or above NextChunk must stay on the list. Otherwise an upload could
+// of them DropLost can release. It cannot release an ID at or above NextChunk, because an upload could then
 // get that ID, and find another chunk stored under it.
 func (r Reader) KeptAside() (all, droppable int64) {
 	all = int64(r.chunkMap.Unissued.Len())

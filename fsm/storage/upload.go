@@ -24,7 +24,8 @@ func (c *Stored) Code(x *codec.Coder) {
 	codec.Nodes(x, &c.Nodes)
 }
 
-// Begin opens u with a chunk for each list of targets, and returns its ID and the first of them.
+// Begin opens the upload u, and allocates a chunk for each list of targets. It returns the IDs of the upload and of
+// the first chunk.
 func (l *ChunkMap) Begin(u *upload.Upload, targets [][]chunk.NodeNum) (dfs.UploadID, dfs.ChunkID) {
 	id := l.Open.Next
 	l.Open.Next++
@@ -33,16 +34,16 @@ func (l *ChunkMap) Begin(u *upload.Upload, targets [][]chunk.NodeNum) (dfs.Uploa
 	return id, first
 }
 
-// Extend gives an open upload a chunk more for each list of targets, and returns the first.
+// Extend allocates a further chunk to an open upload for each list of targets, and returns the ID of the first.
 func (l *ChunkMap) Extend(now Moment, id dfs.UploadID, u *upload.Upload, targets [][]chunk.NodeNum) dfs.ChunkID {
-	changed := touched(now, u)
+	changed := touchedCopy(now, u)
 	first := l.Allocate(changed, id, targets)
 	l.Open.Uploads.Set(id, changed)
 	return first
 }
 
-// touched returns a copy of u that has given a sign of life.
-func touched(now Moment, u *upload.Upload) *upload.Upload {
+// touchedCopy returns a copy of u whose Touched is renewed.
+func touchedCopy(now Moment, u *upload.Upload) *upload.Upload {
 	changed := *u
 	changed.Touched = max(now.Clock, u.Touched+1) // it must rise even if the clock has not, for Expire to see it
 	return &changed
@@ -63,13 +64,12 @@ func (l *ChunkMap) Allocate(u *upload.Upload, id dfs.UploadID, targets [][]chunk
 	return first
 }
 
-// firstFreeID returns the first of count new IDs in a row. Those under which a
-// node holds something already are passed over: two contents under one ID could
-// not be told apart.
+// firstFreeID returns the first of count consecutive chunk IDs that can be issued. It skips the IDs of orphans that
+// are kept aside, because two contents under one ID could not be told apart.
 func (l *ChunkMap) firstFreeID(count int) dfs.ChunkID {
 	first := l.NextChunk
 	l.Unissued.Ascend(first, func(taken dfs.ChunkID, _ int) bool {
-		if taken-first >= dfs.ChunkID(count) {
+		if taken-first >= dfs.ChunkID(count) { // the run fits before this orphan
 			return false
 		}
 		first = taken + 1
@@ -81,7 +81,7 @@ func (l *ChunkMap) firstFreeID(count int) dfs.ChunkID {
 // Commit seals chunks that CheckCommit has accepted, and returns the changed upload. Position 0 starts the
 // file's list anew. After the final commit, the caller makes the file and calls Finish.
 func (l *ChunkMap) Commit(now Moment, id dfs.UploadID, u *upload.Upload, position int, chunks []Stored, final bool) *upload.Upload {
-	changed := touched(now, u)
+	changed := touchedCopy(now, u)
 	if position == 0 {
 		l.unseal(now, changed)
 	}
@@ -97,7 +97,7 @@ func (l *ChunkMap) Commit(now Moment, id dfs.UploadID, u *upload.Upload, positio
 // Adopt appends chunks of an existing file to an open upload, which takes a reference to each. Position 0
 // starts the upload's list anew.
 func (l *ChunkMap) Adopt(now Moment, id dfs.UploadID, u *upload.Upload, position int, ids []dfs.ChunkID) {
-	changed := touched(now, u)
+	changed := touchedCopy(now, u)
 	if position == 0 {
 		l.unseal(now, changed)
 	}
@@ -106,34 +106,40 @@ func (l *ChunkMap) Adopt(now Moment, id dfs.UploadID, u *upload.Upload, position
 		known, _ := l.Chunks.Get(adopted)
 		changed.Size += int64(known.Length())
 	}
-	changed.Sealed, l.Open.Sealed = append(changed.Sealed, ids...), l.Open.Sealed+len(ids)
+	changed.Sealed = append(changed.Sealed, ids...)
+	l.Open.Sealed += len(ids)
 	l.Open.Uploads.Set(id, changed)
 }
 
-// seal makes a stored chunk the next of the file.
+// seal appends a stored chunk to the file of an upload, which holds a reference to the chunk from then on. The caller
+// has validated the chunk.
 func (l *ChunkMap) seal(now Moment, u *upload.Upload, stored *Stored) {
-	sealed, _ := l.Chunks.Get(stored.ID)                                           // it was checked
-	if sealed.Upload != 0 && sealed.ReplicaCount() == 0 && len(stored.Nodes) > 0 { // it was promised until now
-		u.Promised--
-		l.Open.Promised--
-	}
-	if len(stored.Nodes) > 0 {
-		sealed.Size, sealed.Checksum, sealed.Refs = int32(stored.Size), stored.Checksum, 1
-	} else if sealed.Refs < chunk.StuckRefs { // a deduplicated chunk names no DataNodes, and only gains a reference
-		sealed.Refs++
+	c, _ := l.Chunks.Get(stored.ID)
+	if deduplicated := len(stored.Nodes) == 0; deduplicated { // the chunk only gains a reference
+		if c.Refs < chunk.StuckRefs {
+			c.Refs++
+		}
+	} else {
+		fromPool := c.Upload == 0               // the chunks of a pool are never promised
+		if !fromPool && c.ReplicaCount() == 0 { // it gets its first replicas, so it is promised no longer
+			u.Promised--
+			l.Open.Promised--
+		}
+		c.Size, c.Checksum = int32(stored.Size), stored.Checksum
+		c.Refs = 1
 	}
 	for _, num := range stored.Nodes {
-		if sealed.AddReplica(num) {
+		if added := c.AddReplica(num); added {
 			l.Unconfirmed.Set(Replica{num, stored.ID, now.Clock})
 		}
 	}
-	l.Chunks.Set(stored.ID, sealed)
+	l.Chunks.Set(stored.ID, c)
 	u.Sealed = append(u.Sealed, stored.ID)
-	u.Size += int64(sealed.Length())
+	u.Size += int64(c.Length())
 	l.Open.Sealed++
 }
 
-// unseal forgets what an earlier, unfinished commit had named.
+// unseal empties the upload's list of sealed chunks, and releases its references to them.
 func (l *ChunkMap) unseal(now Moment, u *upload.Upload) {
 	l.Release(now, u.Sealed)
 	l.Open.Sealed -= len(u.Sealed)
@@ -147,13 +153,19 @@ func (l *ChunkMap) HandOver(sealed []dfs.ChunkID) { l.Open.Sealed -= len(sealed)
 // settles them, so that they become garbage.
 func (l *ChunkMap) Finish(now Moment, id dfs.UploadID, u *upload.Upload) {
 	l.Open.End(id, u)
-	// A Late or Dedup upload may have sealed chunks of other files, so its two counts prove nothing.
-	if l.releaseClaims(now, u); len(u.Allocated) > len(u.Sealed) || !u.Late.IsZero() || u.Dedup {
+	l.releaseClaims(now, u)
+	// Comparing the counts finds left-over chunks only if all sealed chunks are the upload's own.
+	if len(u.Allocated) > len(u.Sealed) || mayShareChunks(u) {
 		l.settleAllocated(now, u)
 	}
 }
 
-// Expire gives up an upload or a pool, unless it has been active since: its Touched is later than touched.
+// mayShareChunks tells whether an upload may hold chunks that another upload has allocated. A Late upload can adopt
+// such chunks, and a Dedup upload can claim them.
+func mayShareChunks(u *upload.Upload) bool { return !u.Late.IsZero() || u.Dedup }
+
+// Expire gives up an idle upload or pool. touched is the value of Touched that the caller has seen. If Touched has
+// risen since, the upload is active again, and Expire does nothing.
 func (l *ChunkMap) Expire(now Moment, id dfs.UploadID, touched int64) {
 	if u, ok := l.Open.Uploads.Get(id); ok && u.Touched <= touched {
 		l.GiveUp(now, id, u)
@@ -165,7 +177,7 @@ func (l *ChunkMap) Expire(now Moment, id dfs.UploadID, touched int64) {
 
 // GiveUp ends an upload without a file.
 func (l *ChunkMap) GiveUp(now Moment, id dfs.UploadID, u *upload.Upload) {
-	ended := *u
+	ended := *u // unseal changes the upload, which copies of the table share
 	l.unseal(now, &ended)
 	l.releaseClaims(now, u)
 	l.Open.End(id, u)

@@ -25,7 +25,7 @@ func (l *ChunkMap) FindGarbage(now Moment) {
 func (l *ChunkMap) Recount() {
 	l.Open.Promised, l.Open.Pooled, l.Open.Sealed = 0, 0, 0
 	l.Open.Uploads.Scan(func(_ dfs.UploadID, u *upload.Upload) bool {
-		u.Promised = 0 // nobody else has the record yet
+		u.Promised = 0 // it may be changed in place, because no copy of the table exists yet
 		for _, a := range u.Allocated {
 			if c, ok := l.Chunks.Get(a.ID); ok && c.ReplicaCount() == 0 {
 				u.Promised++
@@ -51,8 +51,8 @@ func (l *ChunkMap) Recount() {
 	})
 }
 
-// Validate makes sure that whatever refers to something in the chunk map finds it, that lists
-// which are searched are sorted, and that nothing is of a later moment than now.
+// Validate checks a chunk map that was read from a snapshot: every reference within it has a target, the lists of
+// replicas are sorted, and no log index is later than now.
 func (l *ChunkMap) Validate(now Moment) error {
 	for _, check := range []func() error{
 		l.validateChunks, l.validateUploads, l.validatePools,
@@ -73,10 +73,11 @@ func (l *ChunkMap) validateChunks() error {
 	var replicas []chunk.NodeNum
 	l.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
 		replicas = c.AppendReplicas(replicas[:0])
+		examined := c.Content() != dfs.Content{} // it is compressed or has a digest
 		switch {
 		case id >= l.NextChunk:
 			fault = fmt.Errorf("chunk %s is beyond the counter", id)
-		case c.Content() != dfs.Content{} && c.Content().Length < max(c.Size, 1):
+		case examined && c.Content().Length < max(c.Size, 1):
 			fault = fmt.Errorf("chunk %s is longer than its content", id)
 		case !ascending(replicas):
 			fault = fmt.Errorf("the replicas of chunk %s are not in order", id)
@@ -116,14 +117,15 @@ func (l *ChunkMap) validateUpload(id dfs.UploadID, u *upload.Upload) error {
 		return fmt.Errorf("upload %s: %w", id, err)
 	}
 	for _, a := range u.Allocated {
-		// A target may have been forgotten meanwhile: it is not expected any more.
+		// a.Targets is not checked, because those DataNodes may have been forgotten since the allocation.
 		if c, ok := l.Chunks.Get(a.ID); !ok || c.Upload != id {
 			return fmt.Errorf("upload %s refers to chunk %s, which is not its own", id, a.ID)
 		}
 	}
 	for _, sealed := range slices.Concat(u.Sealed, u.Claimed) {
-		// Each needs a reference. Only a Late or Dedup upload may hold chunks that another upload has allocated.
-		if c, ok := l.Chunks.Get(sealed); !ok || c.Upload != id && u.Late.IsZero() && !u.Dedup || c.Refs == 0 {
+		c, known := l.Chunks.Get(sealed)
+		mayHold := c.Upload == id || mayShareChunks(u)
+		if !known || c.Refs == 0 || !mayHold {
 			return fmt.Errorf("upload %s refers to chunk %s, which is not its own", id, sealed)
 		}
 	}
@@ -135,12 +137,13 @@ func (l *ChunkMap) validatePools() error {
 	l.Open.Pools.Scan(func(id dfs.UploadID, p *upload.Pool) bool {
 		_, taken := l.Open.Uploads.Get(id)
 		end := p.First + dfs.ChunkID(p.Reserved)
+		overflows := end < p.First
 		switch {
 		case id >= l.Open.Next:
 			fault = fmt.Errorf("pool %s is beyond the counter", id)
 		case taken:
 			fault = fmt.Errorf("pool %s has the ID of an upload", id)
-		case p.First == 0 || end < p.First || end > l.NextChunk:
+		case p.First == 0 || overflows || end > l.NextChunk:
 			fault = fmt.Errorf("pool %s has chunks beyond the counter", id)
 		case p.Left < 1 || p.Left > p.Reserved:
 			fault = fmt.Errorf("pool %s has %d chunks left of %d", id, p.Left, p.Reserved)
@@ -150,11 +153,22 @@ func (l *ChunkMap) validatePools() error {
 	if fault != nil || l.Open.Pools.Len() == 0 {
 		return fault
 	}
+	return l.validatePooledChunks()
+}
+
+// validatePooledChunks makes sure that each chunk still in a pool lies in that pool's range and has no reference.
+func (l *ChunkMap) validatePooledChunks() error {
+	var fault error
 	l.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
 		if c.Upload == 0 {
 			return true
 		}
-		if p, ok := l.Open.Pools.Get(c.Upload); ok && (c.Refs > 0 || id < p.First || id-p.First >= dfs.ChunkID(p.Reserved)) {
+		p, pooled := l.Open.Pools.Get(c.Upload)
+		if !pooled {
+			return true
+		}
+		inRange := id >= p.First && id-p.First < dfs.ChunkID(p.Reserved)
+		if !inRange || c.Refs > 0 {
 			fault = fmt.Errorf("chunk %s is not one that pool %s can have left", id, c.Upload)
 		}
 		return fault == nil
@@ -195,11 +209,12 @@ func (l *ChunkMap) validateOrphans(now Moment) error {
 	return fault
 }
 
-// validateGarbage makes sure that nothing which is in use is down to be deleted.
+// validateGarbage makes sure that each chunk listed as garbage is unused and still stored, because it will be deleted.
 func (l *ChunkMap) validateGarbage(now Moment) error {
 	var fault error
 	l.Garbage.Scan(func(id dfs.ChunkID, since uint64) bool {
-		switch c, known := l.Chunks.Get(id); {
+		c, known := l.Chunks.Get(id)
+		switch {
 		case !known || !l.Open.Unused(&c) || c.ReplicaCount() == 0:
 			fault = fmt.Errorf("chunk %s is said to be garbage and is not", id)
 		case since > now.Index:
