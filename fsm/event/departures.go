@@ -20,7 +20,7 @@ const (
 
 const (
 	departureBytes = 128 // of memory, without texts
-	slotBytes      = 512 // a record takes one more slot for each so many bytes of text
+	slotBytes      = 512 // bytes of text for which a record takes one more slot
 )
 
 // Departure is a deletion or a move. It never changes once it is in Departures.
@@ -36,9 +36,9 @@ type Departure struct {
 	Permissions dfs.Attributes // the owner, mode and ACLs of a directory
 }
 
-func (r *Departure) text() int { return len(r.Name) + len(r.To.String()) + len(r.Permissions) }
+func (r *Departure) textBytes() int { return len(r.Name) + len(r.To.String()) + len(r.Permissions) }
 
-func (r *Departure) slots() int { return 1 + r.text()/slotBytes }
+func (r *Departure) slots() int { return 1 + r.textBytes()/slotBytes }
 
 // share is how many slots the records of one access key take.
 type share struct {
@@ -49,29 +49,35 @@ type share struct {
 // Departures records who last deleted or moved each name of each directory. It has at most one record for a
 // name.
 type Departures struct {
-	Since int64 // no record from after this time is forgotten; Unix milliseconds
+	Since int64 // the Time of the newest evicted record; the table is complete after it
 
-	byName  ordered.Set[*Departure]
-	byKey   ordered.Set[*Departure] // the oldest first
-	slotsOf ordered.Map[dfs.KeyID, int]
-	shares  ordered.Set[share] // the largest first
-	slots   int
-	bytes   int64
-	last    uint64 // the highest Serial so far
+	byName     ordered.Set[*Departure]     // by directory, then name
+	byKey      ordered.Set[*Departure]     // the same records by access key, the oldest of each key first
+	slotsOf    ordered.Map[dfs.KeyID, int] // the slots that each access key uses
+	shares     ordered.Set[share]          // the entries of slotsOf, the largest first
+	slots      int                         // of all records
+	bytes      int64                       // of all records, in memory
+	lastSerial uint64                      // the highest Serial so far
 }
 
 // NewDepartures returns an empty table.
 func NewDepartures() Departures {
 	return Departures{
 		byName: ordered.NewSet(func(a, b *Departure) bool {
-			return a.Parent < b.Parent || a.Parent == b.Parent && a.Name < b.Name
+			if a.Parent != b.Parent {
+				return a.Parent < b.Parent
+			}
+			return a.Name < b.Name
 		}),
 		byKey: ordered.NewSet(func(a, b *Departure) bool {
 			return cmp.Or(strings.Compare(string(a.Key), string(b.Key)), cmp.Compare(a.Serial, b.Serial)) < 0
 		}),
 		slotsOf: ordered.NewMap[dfs.KeyID, int](),
 		shares: ordered.NewSet(func(a, b share) bool {
-			return a.slots > b.slots || a.slots == b.slots && a.key < b.key
+			if a.slots != b.slots {
+				return a.slots > b.slots
+			}
+			return a.key < b.key
 		}),
 	}
 }
@@ -89,47 +95,60 @@ func (t *Departures) Bytes() int64 { return t.bytes }
 // Add gives a record its Serial, replaces any earlier record of the same name, and evicts records beyond the
 // bounds.
 func (t *Departures) Add(r *Departure) {
-	r.Serial = t.last + 1
+	r.Serial = t.lastSerial + 1
 	t.insert(r)
 	for {
-		var largest share
-		for largest = range t.shares.Scan { // takes the first
-			break
-		}
+		largest := t.largestShare()
 		if t.slots <= MaxDepartures && largest.slots <= MaxDeparturesPerKey {
 			return
 		}
-		var oldest *Departure
-		t.byKey.Ascend(&Departure{Key: largest.key}, func(r *Departure) bool {
-			oldest = r
-			return false
-		})
-		t.byName.Delete(oldest)
-		t.byKey.Delete(oldest)
-		t.count(oldest, -1)
-		t.Since = max(t.Since, oldest.Time)
+		t.evictOldest(largest.key)
 	}
 }
 
-func (t *Departures) insert(r *Departure) (twice bool) {
-	old, replaced := t.byName.Set(r)
-	if replaced {
+// largestShare returns the share of the access key that uses the most slots.
+func (t *Departures) largestShare() share {
+	for first := range t.shares.Scan {
+		return first
+	}
+	return share{}
+}
+
+// evictOldest forgets the oldest record of an access key, which must have a record.
+func (t *Departures) evictOldest(key dfs.KeyID) {
+	var oldest *Departure
+	t.byKey.Ascend(&Departure{Key: key}, func(r *Departure) bool {
+		oldest = r
+		return false
+	})
+	t.byName.Delete(oldest)
+	t.byKey.Delete(oldest)
+	t.count(oldest, -1)
+	t.Since = max(t.Since, oldest.Time)
+}
+
+// insert adds r in the place of any earlier record of its name. It reports whether the table already had a record
+// with that name, or with that access key and serial.
+func (t *Departures) insert(r *Departure) (duplicate bool) {
+	old, sameName := t.byName.Set(r)
+	if sameName {
 		t.byKey.Delete(old)
 		t.count(old, -1)
 	}
-	_, twice = t.byKey.Set(r)
+	_, sameSerial := t.byKey.Set(r)
 	t.count(r, 1)
-	t.last = max(t.last, r.Serial)
-	return replaced || twice
+	t.lastSerial = max(t.lastSerial, r.Serial)
+	return sameName || sameSerial
 }
 
-// count adds r to the totals and to the share of its key, or takes it out of them for the sign -1.
+// count updates the totals and the share of r's access key. sign is 1 if r was added, and -1 if it was removed.
 func (t *Departures) count(r *Departure, sign int) {
 	t.slots += sign * r.slots()
-	t.bytes += int64(sign * (departureBytes + r.text()))
+	t.bytes += int64(sign * (departureBytes + r.textBytes()))
 	slots, _ := t.slotsOf.Get(r.Key)
 	t.shares.Delete(share{slots, r.Key})
-	if slots += sign * r.slots(); slots == 0 {
+	slots += sign * r.slots()
+	if slots == 0 {
 		t.slotsOf.Delete(r.Key)
 		return
 	}
@@ -153,7 +172,7 @@ func (t *Departures) In(parent uint64, visit func(*Departure)) {
 	})
 }
 
-// CodeHeader is the field that files.json has in its header.
+// CodeHeader writes Since into the header of files.json, or reads it from there.
 func (t *Departures) CodeHeader(x *document.Coder) {
 	document.SomeInt(x, "departures_since_ms", &t.Since)
 }
@@ -168,7 +187,7 @@ func (t *Departures) Code(x *document.Coder) {
 		if dfs.CheckName(r.Name) != nil || !r.Permissions.Valid() {
 			return errors.New("its name or its attributes are not valid")
 		}
-		if t.insert(r) {
+		if duplicate := t.insert(r); duplicate {
 			return document.ErrTwice
 		}
 		return nil

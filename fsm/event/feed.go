@@ -16,7 +16,7 @@ const (
 	maxBytes = 8 << 20 // of their paths
 )
 
-// Type says what has happened. The numbers lie in snapshots.
+// Type says what has happened. Its numbers are stored in snapshots.
 type Type uint8
 
 // The types.
@@ -39,7 +39,9 @@ type Event struct {
 	Path dfs.Path
 	To   dfs.Path // of a Rename
 	Type Type
-	Tree bool // of a Mkdir: the directory came with content that has no events; of a Rename, and of a Delete from level 10 on: it is a directory
+	// Tree means for a Mkdir that the directory came with content that has no events of its own. For a Rename, and
+	// from feature level 10 on for a Delete, it means that Path is a directory.
+	Tree bool
 
 	// The IDs of the innermost private directories (those whose permissions exclude others) above Path and To,
 	// or 0; from feature level 13 on.
@@ -48,24 +50,30 @@ type Event struct {
 
 func (e *Event) bytes() int { return len(e.Path.String()) + len(e.To.String()) }
 
-// SeenFrom returns the event as it looks to somebody who sees only dir and what is below it,
-// and whether that is anything. What moves in is new, and what moves out is deleted.
+// SeenFrom returns the event as it looks to a watcher who sees only dir and what is below it, and whether the
+// watcher sees the event at all. A move into dir looks like a creation, and a move out of dir like a deletion.
 func (e Event) SeenFrom(dir dfs.Path) (Event, bool) {
-	inside, arrives := e.Path.Within(dir), e.Type == Rename && e.To.Within(dir)
+	pathInside := e.Path.Within(dir)
+	targetInside := e.Type == Rename && e.To.Within(dir)
+	removesPath := e.Type == Delete || e.Type == Rename
 	switch {
-	case inside && (e.Type != Rename || arrives): // all of it happens inside dir
+	case pathInside && e.Type != Rename: // a change inside dir
 		return e, true
-	case arrives && e.Tree: // a directory moves in
+	case pathInside && targetInside: // a move within dir
+		return e, true
+	case targetInside && e.Tree: // a directory moves in
 		return Event{Type: Mkdir, Path: e.To, Tree: true}, true
-	case arrives: // a file moves in
+	case targetInside: // a file moves in
 		return Event{Type: Create, Path: e.To}, true
-	case inside: // something moves out
+	case pathInside: // something moves out
 		return Event{Type: Delete, Path: e.Path}, true
-	case dir.Within(e.Path) && (e.Type == Delete || e.Type == Rename): // a directory above dir goes away
+	case removesPath && dir.Within(e.Path): // a directory above dir goes away
 		return Event{Type: Delete, Path: dir}, true
 	}
 	// Otherwise the event is seen only if a whole tree arrives above dir, and so may have brought dir.
-	return Event{Type: Mkdir, Path: dir, Tree: true}, e.Tree && dir.Within(cmp.Or(e.To, e.Path))
+	destination := cmp.Or(e.To, e.Path)
+	seen := e.Tree && dir.Within(destination)
+	return Event{Type: Mkdir, Path: dir, Tree: true}, seen
 }
 
 // Feed is the latest events. Their indexes follow each other, from 1 on.
@@ -83,14 +91,20 @@ func (f *Feed) Copy() Feed { return Feed{f.Forgotten, slices.Clip(f.events), f.b
 func (f *Feed) Last() uint64 { return f.Forgotten + uint64(len(f.events)) }
 
 // privateCount returns 1 if either path lies in a private directory, else 0.
-func (e *Event) privateCount() int { return int(min(e.Private|e.PrivateTo, 1)) }
+func (e *Event) privateCount() int {
+	if e.Private != 0 || e.PrivateTo != 0 {
+		return 1
+	}
+	return 0
+}
 
-// HasPrivate tells whether any event has happened in a private directory.
+// HasPrivate tells whether any event that the feed still keeps has happened in a private directory.
 func (f *Feed) HasPrivate() bool { return f.private > 0 }
 
-// Add appends an event.
+// Add appends an event, and forgets the oldest events beyond the bounds.
 func (f *Feed) Add(e Event) {
-	f.events, f.bytes = append(f.events, e), f.bytes+e.bytes()
+	f.events = append(f.events, e)
+	f.bytes += e.bytes()
 	f.private += e.privateCount()
 	for len(f.events) > Max || f.bytes > maxBytes {
 		f.bytes -= f.events[0].bytes()
@@ -119,7 +133,8 @@ func (f *Feed) Code(x *document.Coder) {
 			}
 		}
 	}, (*Event).code, func(e *Event) error {
-		if e.Path.IsZero() || e.To.IsZero() == (e.Type == Rename) { // exactly the renames have a To
+		hasTarget, needsTarget := !e.To.IsZero(), e.Type == Rename
+		if e.Path.IsZero() || hasTarget != needsTarget {
 			return errors.New("it does not say where it happened")
 		}
 		f.Add(*e)
