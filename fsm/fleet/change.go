@@ -9,7 +9,10 @@ import (
 func (t *Table) SetLiveness(num chunk.NodeNum, liveness Liveness) {
 	if old, ok := t.Present(num); ok {
 		n := *old
-		n.Liveness, n.Healed = liveness, n.Healed && liveness == Down // only a node that is down can be Healed (see Settle)
+		n.Liveness = liveness
+		if liveness != Down {
+			n.Healed = false // only a node that is down can be Healed (see Settle)
+		}
 		t.Rows.Set(n.Num, &n)
 	}
 }
@@ -26,8 +29,8 @@ func (t *Table) SetService(num chunk.NodeNum, service Service) error {
 	return nil
 }
 
-// SetMaintenance notes until when a DataNode is expected back, from a restart or else from maintenance. An
-// until of 0 ends both.
+// SetMaintenance records the clock by which a DataNode is expected back: from a restart if restart is true, and
+// otherwise from maintenance. If until is 0, it ends both the restart and the maintenance.
 func (t *Table) SetMaintenance(num chunk.NodeNum, until int64, restart bool) error {
 	old, ok := t.Present(num)
 	if !ok {
@@ -56,7 +59,8 @@ func (t *Table) Settle(num chunk.NodeNum) {
 	}
 }
 
-// Forget frees the ID of a DataNode that is down. Its row stays while something may refer to it.
+// Forget marks a DataNode that is down as forgotten, and frees its ID. Its row stays until the sweep
+// (storage.ChunkMap.Sweep) has removed the DataNode from all chunks.
 func (t *Table) Forget(num chunk.NodeNum) error {
 	old, ok := t.Present(num)
 	switch {
@@ -72,8 +76,8 @@ func (t *Table) Forget(num chunk.NodeNum) error {
 	return nil
 }
 
-// Renew follows a restore or a recovery of the cluster. It makes all DataNodes suspect until they report, and has
-// them asked for their inventory: the full list of their chunks.
+// Renew resets all DataNodes after a restore or a recovery of the cluster. Each is suspect until it reports, is no
+// longer in maintenance, and does not count as Inventoried until a new report matches the state.
 func (t *Table) Renew(clock int64) {
 	var rows []Row
 	t.Rows.Scan(func(_ chunk.NodeNum, n *Row) bool {
@@ -92,8 +96,8 @@ func (t *Table) Renew(clock int64) {
 	}
 }
 
-// CapHeartbeats is for a clock that was set back: it lowers every later LastHeartbeat to clock. It also ends
-// all maintenance, which would otherwise last longer than was asked.
+// CapHeartbeats lowers every LastHeartbeat that is later than clock, after the state's clock was set back. It also
+// ends all maintenance, which would otherwise last longer than was asked.
 func (t *Table) CapHeartbeats(clock int64) {
 	for _, old := range t.Rows.Values() {
 		n := *old

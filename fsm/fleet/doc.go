@@ -7,7 +7,7 @@
 //   - register.go: how one gets its number; change.go: what becomes of it
 //   - snapshot.go: their records in nodes.json
 //
-// roster.go is the same for NameNodes: where each is, which meta-dir and which process it is, and how
-// much it has acknowledged. Raft's configuration says who votes; the roster keeps a copy or an old
-// meta-dir from passing for a voter.
+// roster.go keeps the NameNodes: the addresses of each, its meta-dir, its running process, and how much of the log
+// it has acknowledged. Raft's configuration says who votes. The roster prevents a process that runs on a copied or
+// outdated meta-dir from acting as that voter.
 package fleet

@@ -5,12 +5,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Bounds of the table. They hold from level 2 on. Decision 0024 says why these numbers.
+// Bounds of the table. They hold from level 2 on; at level 1, only the range of chunk.NodeNum limits the DataNodes.
+// docs/decisions/0024-bounds-of-the-state.md explains the numbers.
 const (
-	// Max bounds the DataNodes, because most of a leader's work goes through all of them. At level 1, only the
-	// range of their numbers bounds them. MaxUnaddressed bounds the DataNodes that register without an address,
-	// because nobody has verified that those exist.
-	Max            = 1 << 12
+	// Max bounds the DataNodes, because most of a leader's work goes through all of them.
+	Max = 1 << 12
+	// MaxUnaddressed bounds the DataNodes that register without an address, because nobody has verified that
+	// they exist.
 	MaxUnaddressed = 1 << 8
 )
 
@@ -31,13 +32,15 @@ func (t *Table) Register(r *Registration, clock int64, bounded bool) (chunk.Node
 		return t.add(r, clock, bounded)
 	}
 	old, _ := t.Rows.Get(num)
-	replaced := r.Instance != old.Instance // another disk, which counts its starts anew
-	if r.Incarnation < old.Incarnation && !replaced {
+	newDirectory := r.Instance != old.Instance // a new directory counts its starts from the beginning
+	if r.Incarnation < old.Incarnation && !newDirectory {
 		return 0, dfs.Errorf(dfs.Conflict, "DataNode %s: a newer process has registered with this ID", r.ID)
 	}
 	changed := *old
-	if r.Incarnation > old.Incarnation || replaced {
-		changed.Incarnation, changed.Seq, changed.Inventoried = r.Incarnation, 0, false
+	if r.Incarnation > old.Incarnation || newDirectory { // a new process, which has reported nothing yet
+		changed.Incarnation = r.Incarnation
+		changed.Seq = 0
+		changed.Inventoried = false
 	}
 	changed.URL, changed.Rack, changed.Instance = r.URL, r.Rack, r.Instance
 	t.Rows.Set(num, &changed)
@@ -61,16 +64,15 @@ func (t *Table) add(r *Registration, clock int64, bounded bool) (chunk.NodeNum, 
 	return num, nil
 }
 
-// freeNumber returns a number for a new row, 0 when there is none. One that was
-// used before is taken only when all others were: nothing refers to it any more
-// once its row is gone.
+// freeNumber returns a number for a new row, or 0 if there is none. It advances t.Next while there are numbers that
+// were never used. After that it reuses the number of a deleted row, to which nothing refers any more.
 func (t *Table) freeNumber(bounded bool) chunk.NodeNum {
 	if t.Next < chunk.MaxNodes {
 		t.Next++
 		return t.Next - 1
 	}
 	if !bounded {
-		return 0 // no row has ever gone
+		return 0 // level 1 never deletes a row, so there is no gap
 	}
 	free := chunk.NodeNum(1) // the scan finds the first gap in the numbers
 	t.Rows.Scan(func(num chunk.NodeNum, _ *Row) bool {
@@ -97,15 +99,15 @@ func (t *Table) mayRegister(url string, bounded bool) error {
 	if url != "" {
 		return nil
 	}
-	without := 0
+	unaddressed := 0
 	t.Rows.Scan(func(_ chunk.NodeNum, n *Row) bool {
 		if n.URL == "" {
-			without++
+			unaddressed++
 		}
 		return true
 	})
-	if without >= MaxUnaddressed {
-		return dfs.Errorf(dfs.OverLimit, "%d DataNodes without an address are registered, which is the limit; remove unused ones first: dfs admin forget NODE", without)
+	if unaddressed >= MaxUnaddressed {
+		return dfs.Errorf(dfs.OverLimit, "%d DataNodes without an address are registered, which is the limit; remove unused ones first: dfs admin forget NODE", unaddressed)
 	}
 	return nil
 }

@@ -25,16 +25,15 @@ type Member struct {
 	Durable     uint64      // log index up to which it is known to hold what is committed
 }
 
-// Incarnation is one start of a NameNode: Count grows with each start from its
-// meta-dir, and Nonce, which is random and not 0, tells apart two processes that
-// count alike because one runs on a copy.
+// Incarnation is one start of a NameNode. Count grows with each start from its meta-dir. Nonce is random and not 0.
+// It tells apart two processes with the same Count, of which one runs on a copy of the meta-dir.
 type Incarnation struct {
 	Count uint64
 	Nonce uint64
 }
 
-// Supersedes returns nil when the incarnation may follow, or is, the one that is
-// known (zero for none), or else why not.
+// Supersedes returns nil if i is the known incarnation or a later one, and otherwise a dfs.Conflict that says why
+// i may not act as the member. known is zero if no incarnation is known.
 func (i Incarnation) Supersedes(known Incarnation) error {
 	switch {
 	case i == known || i.Count > known.Count:
@@ -70,26 +69,31 @@ func (r *Roster) All() []Member { return r.members.Values() }
 // removed.
 func (r *Roster) Set(m Member) error {
 	old, known := r.Get(m.ID)
-	present := known && !old.Removed
-	if present && old.Instance != "" && m.Instance != "" && old.Instance != m.Instance {
+	isMember := known && !old.Removed
+	sameMetaDir := m.Instance != "" && m.Instance == old.Instance
+	newMetaDir := m.Instance != "" && m.Instance != old.Instance
+	if isMember && newMetaDir && old.Instance != "" {
 		return dfs.Errorf(dfs.Conflict, "NameNode %s is a member with another meta-dir; its votes and log were lost with that. Remove it with 'dfs admin remove %s', then start it with -join and let it in with 'dfs admin join'", m.ID, m.ID)
 	}
-	if old.Removed && old.Instance == m.Instance && m.Instance != "" {
+	if old.Removed && sameMetaDir {
 		return dfs.Errorf(dfs.Forbidden, "NameNode %s was removed; move its meta-dir away, and start it with -join and a new one", m.ID)
 	}
-	// A new member, or a meta-dir that was not known, begins without an incarnation, a term and a log.
-	if !present || m.Instance != "" && m.Instance != old.Instance {
-		old = Member{ID: m.ID, Instance: m.Instance}
+	updated := old
+	if !isMember || newMetaDir { // it begins without an incarnation, a term and a log
+		updated = Member{ID: m.ID, Instance: m.Instance}
 	}
-	old.URL, old.RaftAddr = m.URL, m.RaftAddr
-	r.members.Set(m.ID, old)
+	updated.URL, updated.RaftAddr = m.URL, m.RaftAddr
+	r.members.Set(m.ID, updated)
 	return nil
 }
 
-// Seat is Set that also records which process, m.Incarnation, acts as the member. An incarnation that does not
-// supersede the known one is a dfs.Conflict, unless ordered says that an operator has asked for it.
+// Seat calls Set, and records m.Incarnation as the process that acts as the member. It fails with dfs.Conflict if
+// that incarnation does not supersede the known one. ordered says that an operator has ordered the change, which
+// skips this check.
 func (r *Roster) Seat(m Member, ordered bool) error {
-	if old, known := r.Get(m.ID); known && !old.Removed && old.Instance == m.Instance && !ordered {
+	old, known := r.Get(m.ID)
+	sameMember := known && !old.Removed && old.Instance == m.Instance
+	if sameMember && !ordered {
 		if err := m.Incarnation.Supersedes(old.Incarnation); err != nil {
 			return dfs.Errorf(dfs.Conflict, "NameNode %s: %w", m.ID, err)
 		}
@@ -113,24 +117,27 @@ func (r *Roster) Advance(id dfs.NodeID, nonce, term, index uint64) {
 }
 
 // Remove marks a NameNode as removed, also one that was never announced.
-func (r *Roster) Remove(id dfs.NodeID) { r.remove(id, false) }
+func (r *Roster) Remove(id dfs.NodeID) { r.remove(id, false /* replaced */) }
 
 // Replace is Remove for a NameNode whose vote the leader has moved to another server.
-func (r *Roster) Replace(id dfs.NodeID) { r.remove(id, true) }
+func (r *Roster) Replace(id dfs.NodeID) { r.remove(id, true /* replaced */) }
 
 func (r *Roster) remove(id dfs.NodeID, replaced bool) {
 	m, _ := r.Get(id)
-	m.ID, m.Removed, m.Replaced = id, true, replaced
+	m.ID = id // m is zero for a NameNode that was never announced
+	m.Removed = true
+	m.Replaced = replaced
 	r.members.Set(id, m)
 }
 
-// Renew follows a restore or a recovery. It removes all members and makes own the only one, which has
-// acknowledged nothing yet.
+// Renew resets the roster after a restore or a recovery. It marks all members as removed, and then adds own as the
+// only member, which has acknowledged nothing yet.
 func (r *Roster) Renew(own Member) {
 	for _, m := range r.All() {
 		r.Remove(m.ID)
 	}
-	own.Removed, own.Replaced, own.Term, own.Durable = false, false, 0, 0
+	own.Removed, own.Replaced = false, false
+	own.Term, own.Durable = 0, 0
 	r.members.Set(own.ID, own)
 }
 

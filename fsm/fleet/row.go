@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Liveness is what the leader thinks of a DataNode's being there.
+// Liveness is the leader's judgement of whether a DataNode is running.
 type Liveness uint8
 
 // Livenesses, in the log as these numbers.
@@ -27,7 +27,8 @@ const (
 	Drained   Service = 2 // empty as far as the namespace is concerned
 )
 
-// Row is a DataNode as the table keeps it. One that is in a table is replaced, never changed.
+// Row is a DataNode as the table keeps it. Copies of the table share their rows, so to change a row, store a
+// changed copy of it.
 type Row struct {
 	Num           chunk.NodeNum
 	ID            dfs.NodeID
@@ -49,11 +50,11 @@ type Row struct {
 	Inventoried   bool        // Held and Digest matched the last report of this incarnation
 	Healed        bool        // it is down, and what it held has its replicas elsewhere
 	Forgotten     bool        // its ID is free again; the row stays while chunks still refer to it
-	Swept         dfs.ChunkID // of a forgotten one: it was removed from all chunks up to this ID
+	Swept         dfs.ChunkID // if Forgotten: the node has been removed from all chunks up to this ID
 	Orphans       int         // chunks that the node has reported and the state does not know
 
 	MaintenanceUntil int64 // clock; 0 for none
-	RestartUntil     int64 // likewise, from a graceful stop to the first report of the next start
+	RestartUntil     int64 // clock; set by a graceful stop, and 0 again after the first report of the next start
 }
 
 // Hold adds a chunk to the count and digest of what the node reported.
@@ -109,8 +110,8 @@ func timeOrZero(clock int64) time.Time {
 	return time.UnixMilli(clock)
 }
 
-// ExpectedUntil returns until when repair waits for the node if it is down. That is the zero time
-// unless it is in maintenance or restarting now. Nothing waits for a node that is to be emptied.
+// ExpectedUntil returns the end of the node's current maintenance or restart. Until then, repair waits for the node
+// if it is down. The result is the zero time if neither is under way, and for a node that is draining or drained.
 func (n *Node) ExpectedUntil(now time.Time) time.Time {
 	until := n.MaintenanceUntil
 	if n.RestartUntil.After(until) {

@@ -67,6 +67,7 @@ func (n *Row) code(x *document.Coder) {
 func (t *Table) Validate(bounded bool) error {
 	var fault error
 	t.Rows.Scan(func(num chunk.NodeNum, n *Row) bool {
+		mayBeHealed := n.Liveness == Down && !n.Forgotten
 		switch {
 		case num == 0 || num >= t.Next || num >= chunk.MaxNodes:
 			fault = fmt.Errorf("DataNode number %d is not within the counter", num)
@@ -74,7 +75,7 @@ func (t *Table) Validate(bounded bool) error {
 			fault = fmt.Errorf("DataNode number %d is in a state that is not known", num)
 		case !bounded && (n.Healed || n.Forgotten):
 			fault = fmt.Errorf("DataNode number %d is in a state that level 1 does not know", num)
-		case n.Healed && (n.Liveness != Down || n.Forgotten), n.Swept > 0 && !n.Forgotten:
+		case n.Healed && !mayBeHealed, n.Swept > 0 && !n.Forgotten:
 			fault = fmt.Errorf("DataNode number %d is healed or swept, and is not down or not forgotten", num)
 		}
 		return fault == nil

@@ -28,15 +28,14 @@ func (t Table) Copy() Table {
 	return t
 }
 
-// Present returns the row of a DataNode that is not forgotten. Nothing may begin
-// to refer to one that is: the sweep does not come back to where it has been.
+// Present returns the row of a DataNode, and true if it exists and is not forgotten. No chunk may get a new
+// reference to a forgotten DataNode, because the sweep that removes these references visits each chunk only once.
 func (t *Table) Present(num chunk.NodeNum) (*Row, bool) {
 	n, ok := t.Rows.Get(num)
 	return n, ok && !n.Forgotten
 }
 
-// Forgotten returns the numbers of forgotten DataNodes that something still
-// refers to: they are to be swept.
+// Forgotten returns the numbers of the forgotten DataNodes whose sweep has not finished.
 func (t *Table) Forgotten() (nums []chunk.NodeNum) {
 	t.Rows.Scan(func(num chunk.NodeNum, n *Row) bool {
 		if n.Forgotten {
@@ -47,7 +46,7 @@ func (t *Table) Forgotten() (nums []chunk.NodeNum) {
 	return nums
 }
 
-// All returns the node table in order of numbers.
+// All returns the DataNodes that are not forgotten, in order of numbers.
 func (t *Table) All() []Node {
 	nodes := make([]Node, 0, t.Rows.Len())
 	t.Rows.Scan(func(_ chunk.NodeNum, n *Row) bool {
@@ -59,7 +58,7 @@ func (t *Table) All() []Node {
 	return nodes
 }
 
-// Get returns the row with a number.
+// Get returns the DataNode with a number, unless it is forgotten.
 func (t *Table) Get(num chunk.NodeNum) (Node, bool) {
 	n, ok := t.Present(num)
 	if !ok {
@@ -77,7 +76,7 @@ func (t *Table) Find(id dfs.NodeID) (Node, bool) {
 	return t.Get(num)
 }
 
-// Knows refuses numbers that have no row, not even that of a forgotten DataNode.
+// Knows returns an error if any of the numbers has no row. The row of a forgotten DataNode counts.
 func (t *Table) Knows(nodes []chunk.NodeNum) error {
 	for _, num := range nodes {
 		if _, ok := t.Rows.Get(num); !ok {
