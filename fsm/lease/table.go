@@ -26,7 +26,7 @@ const (
 type Lease struct {
 	Token    uint64    // higher than all before it, so it can fence
 	Key      dfs.KeyID // that holds it; "" for the operator
-	Seconds  int       // that it lasts without a sign of life
+	Seconds  int       // how long it lasts without a renewal
 	Renewals uint64    // how often its client has renewed it
 	Silent   bool      // a session that a leader has found past its time, and that was not renewed since
 	Lock
@@ -43,30 +43,33 @@ type Delegation struct {
 	Dir     dfs.Path
 	Session uint64 // the token of the holder
 	Write   bool
-	Revoked bool   // it keeps nobody out, and stays only so that the holder can store its queue
+	Revoked bool   // it excludes nobody any more, and stays only so that the holder can store its queue
 	Applied uint64 // how many operations of the holder's queue are stored
 	// The numbers from NextInode up to, and without, EndInode are reserved for new inodes.
 	NextInode, EndInode uint64
 }
 
-// IsDelegation tells whether the lease is one.
+// IsDelegation tells whether the lease is a delegation.
 func (l *Lease) IsDelegation() bool { return !l.Delegation.Dir.IsZero() }
 
 // IsSession tells whether the lease can have open files and their locks.
 func (l *Lease) IsSession() bool {
-	return l.Root != 0 || l.Path.IsZero() && l.Source.IsZero() && !l.IsDelegation()
+	if l.Root != 0 { // an exclusive session, which has a Path because it is also a lock
+		return true
+	}
+	return l.Path.IsZero() && l.Source.IsZero() && !l.IsDelegation()
 }
 
-// Lock is a claim to a path, whatever stands there or does not.
+// Lock is a claim to a path. The path need not exist.
 type Lock struct {
 	Path   dfs.Path
-	Owner  string // for people
-	Deep   bool   // also to all below it
-	Shared bool   // with other shared locks
+	Owner  string // describes the holder to people
+	Deep   bool   // the lock also covers everything below Path
+	Shared bool   // the lock may overlap other shared locks
 }
 
-// Pin is a file that a session has open. Once the file is deleted, grants are checked against Path, which is zero
-// if the file may not be read then.
+// Pin is a file that a session has open. A deleted file has no path, so the right to read it is checked against
+// the Path of the pin. A zero Path means that the file may not be read once it is deleted.
 type Pin struct {
 	Inode uint64
 	Path  dfs.Path // where it was opened
@@ -74,7 +77,24 @@ type Pin struct {
 
 // Overlaps tells whether the lock covers a path or, when deep, anything below it.
 func (l *Lock) Overlaps(path dfs.Path, deep bool) bool {
-	return !l.Path.IsZero() && (l.Path == path || l.Deep && path.Within(l.Path) || deep && l.Path.Within(path))
+	switch {
+	case l.Path.IsZero(): // the lease is no lock
+		return false
+	case l.Path == path:
+		return true
+	case l.Deep && path.Within(l.Path): // a deep lock above path
+		return true
+	}
+	return deep && l.Path.Within(path) // a lock below path
+}
+
+// conflicts tells whether two locks exclude each other: they overlap, and at least one of them is not shared.
+func (l *Lock) conflicts(other *Lock) bool {
+	if l.Path.IsZero() || !other.Overlaps(l.Path, l.Deep) {
+		return false
+	}
+	bothShared := l.Shared && other.Shared
+	return !bothShared
 }
 
 func locked(path dfs.Path) error {
@@ -84,7 +104,7 @@ func locked(path dfs.Path) error {
 // Table is the leases by token.
 type Table struct {
 	ordered.Map[uint64, *Lease]
-	// ExemptsDelegations keeps them out of Max and MaxOfKey. They have bounds of their own.
+	// ExemptsDelegations says that delegations do not count towards Max and MaxOfKey. They have bounds of their own.
 	ExemptsDelegations bool
 }
 
@@ -97,12 +117,12 @@ func (t Table) Copy() Table { return Table{t.Map.Copy(), t.ExemptsDelegations} }
 // Counts tells whether a lease counts towards Max and MaxOfKey.
 func (t Table) Counts(l *Lease) bool { return !t.ExemptsDelegations || !l.IsDelegation() }
 
-// Gone refuses a token that is not, or no longer, the caller's.
+// Gone returns the rejection for a token whose lease has ended, or is not the caller's.
 func Gone(token uint64) error {
 	return dfs.Errorf(dfs.Conflict, "lease %d was released or has expired; what it protected may have changed, so begin again", token)
 }
 
-// Admit tells whether a new lease may be added. tenant maps a key to the key whose limit it counts
+// Admit returns nil if a new lease may be added. tenant maps a key to the key whose limit it counts
 // toward, so keys with the same tenant have MaxOfKey together. The operator has only the limit Max.
 // Errors: dfs.Invalid, dfs.Locked, dfs.OverLimit.
 func (t Table) Admit(l *Lease, tenant func(dfs.KeyID) dfs.KeyID) error {
@@ -111,8 +131,7 @@ func (t Table) Admit(l *Lease, tenant func(dfs.KeyID) dfs.KeyID) error {
 	}
 	own, all := 0, 0
 	for _, other := range t.Scan {
-		// Two locks that overlap exclude each other, unless both are shared.
-		if !l.Path.IsZero() && other.Overlaps(l.Path, l.Deep) && !(l.Shared && other.Shared) {
+		if l.conflicts(&other.Lock) {
 			return locked(l.Path)
 		}
 		if !t.Counts(other) {
@@ -129,11 +148,12 @@ func (t Table) Admit(l *Lease, tenant func(dfs.KeyID) dfs.KeyID) error {
 	return nil
 }
 
-// AdmitPin tells whether a session may pin another file. Errors: dfs.TooLarge.
+// AdmitPin returns nil if a session may pin another file. tenant is as for Admit. Errors: dfs.TooLarge.
 func (t Table) AdmitPin(session *Lease, tenant func(dfs.KeyID) dfs.KeyID) error {
 	own, all := 0, 0
 	for _, other := range t.Scan {
-		if all += len(other.Pins); tenant(other.Key) == tenant(session.Key) {
+		all += len(other.Pins)
+		if tenant(other.Key) == tenant(session.Key) {
 			own += len(other.Pins)
 		}
 	}
@@ -143,9 +163,9 @@ func (t Table) AdmitPin(session *Lease, tenant func(dfs.KeyID) dfs.KeyID) error 
 	return nil
 }
 
-// Check validates the lock conditions of a change of path or, when deep, of all below it. Every token in c must
-// be a lease of key. With c.Unlocked, the change must also touch no lock but those. Of shared locks on one
-// path, holding one is enough (RFC 4918, section 6.2).
+// Check validates the lock conditions of a change that key makes to path, and if deep is true also to everything
+// below path. Every token in c must name a lease that key holds. With c.Unlocked, c must also name a lock on every
+// locked path that the change overlaps. Of several shared locks on one path, one is enough (RFC 4918, section 6.2).
 func (t Table) Check(c *dfs.Condition, key dfs.KeyID, path dfs.Path, deep bool) error {
 	var held []dfs.Path
 	for _, token := range c.Tokens {
