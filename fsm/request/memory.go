@@ -5,9 +5,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Max is how many responses are remembered. A client that retries later
-// than this many mutations after its first try may repeat the effect: see
-// docs/consistency.md.
+// Max is how many responses are remembered. docs/consistency.md says what happens to a retry that comes more than
+// Max mutations after the first try.
 const Max = 1 << 17
 
 // Memory holds the responses to the last Max requests.
@@ -29,18 +28,19 @@ func (m Memory) Len() int { return m.byID.Len() }
 func (m Memory) Get(id dfs.RequestID) (*Response, bool) { return m.byID.Get(id) }
 
 // Add remembers the response to a new request, and forgets the oldest beyond Max.
-func (m Memory) Add(a *Response) {
-	m.push(a)
+func (m Memory) Add(r *Response) {
+	m.push(r)
 	for m.Len() > Max {
 		_, oldest, _ := m.order.PopMin()
 		m.byID.Delete(oldest.ID)
 	}
 }
 
-func (m Memory) push(a *Response) (twice bool) {
+// push appends r as the newest response, and tells whether its ID was known already.
+func (m Memory) push(r *Response) (twice bool) {
 	newest, _, _ := m.order.Max()
-	m.order.Load(newest+1, a)
-	return m.byID.Set(a)
+	m.order.Load(newest+1, r)
+	return m.byID.Set(r)
 }
 
 // Span returns the log indexes of the oldest and the newest response, 0 for none.
@@ -55,5 +55,5 @@ func (m Memory) Span() (oldest, newest uint64) {
 
 // Scan calls fn with the responses, oldest first, until it returns false.
 func (m Memory) Scan(fn func(*Response) bool) {
-	m.order.Scan(func(_ uint64, a *Response) bool { return fn(a) })
+	m.order.Scan(func(_ uint64, r *Response) bool { return fn(r) })
 }

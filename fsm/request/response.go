@@ -8,9 +8,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// MaxSentence is how many bytes of the sentence of a rejection are remembered from
-// level 2 on. It also bounds the directory of a quota. With that, a name of dfs.MaxNameLength
-// bytes at most, and an ID of dfs.MaxRequestIDLength, all responses take 100 MiB at most.
+// MaxSentence is how many bytes of a rejection's message are remembered from level 2 on. The same bound holds for
+// the directory that a quota rejection names. File names and request IDs are bounded too, so all remembered
+// responses take 100 MiB at most.
 const MaxSentence = 160
 
 // Result is the typed result of a command that was carried out. Only the
@@ -41,11 +41,12 @@ type Response struct {
 	Err     *dfs.Error // nil unless it was refused
 }
 
-// Shorten drops from a response what may be long. The path of a file is found again
-// by its directory.
+// Shorten cuts the parts of a response that may be long, before it is remembered. If Result.Parent is set, only the
+// last name of Result.Path is kept, because the rest can be looked up from the parent's inode.
 func (r *Response) Shorten() {
 	if r.Result.Parent != 0 {
-		r.Result.Path = strings.Clone(r.Result.Path[strings.LastIndexByte(r.Result.Path, '/')+1:])
+		name := r.Result.Path[strings.LastIndexByte(r.Result.Path, '/')+1:]
+		r.Result.Path = strings.Clone(name) // so that the memory of the whole path is freed
 	}
 	r.Result.NeedInventory = nil
 	if r.Err == nil {
@@ -63,13 +64,14 @@ func shortened(sentence string) string {
 	if len(sentence) <= MaxSentence {
 		return sentence
 	}
-	const gap, half = " ... ", (MaxSentence - 5) / 2
-	begin, end := half, len(sentence)-half
-	for !utf8.RuneStart(sentence[begin]) {
-		begin--
+	const gap = " ... "
+	const half = (MaxSentence - len(gap)) / 2
+	cutFrom, cutTo := half, len(sentence)-half
+	for !utf8.RuneStart(sentence[cutFrom]) {
+		cutFrom--
 	}
-	for !utf8.RuneStart(sentence[end]) {
-		end++
+	for !utf8.RuneStart(sentence[cutTo]) {
+		cutTo++
 	}
-	return sentence[:begin] + gap + sentence[end:]
+	return sentence[:cutFrom] + gap + sentence[cutTo:]
 }

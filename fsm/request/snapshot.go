@@ -49,7 +49,7 @@ func (r *record) code(x *document.Coder) {
 	}
 }
 
-// take puts a response behind the others: they come in the order of the log.
+// take adds a response that was read to m. Responses must come in the order of the log.
 func (r *record) take(m Memory) error {
 	if r.rejection.Code != "" {
 		rejection := r.rejection
@@ -61,7 +61,7 @@ func (r *record) take(m Memory) error {
 	if _, newest := m.Span(); r.Index < newest {
 		return fmt.Errorf("a request of log entry %d comes after one of %d", r.Index, newest)
 	}
-	if m.push(r.Response) {
+	if twice := m.push(r.Response); twice {
 		return document.ErrTwice
 	}
 	return nil
@@ -72,10 +72,10 @@ func (r *record) take(m Memory) error {
 func (m Memory) Code(x *document.Coder, leveled bool) {
 	r := new(record) // reused for every record
 	x.Section("requests", func() {
-		m.Scan(func(a *Response) bool {
-			*r = record{Response: a, leveled: leveled}
-			if a.Err != nil {
-				r.rejection = *a.Err
+		m.Scan(func(response *Response) bool {
+			*r = record{Response: response, leveled: leveled}
+			if response.Err != nil {
+				r.rejection = *response.Err
 			}
 			if r.rejection.Quota != nil {
 				r.quota = *r.rejection.Quota

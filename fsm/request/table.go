@@ -7,15 +7,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// pageCount is how many pages a table has: of a hundred requests each
-// when it is full.
+// pageCount is how many pages (hash buckets) a table has. A full table has about 128 requests in each page.
 const pageCount = 1 << 10
 
 // table is a hash table of the remembered requests, by ID. Each change of the namespace looks up a new ID, adds
 // it, and deletes the oldest. Each of these steps touches one page, whereas a B-tree of strings would be
-// descended three times. Like the other tables it is copied in O(1): see chunk.Table.
+// descended three times. A copy of the table shares the pages, and a shared page is cloned before it is changed.
 //
-// Nobody sees the order within the table, so each process may have a hash seed of its own. Callers therefore
+// Nothing depends on the order within the table, so each process has a random hash seed. Callers therefore
 // cannot choose IDs that crowd one page.
 type table struct {
 	seed  maphash.Seed
@@ -40,15 +39,15 @@ func newTable() *table {
 func (t *table) Copy() *table {
 	c := *t
 	c.pages = slices.Clone(t.pages)
-	t.owner, c.owner = new(pageOwner), new(pageOwner)
+	t.owner, c.owner = new(pageOwner), new(pageOwner) // neither table owns the existing pages any more
 	return &c
 }
 
 // Len returns how many requests there are.
 func (t *table) Len() int { return t.count }
 
-// place returns where the request with an ID belongs.
-func (t *table) place(id dfs.RequestID) (page int, tag uint32) {
+// place returns the number of the page in which a request ID belongs, and the ID's tag.
+func (t *table) place(id dfs.RequestID) (number int, tag uint32) {
 	hash := maphash.String(t.seed, string(id))
 	return int(hash % pageCount), uint32(hash >> 32)
 }
@@ -76,8 +75,7 @@ func (t *table) Get(id dfs.RequestID) (*Response, bool) {
 	return nil, false
 }
 
-// Set puts r in the place of the request with its ID, if any, and tells whether
-// there was one.
+// Set stores r, and tells whether it has replaced a response with the same ID.
 func (t *table) Set(r *Response) (replaced bool) {
 	number, tag := t.place(r.ID)
 	p := t.own(number)
