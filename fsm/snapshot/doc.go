@@ -2,6 +2,6 @@
 // both begin with, and the tar stream that holds them. What else they say belongs to package fsm
 // and its tables; how it is spelt, to package document.
 //
-//   - header.go: formats, and how one of a later version is told
+//   - header.go: the formats, and how a snapshot of a later version is recognised
 //   - archive.go: both documents in one stream
 package snapshot

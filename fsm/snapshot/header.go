@@ -9,9 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Formats of snapshots: raised when a reader of the earlier one would go wrong.
-// The level of the state decides which is written, so that an earlier version
-// can still read it until the level is raised.
+// Formats of snapshots. A new format is needed when a reader of the previous format would misread a snapshot. The
+// feature level of the state decides which format is written, so that an earlier version can read the snapshots
+// until the level is raised.
 const (
 	firstFormat = 1 // at level 1
 	LevelFormat = 2 // from level 2 on; says the level itself, and the version it needs
@@ -32,35 +32,39 @@ var ErrNewer = errors.New("upgrade this NameNode")
 // release which cannot read the snapshot can still name the version that it needs.
 type Header struct {
 	Format     uint64
-	Needs      string
+	Needs      string // the version that is needed to read the snapshot
 	Level      uint64
 	Generation uint64 // the number of the cluster's history; a restore or a recovery raises it
 	Cluster    dfs.ClusterID
 	Applied    uint64
 }
 
-// Begin writes or reads the format. A document of a later one is refused with the name of
-// the version that it needs.
+// Begin writes or reads the format. It refuses to read an unknown format, with an ErrNewer that names the version
+// that the document needs.
 func (h *Header) Begin(x *document.Coder) {
 	if x.Reads() {
-		*h = Header{Level: 1} // the first format does not say
+		*h = Header{Level: 1} // firstFormat has no field for the level
 	}
 	x.Begin("format", &h.Format)
-	if !x.Reads() || !x.Good() || h.Format == firstFormat || h.Format == LevelFormat {
+	if !x.Reads() || !x.Good() {
+		return
+	}
+	if h.Format == firstFormat || h.Format == LevelFormat {
 		return
 	}
 	needs := "a later version"
 	if h.Format > LevelFormat {
 		version := ""
-		if document.Text(x, "needs", &version); version != "" {
+		document.Text(x, "needs", &version)
+		if version != "" {
 			needs = "version " + version
 		}
 	}
 	x.Fail(fmt.Errorf("it has format %d, which needs %.80s; this is version %s, which reads formats %d and %d: %w", h.Format, needs, dfs.Version, firstFormat, LevelFormat, ErrNewer))
 }
 
-// Code goes through the other fields that both documents have. A level that is read is refused
-// with what check returns for it and for the version that it needs.
+// Code writes or reads the fields of the header that follow the format. When reading, it passes Level and Needs to
+// check, and fails if check returns an error.
 func (h *Header) Code(x *document.Coder, check func(level uint64, needs string) error) {
 	if h.Format >= LevelFormat {
 		document.Text(x, "needs", &h.Needs)
