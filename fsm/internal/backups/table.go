@@ -26,7 +26,7 @@ type Copy struct {
 	Target  string // where the copy goes
 	Seconds int64  // between two runs; 0 when they follow no schedule
 	Point   string // the last complete restore point; "" before the first
-	Taken   int64  // when its snapshot was taken, or else when the first run began
+	Taken   int64  // when the snapshot of Point was taken; without a Point, when the first run began
 	Problem string // why the last run has failed; from level 8 on
 	Lease   uint64 // token of the lease of a run whose result is not reported yet; from level 8 on
 
@@ -59,7 +59,7 @@ func (t Table) Copy() Table { return Table{t.schedules.Copy(), t.copies.Copy()} 
 // Schedules returns all schedules, also those of directories that are gone.
 func (t Table) Schedules() []*Scheduled { return t.schedules.Values() }
 
-// ScheduleOf returns the zero Schedule for a directory that has none.
+// ScheduleOf returns the schedule of a directory, or the zero Schedule if it has none.
 func (t Table) ScheduleOf(dir uint64) dfs.Schedule {
 	if s, ok := t.schedules.Get(dir); ok {
 		return s.Schedule
@@ -67,8 +67,8 @@ func (t Table) ScheduleOf(dir uint64) dfs.Schedule {
 	return dfs.Schedule{}
 }
 
-// SetSchedule removes the schedule when it is zero. A full table drops the rows of directories
-// that no longer exist.
+// SetSchedule sets the schedule of a directory, or removes it if s is zero. If the table is full, SetSchedule first
+// drops the schedules of directories that no longer exist.
 func (t Table) SetSchedule(dir uint64, s dfs.Schedule, exists func(dir uint64) bool) error {
 	if s == (dfs.Schedule{}) {
 		t.schedules.Delete(dir)
@@ -97,8 +97,8 @@ func (t Table) Copies() []*Copy { return t.copies.Values() }
 // Get returns the row with the directory and the target of c.
 func (t Table) Get(c Copy) (*Copy, bool) { return t.copies.Get(c.key()) }
 
-// Report records a run of an off-site copy. A report without an interval, or without a restore point, keeps the
-// earlier value, so a runner that keeps restarting does not reset its lag.
+// Report records a run of an off-site copy, and begins to watch the copy if it is new. A report without an interval,
+// or without a restore point, keeps the earlier value, so a runner that keeps restarting does not reset its lag.
 func (t Table) Report(c Copy, now int64) error {
 	old, known := t.copies.Get(c.key())
 	switch {
@@ -110,18 +110,22 @@ func (t Table) Report(c Copy, now int64) error {
 		old = &Copy{Taken: now}
 	}
 	if c.Point == "" {
-		c.Point, c.Taken, c.Surveyed, c.Whole = old.Point, old.Taken, old.Surveyed, old.Whole
+		c.Point, c.Taken = old.Point, old.Taken
+		c.Surveyed, c.Whole = old.Surveyed, old.Whole
 	}
+	// Lease and Problem are set through Update, and a report keeps them. But a new restore point clears Problem,
+	// because a runner before 0.7.0 reports a success in no other way.
 	c.Lease = old.Lease
-	if c.Point == old.Point { // a runner before 0.7.0 reports a success only by a new point
+	if c.Point == old.Point {
 		c.Problem = old.Problem
 	}
-	c.Seconds, c.Taken = cmp.Or(c.Seconds, old.Seconds), min(c.Taken, now)
+	c.Seconds = cmp.Or(c.Seconds, old.Seconds)
+	c.Taken = min(c.Taken, now)
 	t.copies.Set(c.key(), &c)
 	return nil
 }
 
-// Update changes the row of a copy that is watched.
+// Update applies change to the row with the directory and the target of c. Errors: dfs.NotFound.
 func (t Table) Update(c Copy, change func(*Copy)) error {
 	old, known := t.copies.Get(c.key())
 	if !known {
@@ -145,15 +149,15 @@ func (t Table) Forget(c Copy) error {
 func (t Table) Code(x *document.Coder) {
 	document.Records(x, "schedules", document.Values(t.schedules.Scan), (*Scheduled).code, func(s *Scheduled) error {
 		_, twice := t.schedules.Set(s.Dir, s)
-		return cmp.Or(s.Check(), once(twice))
+		return cmp.Or(s.Check(), errIfTwice(twice))
 	})
 	document.Records(x, "offsite", document.Values(t.copies.Scan), (*Copy).code, func(c *Copy) error {
 		_, twice := t.copies.Set(c.key(), c)
-		return once(twice)
+		return errIfTwice(twice)
 	})
 }
 
-func once(twice bool) error {
+func errIfTwice(twice bool) error {
 	if twice {
 		return document.ErrTwice
 	}
