@@ -8,9 +8,9 @@
 //		}
 //	}
 //
-// The order is that of the written bytes, which are the same for the same state on every
-// NameNode. A reader takes the fields of a record in any order, and is strict about all
-// else: what it does not know could make its state differ from that of the others.
+// A writer writes the fields in the order of these calls, so the same state gives the same bytes
+// on every NameNode. A reader accepts the fields of a record in any order, and is strict about all
+// else: to skip an unknown field could make its state differ from that of the other NameNodes.
 //
 // Where to start:
 //

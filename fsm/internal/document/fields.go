@@ -19,10 +19,10 @@ const IDDigits = 16
 // Number is a number from 0 to limit.
 func Number[T integer](x *Coder, name string, v *T, limit uint64) {
 	if !x.reads {
-		x.text = appendNumber(x.before(name), *v)
-	} else if x.at(name) {
+		x.out = appendNumber(x.beginField(name), *v)
+	} else if x.enterField(name) {
 		*v = T(x.uint(limit))
-		x.read()
+		x.endField()
 	}
 }
 
@@ -33,13 +33,13 @@ func SomeNumber[T integer](x *Coder, name string, v *T, limit uint64) {
 	}
 }
 
-// Positive is a number from 1 to limit, which may be missing.
+// Positive is a number from 1 to limit. It is left out when it is 0, and a 0 in the document is a fault.
 func Positive[T integer](x *Coder, name string, v *T, limit uint64) {
 	if !x.reads {
 		SomeNumber(x, name, v, limit)
-	} else if x.at(name) {
+	} else if x.enterField(name) {
 		*v = positive[T](x, limit)
-		x.read()
+		x.endField()
 	}
 }
 
@@ -54,10 +54,10 @@ func positive[T integer](x *Coder, limit uint64) T {
 // Int is any number.
 func Int(x *Coder, name string, v *int64) {
 	if !x.reads {
-		x.text = appendNumber(x.before(name), *v)
-	} else if x.at(name) {
+		x.out = appendNumber(x.beginField(name), *v)
+	} else if x.enterField(name) {
 		*v = x.int()
-		x.read()
+		x.endField()
 	}
 }
 
@@ -71,10 +71,10 @@ func SomeInt(x *Coder, name string, v *int64) {
 // Bool is true or false.
 func Bool(x *Coder, name string, v *bool) {
 	if !x.reads {
-		x.text = strconv.AppendBool(x.before(name), *v)
-	} else if x.at(name) {
+		x.out = strconv.AppendBool(x.beginField(name), *v)
+	} else if x.enterField(name) {
 		*v = x.bool()
-		x.read()
+		x.endField()
 	}
 }
 
@@ -85,23 +85,23 @@ func SomeBool(x *Coder, name string, v *bool) {
 	}
 }
 
-// Hex is a number as a string of so many hexadecimal digits.
+// Hex is a number, spelt as a string of exactly the given number of hexadecimal digits.
 func Hex[T ~uint32 | ~uint64](x *Coder, name string, v *T, digits int) {
 	if !x.reads {
-		x.text = appendHex(x.before(name), uint64(*v), digits)
-	} else if x.at(name) {
+		x.out = appendHex(x.beginField(name), uint64(*v), digits)
+	} else if x.enterField(name) {
 		*v = T(x.hex(digits))
-		x.read()
+		x.endField()
 	}
 }
 
-// ID is a Hex of IDDigits digits that is not zero, and may be missing.
+// ID is a Hex of IDDigits digits. It is left out when it is 0, and a 0 in the document is a fault.
 func ID[T ~uint64](x *Coder, name string, v *T) {
 	if !x.reads {
 		SomeHex(x, name, v, IDDigits)
-	} else if x.at(name) {
+	} else if x.enterField(name) {
 		*v = T(x.id())
-		x.read()
+		x.endField()
 	}
 }
 
@@ -116,10 +116,10 @@ func (x *Coder) id() uint64 {
 // Text is a string.
 func Text[T ~string](x *Coder, name string, v *T) {
 	if !x.reads {
-		x.text = appendText(x.before(name), string(*v))
-	} else if x.at(name) {
+		x.out = appendText(x.beginField(name), string(*v))
+	} else if x.enterField(name) {
 		*v = T(x.string())
-		x.read()
+		x.endField()
 	}
 }
 
@@ -130,56 +130,54 @@ func SomeText[T ~string](x *Coder, name string, v *T) {
 	}
 }
 
-// Word is one of some words. When none of them is read, *v becomes "".
+// Word is a string that should be one of words. Reading it allocates nothing. Any other string is read as "".
 func Word(x *Coder, name string, v *string, words ...string) {
 	if !x.reads {
-		x.text = appendText(x.before(name), *v)
-	} else if x.at(name) {
-		word := x.reader.text()
+		x.out = appendText(x.beginField(name), *v)
+	} else if x.enterField(name) {
+		word := x.text()
 		*v = ""
 		for _, known := range words {
 			if string(word) == known {
 				*v = known
 			}
 		}
-		x.read()
+		x.endField()
 	}
 }
 
-// IDs is a list of IDs that are not zero. It is left out when it is empty. What is read takes the
-// place of what was in *v.
+// IDs is a list of IDs that are not zero. It is left out when it is empty. Reading reuses the array of *v.
 func IDs[T ~uint64](x *Coder, name string, v *[]T) {
 	switch {
-	case x.reads && x.at(name):
+	case x.reads && x.enterField(name):
 		*v = (*v)[:0]
 		x.list(func() { *v = append(*v, T(x.id())) })
-		x.read()
+		x.endField()
 	case !x.reads && len(*v) > 0:
-		text := append(x.before(name), '[')
+		text := append(x.beginField(name), '[')
 		for _, id := range *v {
 			text = append(appendHex(text, uint64(id), IDDigits), ',')
 		}
 		text[len(text)-1] = ']' // in place of the last comma
-		x.text = text
+		x.out = text
 	}
 }
 
-// Numbers is a list of numbers from 1 to limit. What is read takes the place of what was in
-// *v.
+// Numbers is a list of numbers from 1 to limit. Reading reuses the array of *v.
 func Numbers[T integer](x *Coder, name string, v *[]T, limit uint64) {
 	if !x.reads {
-		text := append(x.before(name), '[')
+		text := append(x.beginField(name), '[')
 		for i, n := range *v {
 			if i > 0 {
 				text = append(text, ',')
 			}
 			text = appendNumber(text, n)
 		}
-		x.text = append(text, ']')
-	} else if x.at(name) {
+		x.out = append(text, ']')
+	} else if x.enterField(name) {
 		*v = (*v)[:0]
 		x.list(func() { *v = append(*v, positive[T](x, limit)) })
-		x.read()
+		x.endField()
 	}
 }
 
@@ -192,35 +190,44 @@ func SomeNumbers[T integer](x *Coder, name string, v *[]T, limit uint64) {
 
 // List is a list of records, which code writes and reads. It is left out when it is empty.
 func List[T any](x *Coder, name string, v *[]T, code func(*T, *Coder)) {
-	if x.reads && !x.at(name) || !x.reads && len(*v) == 0 {
-		return
+	switch {
+	case x.reads && x.enterField(name):
+		readList(x, v, code)
+		x.endField()
+	case !x.reads && len(*v) > 0:
+		x.out = x.beginField(name)
+		writeList(x, *v, code)
 	}
-	if x.reads {
-		around := x.record
-		*v = nil
-		x.list(func() {
-			if len(*v) == maxListEntries { // an entry of three bytes may take a hundred in memory
-				x.failf("a list of more than %d entries", maxListEntries)
-				return
-			}
-			x.record = record{}
-			*v = append(*v, *new(T))
-			code(&(*v)[len(*v)-1], x)
-		})
-		x.record = around
-		x.read()
-		return
-	}
-	x.text = append(x.before(name), '[')
-	around, inside := x.record, x.inside
-	x.inside = false // these records do not stand on lines of their own
-	for i := range *v {
+}
+
+func readList[T any](x *Coder, v *[]T, code func(*T, *Coder)) {
+	outer := x.record // the position in the record that contains the list
+	*v = nil
+	x.list(func() {
+		if len(*v) == maxListEntries { // an entry of three bytes may take a hundred in memory
+			x.failf("a list of more than %d entries", maxListEntries)
+			return
+		}
 		x.record = record{}
-		code(&(*v)[i], x)
-		x.text = append(x.text, ',')
+		var entry T
+		*v = append(*v, entry)
+		code(&(*v)[len(*v)-1], x)
+	})
+	x.record = outer
+}
+
+// writeList writes a list that is not empty.
+func writeList[T any](x *Coder, entries []T, code func(*T, *Coder)) {
+	outer, ownLines := x.record, x.ownLines
+	x.ownLines = false // the entries stay on the line of the record that contains the list
+	x.out = append(x.out, '[')
+	for i := range entries {
+		x.record = record{}
+		code(&entries[i], x)
+		x.out = append(x.out, ',')
 	}
-	x.text[len(x.text)-1] = ']' // in place of the last comma
-	x.record, x.inside = around, inside
+	x.out[len(x.out)-1] = ']' // in place of the last comma
+	x.record, x.ownLines = outer, ownLines
 }
 
 // SomeHex is a Hex that is left out when it is 0.
@@ -235,11 +242,11 @@ func SHA256(x *Coder, name string, v *dfs.SHA256) {
 	switch {
 	case !x.reads && !v.IsZero():
 		SomeText(x, name, new(v.String()))
-	case x.reads && x.at(name):
+	case x.reads && x.enterField(name):
 		if err := v.UnmarshalText([]byte(x.string())); err != nil {
 			x.fail(err)
 		}
-		x.read()
+		x.endField()
 	}
 }
 
@@ -247,11 +254,11 @@ func SHA256(x *Coder, name string, v *dfs.SHA256) {
 func Path(x *Coder, name string, v *dfs.Path) {
 	if !x.reads {
 		SomeText(x, name, new(v.String()))
-	} else if x.at(name) {
+	} else if x.enterField(name) {
 		var err error
 		if *v, err = dfs.ParsePath(x.string()); err != nil {
 			x.fail(err)
 		}
-		x.read()
+		x.endField()
 	}
 }

@@ -6,22 +6,24 @@ import (
 )
 
 const (
-	batchRecords = 512 // that go from the parser to the other goroutine at once
-	batchCount   = 8   // that are in use at most
+	batchRecords = 512 // records that go from the parser to the other goroutine at once
+	batchCount   = 8   // batches that are allocated at most
 )
 
 // batch is consecutive records of a section.
 type batch[T any] struct {
 	records [batchRecords]T
-	ends    [batchRecords]int64 // the byte behind each record
+	ends    [batchRecords]int64 // the offset in the document behind each record, for error messages
 	first   uint64              // the number of records[0] in the section
 	count   int
 }
 
-// Pipelined is a Section that may have millions of records. While parse reads one record, take is
-// given earlier ones in their order on another goroutine, so the two must share nothing else. The
-// memory of a record is reused: parse must reset it, and take must not keep it. The fault that is
-// reported is the first in the document, as with Section.
+// Pipelined writes or reads a Section that may have millions of records. When writing, it only calls write.
+//
+// When reading, parse reads the fields of each record, and take then gets the records in their order. take runs on
+// another goroutine while parse reads later records, so the two must share no state. The memory of a record is
+// reused: parse must reset it, and take must not keep it. As with Section, the fault that is reported is the first
+// in the document.
 func Pipelined[T any](x *Coder, name string, write func(), parse func(*T), take func(*T) error) {
 	if !x.reads {
 		x.Section(name, write, nil)
@@ -29,8 +31,9 @@ func Pipelined[T any](x *Coder, name string, write func(), parse func(*T), take 
 	}
 	p := &pipeline[T]{name: name, take: take}
 	x.Section(name, nil, func() error {
-		if parse(p.next()); x.Good() {
-			p.add(x.base + int64(x.pos))
+		parse(p.next())
+		if x.Good() {
+			p.add(x.offset())
 		}
 		if fault := p.fault.Load(); fault != nil {
 			return *fault
@@ -38,8 +41,8 @@ func Pipelined[T any](x *Coder, name string, write func(), parse func(*T), take 
 		return nil
 	})
 	if fault := p.finish(); fault != nil {
-		x.fail(fault)
-		x.err = fault // the parser may have met a later one
+		x.fail(fault) // ends the input
+		x.err = fault // fail keeps an earlier x.err, but the parser runs ahead: its fault lies later in the document
 	}
 }
 
@@ -72,7 +75,8 @@ func (p *pipeline[T]) next() *T {
 	return &p.filling.records[p.filling.count]
 }
 
-// add counts the record that next has returned, which ends at that byte.
+// add completes the record that next has returned, which ends at the offset end. It sends a full batch to the
+// goroutine, which it starts for the first such batch.
 func (p *pipeline[T]) add(end int64) {
 	b := p.filling
 	b.ends[b.count] = end
@@ -101,19 +105,21 @@ func (p *pipeline[T]) start() {
 	}()
 }
 
+// takeAll passes the records of a batch to take, unless take has failed before.
 func (p *pipeline[T]) takeAll(b *batch[T]) {
 	if p.fault.Load() != nil {
 		return
 	}
 	for i := range b.count {
 		if err := p.take(&b.records[i]); err != nil {
-			p.fault.Store(new(fmt.Errorf("%s, record %d: at byte %d: %w", p.name, b.first+uint64(i), b.ends[i], err)))
+			fault := fmt.Errorf("%s, record %d: at byte %d: %w", p.name, b.first+uint64(i), b.ends[i], err)
+			p.fault.Store(&fault)
 			return
 		}
 	}
 }
 
-// finish returns when all records are taken, or one was refused.
+// finish waits for the goroutine, and passes the last, partial batch to take itself. It returns take's first error.
 func (p *pipeline[T]) finish() error {
 	if p.full != nil {
 		close(p.full)

@@ -20,19 +20,19 @@ import (
 type reader struct {
 	r    io.Reader
 	buf  []byte
-	pos  int   // of the next byte, in buf
-	end  int   // of what was read into buf
-	base int64 // bytes before buf
+	pos  int // buf[pos:end] was read from r, and is not consumed yet
+	end  int
+	base int64 // the offset of buf[0] in the document
 	err  error
 
-	recordStart int64 // the byte at which the latest record began
+	recordStart int64 // the offset at which the latest record began
 
-	plain []byte // the last string that had escapes
+	unescaped []byte // reused for the results of unescapeUsual
 }
 
 const bufferSize = 1 << 16
 
-// A compressed backup of a few hundred kilobytes can hold a record of gigabytes, so a reader bounds each.
+// A compressed backup of a few hundred kilobytes can hold a record of gigabytes, so a reader bounds what it accepts.
 // Every record that a release can write must pass: never lower these bounds.
 const (
 	// The longest string is 64 KiB of attributes or of a policy, which escapes make 384 KiB.
@@ -47,19 +47,23 @@ func newReader(r io.Reader) reader {
 	return reader{r: r, buf: make([]byte, bufferSize)}
 }
 
-// fail keeps the first fault, and ends the input.
+// offset returns the position in the document of the next byte.
+func (d *reader) offset() int64 { return d.base + int64(d.pos) }
+
+// fail keeps the first fault, and ends the input: it empties buf, which fill then leaves empty.
 func (d *reader) fail(err error) {
 	if d.err == nil {
-		d.err = fmt.Errorf("at byte %d: %w", d.base+int64(d.pos), err)
+		d.err = fmt.Errorf("at byte %d: %w", d.offset(), err)
 	}
-	d.base, d.pos, d.end = d.base+int64(d.pos), 0, 0
+	d.base = d.offset()
+	d.pos, d.end = 0, 0
 }
 
 func (d *reader) failf(format string, args ...any) { d.fail(fmt.Errorf(format, args...)) }
 
-// more reads more into buf, behind what was not consumed yet, and tells whether
-// there was any.
-func (d *reader) more() bool {
+// fill moves the unconsumed bytes to the front of buf, reads more behind them, and tells whether it got any. If it
+// got none, d.err is set; the end of the input is io.ErrUnexpectedEOF.
+func (d *reader) fill() bool {
 	if d.err != nil {
 		return false
 	}
@@ -76,7 +80,7 @@ func (d *reader) more() bool {
 		d.failf("a string of more than %d MiB", maxStringBytes>>20)
 		return false
 	}
-	if d.end == len(d.buf) { // a long string
+	if d.end == len(d.buf) { // one string fills the whole buffer, so double it
 		d.buf = append(d.buf, make([]byte, len(d.buf))...)
 	}
 	n, err := io.ReadAtLeast(d.r, d.buf[d.end:], 1)
@@ -92,7 +96,7 @@ func (d *reader) more() bool {
 
 // peek skips white space and returns the byte after it, 0 at a fault.
 func (d *reader) peek() byte {
-	for d.pos < d.end || d.more() {
+	for d.pos < d.end || d.fill() {
 		switch c := d.buf[d.pos]; c {
 		case ' ', '\t', '\r', '\n':
 			d.pos++
@@ -103,7 +107,7 @@ func (d *reader) peek() byte {
 	return 0
 }
 
-// skip skips white space and a byte, if it is the next, and tells whether it was.
+// skip consumes white space. If c comes next, skip consumes it too and returns true.
 func (d *reader) skip(c byte) bool {
 	if d.pos < d.end && d.buf[d.pos] > ' ' { // fast path without white space; after a fault nothing is left in buf
 		if d.buf[d.pos] != c {
@@ -125,14 +129,15 @@ func (d *reader) expect(c byte) {
 	}
 }
 
-// rest makes sure that only white space follows.
-func (d *reader) rest() {
+// expectEnd makes sure that only white space follows.
+func (d *reader) expectEnd() {
 	if d.err != nil {
 		return
 	}
-	if c := d.peek(); d.err == nil {
+	c := d.peek()
+	if d.err == nil {
 		d.failf("%q where nothing more was expected", c)
-	} else if errors.Is(d.err, io.ErrUnexpectedEOF) {
+	} else if errors.Is(d.err, io.ErrUnexpectedEOF) { // peek has reached the end, as it should
 		d.err = nil
 	}
 }
@@ -140,47 +145,52 @@ func (d *reader) rest() {
 // text reads a string. The bytes are good until the next call.
 func (d *reader) text() []byte {
 	d.expect('"')
-	var escaped, wide bool // the string has a backslash; it has a byte beyond ASCII
-	for i := d.pos; ; i++ {
-		if i += ordinaryBytes(d.buf[i:d.end]); i == d.end {
-			seen := i - d.pos
-			if !d.more() {
+	var hasEscapes, hasNonASCII bool
+	for i := d.pos; ; i++ { // d.pos stays at the start of the string, so that fill keeps all of it
+		i += ordinaryBytes(d.buf[i:d.end])
+		if i == d.end {
+			scanned := i - d.pos // fill moves the string within buf
+			if !d.fill() {
 				return nil
 			}
-			i = d.pos + seen
+			i = d.pos + scanned
 		}
 		switch c := d.buf[i]; {
 		case c == '"':
 			s := d.buf[d.pos:i]
 			d.pos = i + 1
-			return d.unescape(s, escaped, wide)
+			return d.unescape(s, hasEscapes, hasNonASCII)
 		case c == '\\':
-			escaped = true
-			i++ // what follows is no end; the checks of unescape see it
+			hasEscapes = true
+			i++ // skip the escaped byte, which may be a quote; unescape validates it
 			if i == d.end {
-				seen := i - d.pos
-				if !d.more() {
+				scanned := i - d.pos
+				if !d.fill() {
 					return nil
 				}
-				i = d.pos + seen
+				i = d.pos + scanned
 			}
 		case c < ' ':
 			d.failf("a control character in a string")
 			return nil
 		case c >= utf8.RuneSelf:
-			wide = true
+			hasNonASCII = true
 		}
 	}
 }
 
 // ordinaryBytes returns how many bytes at the beginning of s are printable ASCII, and neither a
-// quote nor a backslash. It looks at eight at a time, and leaves the last seven to the caller.
+// quote nor a backslash. It looks at eight at a time, and leaves up to seven at the end to the caller.
 func ordinaryBytes(s []byte) (n int) {
-	const ones, highBits = 0x0101010101010101, 0x8080808080808080
+	const ones, highBits = 0x0101010101010101, 0x8080808080808080 // c*ones has the byte c in all eight places
 	for ; len(s)-n >= 8; n += 8 {
 		word := binary.LittleEndian.Uint64(s[n:])
-		// A subtraction sets the high bit of a byte that was too small. Its borrow reaches only later bytes.
-		special := (word | (word - ' '*ones) | ((word ^ '"'*ones) - ones) | ((word ^ '\\'*ones) - ones)) & highBits
+		// Each term sets the high bit of one kind of special byte. A subtraction does so by wrapping below zero.
+		// Its borrow may mark later bytes too, which is harmless, because only the first mark is used.
+		special := highBits & (word | // not ASCII
+			(word - ' '*ones) | // a control character
+			((word ^ '"'*ones) - ones) | // a quote, which the XOR has turned into 0
+			((word ^ '\\'*ones) - ones)) // a backslash, likewise
 		if special != 0 {
 			return n + bits.TrailingZeros64(special)/8
 		}
@@ -188,42 +198,44 @@ func ordinaryBytes(s []byte) (n int) {
 	return n
 }
 
-// unescape returns what s, between its quotes, says.
-func (d *reader) unescape(s []byte, escaped, wide bool) []byte {
-	if wide && !utf8.Valid(s) {
+// unescape validates and decodes s, the bytes between the quotes of a string.
+func (d *reader) unescape(s []byte, hasEscapes, hasNonASCII bool) []byte {
+	if hasNonASCII && !utf8.Valid(s) {
 		d.failf("a string that is not UTF-8")
 		return nil
 	}
-	if !escaped {
+	if !hasEscapes {
 		return s
 	}
 	if d.unescapeUsual(s) {
-		return d.plain
+		return d.unescaped
 	}
-	var plain string
-	if err := json.Unmarshal(append(append([]byte{'"'}, s...), '"'), &plain); err != nil {
+	quoted := append(append([]byte{'"'}, s...), '"')
+	var decoded string
+	if err := json.Unmarshal(quoted, &decoded); err != nil {
 		d.fail(err)
 	}
-	return []byte(plain)
+	return []byte(decoded)
 }
 
-// unescapeUsual puts what s says into d.plain, and tells whether it could. It knows only the escapes
-// that most files have: the NULs between their attributes, and quotes.
+// unescapeUsual decodes s into d.unescaped, and tells whether it could. It is a fast path that knows only the two
+// escapes that are common in the records of files: \u0000, which separates their attributes, and \".
 func (d *reader) unescapeUsual(s []byte) bool {
-	d.plain = d.plain[:0]
+	d.unescaped = d.unescaped[:0]
 	for {
 		at := bytes.IndexByte(s, '\\')
 		if at < 0 {
-			d.plain = append(d.plain, s...)
+			d.unescaped = append(d.unescaped, s...)
 			return true
 		}
-		d.plain = append(d.plain, s[:at]...)
-		switch s = s[at:]; {
+		d.unescaped = append(d.unescaped, s[:at]...)
+		s = s[at:]
+		switch {
 		case len(s) >= 6 && string(s[:6]) == `\u0000`:
-			d.plain = append(d.plain, 0)
+			d.unescaped = append(d.unescaped, 0)
 			s = s[6:]
 		case len(s) >= 2 && s[1] == '"':
-			d.plain = append(d.plain, '"')
+			d.unescaped = append(d.unescaped, '"')
 			s = s[2:]
 		default:
 			return false
@@ -239,38 +251,42 @@ func (d *reader) uint(limit uint64) uint64 {
 		d.pos += digits
 		return v
 	}
+	// The slow path handles white space, a number that crosses the end of buf, and all faults.
 	c := d.peek()
 	if c < '0' || c > '9' {
 		d.failf("%q where a number was expected", c)
 		return 0
 	}
 	v, digits := uint64(0), 0
-	for d.pos < d.end || d.more() {
-		c := d.buf[d.pos] - '0'
-		if c > 9 { // no digit; a byte below '0' wraps around
+	for d.pos < d.end || d.fill() {
+		digit := uint64(d.buf[d.pos] - '0')
+		if digit > 9 { // no digit; a byte below '0' wraps around
 			break
 		}
-		if v > (limit-uint64(c))/10 || uint64(c) > limit || digits > 0 && v == 0 { // above limit, or a leading zero
+		aboveLimit := digit > limit || v > (limit-digit)/10
+		leadingZero := digits > 0 && v == 0
+		if aboveLimit || leadingZero {
 			d.failf("a number that is not from 0 to %d", limit)
 			return 0
 		}
-		v = v*10 + uint64(c)
+		v = v*10 + digit
 		d.pos++
 		digits++
 	}
 	return v
 }
 
-// shortNumber returns the number that s begins with. Digits is 0 unless that number is well formed,
+// shortNumber returns the number that s begins with, and its length. digits is 0 unless that number is well formed,
 // ends within s, and is too short to overflow.
 func shortNumber(s []byte) (v uint64, digits int) {
 	const maxDigits = 19 // so many always fit a uint64
 	for i, c := range s {
-		if c -= '0'; c <= 9 {
-			v = v*10 + uint64(c)
+		if digit := c - '0'; digit <= 9 {
+			v = v*10 + uint64(digit)
 			continue
 		}
-		if i > maxDigits || i > 1 && s[0] == '0' { // it may have overflowed, or has a leading zero
+		leadingZero := i > 1 && s[0] == '0'
+		if i > maxDigits || leadingZero {
 			break
 		}
 		return v, i
@@ -283,8 +299,10 @@ func (d *reader) int() int64 {
 	if !d.skip('-') {
 		return int64(d.uint(math.MaxInt64))
 	}
-	if (d.pos < d.end || d.more()) && (d.buf[d.pos] < '1' || d.buf[d.pos] > '9') {
-		d.failf("%q where a number was expected", d.buf[d.pos])
+	if d.pos < d.end || d.fill() {
+		if c := d.buf[d.pos]; c < '1' || c > '9' { // uint would accept "-0", and white space behind the sign
+			d.failf("%q where a number was expected", c)
+		}
 	}
 	return -int64(d.uint(-math.MinInt64))
 }
@@ -296,7 +314,7 @@ func (d *reader) bool() bool {
 		word, value = "true", true
 	}
 	for i := range len(word) {
-		if d.pos == d.end && !d.more() {
+		if d.pos == d.end && !d.fill() {
 			return false
 		}
 		if d.buf[d.pos] != word[i] {
@@ -327,10 +345,11 @@ func parseHex(s []byte) (v uint64, ok bool) {
 	return v, all != notHex
 }
 
-// hex reads a string of so many lower-case hexadecimal digits.
+// hex reads a string of exactly the given number of lower-case hexadecimal digits.
 func (d *reader) hex(digits int) uint64 {
 	// The fast path is for a whole string in the buffer, with its two quotes.
-	if next := d.buf[d.pos:d.end]; len(next) > digits+1 && next[0] == '"' && next[digits+1] == '"' {
+	next := d.buf[d.pos:d.end]
+	if len(next) > digits+1 && next[0] == '"' && next[digits+1] == '"' {
 		if v, ok := parseHex(next[1 : digits+1]); ok {
 			d.pos += digits + 2
 			return v
@@ -372,7 +391,7 @@ func (d *reader) name() []byte {
 		d.pos++
 		return key
 	}
-	key = bytes.Clone(key) // to look for the colon may move the buffer
+	key = bytes.Clone(key) // key points into buf, which expect may overwrite
 	d.expect(':')
 	return key
 }

@@ -66,7 +66,7 @@ func readScalar(i int, data []byte) (any, error) {
 	d := &Coder{reads: true, reader: newReader(iotest.OneByteReader(bytes.NewReader(append(data, ' '))))} // no document ends with a number
 	d.buf = make([]byte, 4)
 	v := scalars[i].read(d)
-	d.rest()
+	d.expectEnd()
 	return v, d.err
 }
 
@@ -76,9 +76,9 @@ func checkScalar(t *testing.T, i int, data []byte) (accepted bool) {
 	got, err := readScalar(i, data)
 	// With all of it in the buffer, the reader takes its shortcuts.
 	whole := &Coder{reads: true, reader: newReader(bytes.NewReader(slices.Concat(data, []byte("        "))))}
-	whole.more()
+	whole.fill()
 	atOnce := scalars[i].read(whole)
-	if whole.rest(); (whole.err == nil) != (err == nil) || err == nil && !reflect.DeepEqual(atOnce, got) {
+	if whole.expectEnd(); (whole.err == nil) != (err == nil) || err == nil && !reflect.DeepEqual(atOnce, got) {
 		t.Fatalf("%q is read as %s %v, %v at once, and as %v, %v in pieces", data, scalars[i].name, atOnce, whole.err, got, err)
 	}
 	if err != nil {

@@ -15,7 +15,7 @@ func appendNumber[T integer](b []byte, v T) []byte {
 	return strconv.AppendUint(b, uint64(v), 10)
 }
 
-// appendHex writes a number as a string of at most 16 hexadecimal digits.
+// appendHex appends v as a quoted string of hexadecimal digits, padded with zeros. digits is at most 16.
 func appendHex(b []byte, v uint64, digits int) []byte {
 	b = append(b, "\"0000000000000000"[:1+digits]...)
 	text := b[len(b)-digits:]
@@ -47,7 +47,7 @@ func plain(s string) bool {
 // appendEscaped is for the few strings that need more than quotes.
 func appendEscaped(b []byte, s string) []byte {
 	quoted, err := json.Marshal(s)
-	if err != nil { // no string is that bad
+	if err != nil { // Marshal accepts every string
 		return append(b, `""`...)
 	}
 	return append(b, quoted...)
