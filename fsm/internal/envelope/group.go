@@ -2,8 +2,7 @@ package envelope
 
 import "github.com/dfs-go/dfs-go/internal/codec"
 
-// MaxGroup is how many commands one entry may carry. Whoever reads waits while
-// they are applied.
+// MaxGroup is how many commands one entry may carry. Readers of the state wait while an entry is applied.
 const MaxGroup = 256
 
 // GroupOverhead is how many bytes at most a group takes for each of its
@@ -39,7 +38,8 @@ type Group struct {
 // OpenGroup begins to read an entry for which IsGroup holds.
 func OpenGroup(data []byte) (Group, error) {
 	g := Group{rest: *codec.Reader(data[1:])}
-	if g.Count = g.rest.Length(0); g.Count == 0 || g.Count > MaxGroup {
+	g.Count = g.rest.Length(0) // only a writer uses the argument
+	if g.Count == 0 || g.Count > MaxGroup {
 		return Group{}, ErrMalformed
 	}
 	return g, nil
@@ -47,7 +47,8 @@ func OpenGroup(data []byte) (Group, error) {
 
 // Next returns the next entry. It is to be called Count times.
 func (g *Group) Next() (entry []byte, err error) {
-	if g.rest.Raw(&entry); g.rest.Bad() || IsGroup(entry) { // groups are not nested
+	g.rest.Raw(&entry)
+	if g.rest.Bad() || IsGroup(entry) { // groups are not nested
 		return nil, ErrMalformed
 	}
 	return entry, nil

@@ -10,14 +10,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// The format is the first byte of a log entry. PlainFormat has one command, and GroupFormat several entries.
-// The others have one command with a longer Head: RequestDigestFormat adds the digest of the request, and
-// KeyedFormat adds that and the caller's key.
+// The format is the first byte of a log entry. GroupFormat holds several entries. Each other format holds one
+// command, and says which fields of Head come before it.
 const (
-	PlainFormat         = 1
+	PlainFormat         = 1 // Number, Stamp and Request
 	GroupFormat         = 2
-	RequestDigestFormat = 3 // from level 2 on
-	KeyedFormat         = 4 // from level 3 on
+	RequestDigestFormat = 3 // from level 2 on: PlainFormat with the Digest
+	KeyedFormat         = 4 // from level 3 on: RequestDigestFormat with the caller's key
 	ContextFormat       = 5 // from level 6 on: KeyedFormat with a credential and a context
 	SessionFormat       = 6 // from level 8 on: ContextFormat with a session
 	PurgingFormat       = 7 // from level 12 on: ContextFormat of a caller with PurgesTrash
@@ -46,7 +45,8 @@ func (h *Head) code(x *codec.Coder, format byte) {
 	x.RequestID(&h.Request)
 	switch format {
 	case RequestDigestFormat:
-		if x.Uint64(&h.Digest); h.Digest == 0 { // Begin would have chosen PlainFormat
+		x.Uint64(&h.Digest)
+		if h.Digest == 0 { // Begin would have chosen PlainFormat
 			x.Fail()
 		}
 	case KeyedFormat, ContextFormat, PurgingFormat:
@@ -55,7 +55,7 @@ func (h *Head) code(x *codec.Coder, format byte) {
 		x.Uint(&h.Caller.Generation)
 	case SessionFormat:
 		x.Uint64(&h.Digest)
-		codec.Text(x, &h.Caller.Key, dfs.MaxNodeIDLength) // the operator has none
+		codec.Text(x, &h.Caller.Key, dfs.MaxNodeIDLength) // unlike x.KeyID, Text accepts the operator's empty key
 		x.Uint(&h.Caller.Generation)
 	}
 	if format >= ContextFormat {
@@ -75,18 +75,20 @@ func (h *Head) code(x *codec.Coder, format byte) {
 // are to be written next.
 func (h *Head) Begin() *codec.Coder {
 	format := byte(PlainFormat)
-	if h.Caller.Session != (dfs.Session{}) {
+	switch {
+	case h.Caller.Session != (dfs.Session{}):
 		format = SessionFormat
-	} else if h.Caller.PurgesTrash {
+	case h.Caller.PurgesTrash:
 		format = PurgingFormat
-	} else if h.Caller.Credential != "" || h.Caller.Context != "" {
+	case h.Caller.Credential != "" || h.Caller.Context != "":
 		format = ContextFormat
-	} else if h.Caller != (access.Caller{}) {
+	case h.Caller != (access.Caller{}):
 		format = KeyedFormat
-	} else if h.Digest != 0 {
+	case h.Digest != 0:
 		format = RequestDigestFormat
 	}
-	x := codec.Writer(append(make([]byte, 0, 128), format)) // 128 is only a first capacity
+	const initialCapacity = 128
+	x := codec.Writer(append(make([]byte, 0, initialCapacity), format))
 	h.code(x, format)
 	return x
 }
@@ -96,14 +98,16 @@ func (h *Head) Open(data []byte) (*codec.Coder, error) {
 	if len(data) == 0 {
 		return nil, ErrMalformed
 	}
-	if !isSingle(data[0]) {
-		return nil, fmt.Errorf("format %d: %w", data[0], ErrUnknown)
+	format := data[0]
+	if !isSingle(format) {
+		return nil, fmt.Errorf("format %d: %w", format, ErrUnknown)
 	}
 	x := codec.Reader(data[1:])
-	if h.code(x, data[0]); x.Bad() {
+	h.code(x, format)
+	if x.Bad() {
 		return nil, ErrMalformed
 	}
-	h.Caller.PurgesTrash = data[0] == PurgingFormat
+	h.Caller.PurgesTrash = format == PurgingFormat // it is stored only as the format
 	return x, nil
 }
 
