@@ -11,7 +11,7 @@ import (
 // Bounds of the locks that are remembered after their sessions have expired.
 const (
 	maxExpired      = 1 << 14
-	maxExpiredOfPin = 256 // bounds the work of reclaiming them
+	maxExpiredOfPin = 256 // of one session on one file; bounds the work of reclaiming them
 )
 
 // expiredLock is a lock whose session has expired. It blocks nobody. It is forgotten when a conflicting lock is
@@ -19,7 +19,7 @@ const (
 // are remembered or none.
 type expiredLock struct {
 	lock
-	version uint64 // of the file's content then
+	version uint64 // of the file's content when the session expired
 }
 
 // Expire remembers the locks of an expired session on a file, unless they are more than maxExpiredOfPin. version
@@ -47,9 +47,11 @@ func (t *Table) Expire(session, inode, version uint64) {
 	}
 }
 
-// Expired returns what Expire has remembered.
+// Expired returns the locks of a session on a file that Expire has remembered, and the version that the file's
+// content had then.
 func (t *Table) Expired(session, inode uint64) (locks []dfs.FileLock, version uint64) {
-	t.expired.Ascend(expiredLock{lock: lock{inode, dfs.FileLock{Session: session}}}, func(l expiredLock) bool {
+	from := expiredLock{inode: inode, Session: session}
+	t.expired.Ascend(from, func(l expiredLock) bool {
 		if l.inode != inode || l.Session != session {
 			return false
 		}
@@ -60,7 +62,8 @@ func (t *Table) Expired(session, inode uint64) (locks []dfs.FileLock, version ui
 	return locks, version
 }
 
-// Forfeit forgets the expired locks on a file of each session that a granted lock would have had to wait for.
+// Forfeit forgets the expired locks that can no longer be reclaimed now that a lock on a file is granted. If one
+// expired lock of a session conflicts with the granted lock, that session loses all its expired locks on the file.
 func (t *Table) Forfeit(inode uint64, granted *dfs.FileLock) {
 	if granted.Kind == dfs.LockNone {
 		return
@@ -84,7 +87,7 @@ func (t *Table) forget(session, inode uint64) {
 	}
 }
 
-// CodeExpired is Code for the expired locks.
+// CodeExpired writes the expired locks into a snapshot, or reads them from it.
 func (t *Table) CodeExpired(x *document.Coder) {
 	document.Records(x, "expired_file_locks", func(yield func(*expiredLock) bool) {
 		t.expired.Scan(func(l expiredLock) bool { return yield(&l) })

@@ -17,9 +17,14 @@ type lock struct {
 	dfs.FileLock
 }
 
+// before orders locks by file, session, owner and start.
 func (a lock) before(b lock) bool {
-	order := cmp.Or(cmp.Compare(a.inode, b.inode), cmp.Compare(a.Session, b.Session), cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Start, b.Start))
-	return order < 0 || order == 0 && !a.Flock && b.Flock
+	order := cmp.Or(cmp.Compare(a.inode, b.inode), cmp.Compare(a.Session, b.Session),
+		cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Start, b.Start))
+	if order != 0 {
+		return order < 0
+	}
+	return !a.Flock && b.Flock // a lock of fcntl(2) comes before one of flock(2)
 }
 
 func sameHolder(a, b *dfs.FileLock) bool {
@@ -28,9 +33,16 @@ func sameHolder(a, b *dfs.FileLock) bool {
 
 func overlap(a, b *dfs.FileLock) bool { return a.Start <= b.End && b.Start <= a.End }
 
+// overlapOrAdjoin tells whether two ranges together form one range. It subtracts from Start because End+1 may overflow.
+func overlapOrAdjoin(a, b *dfs.FileLock) bool { return a.Start-1 <= b.End && b.Start-1 <= a.End }
+
 // conflict tells whether two locks exclude each other. Locks of flock(2) never conflict with those of fcntl(2).
 func conflict(a, b *dfs.FileLock) bool {
-	return a.Flock == b.Flock && !sameHolder(a, b) && overlap(a, b) && (a.Kind == dfs.LockExclusive || b.Kind == dfs.LockExclusive)
+	if a.Flock != b.Flock || sameHolder(a, b) {
+		return false
+	}
+	exclusive := a.Kind == dfs.LockExclusive || b.Kind == dfs.LockExclusive
+	return exclusive && overlap(a, b)
 }
 
 func (t *Table) add(l lock) {
@@ -84,20 +96,24 @@ type Plan struct {
 // fcntl(2), the holder's other locks are split where they overlap it, and merged with it where they are of its
 // kind and touch it.
 func (t *Table) PlanLock(inode uint64, wanted dfs.FileLock) Plan {
-	p, merged, all := Plan{inode: inode}, wanted, t.LocksOf(inode)
+	p := Plan{inode: inode}
+	merged := wanted // grows by the locks that are merged with it
+	all := t.LocksOf(inode)
 	for _, l := range all {
 		switch {
 		case !sameHolder(&l, &wanted): // the locks of others stay
-		case l.Kind == wanted.Kind && l.Start-1 <= wanted.End && wanted.Start-1 <= l.End: // overlaps or adjoins: merge
+		case l.Kind == wanted.Kind && overlapOrAdjoin(&l, &wanted):
 			p.removed = append(p.removed, l)
 			merged.Start, merged.End = min(merged.Start, l.Start), max(merged.End, l.End)
 		case overlap(&l, &wanted): // of another kind: only the parts outside wanted stay
 			p.removed = append(p.removed, l)
-			if before := l; l.Start < wanted.Start {
+			if l.Start < wanted.Start {
+				before := l
 				before.End = wanted.Start - 1
 				p.added = append(p.added, before)
 			}
-			if after := l; l.End > wanted.End {
+			if l.End > wanted.End {
+				after := l
 				after.Start = wanted.End + 1
 				p.added = append(p.added, after)
 			}

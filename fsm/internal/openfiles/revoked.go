@@ -7,7 +7,8 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/internal/document"
 )
 
-// Revoke removes the locks of a session on a file, and records that until Acknowledge or Unpin.
+// Revoke removes the locks of a session on a file. If there were any, it marks the session's pin as revoked, until
+// Acknowledge or Unpin is called.
 func (t *Table) Revoke(session, inode uint64) {
 	for _, l := range t.LocksOf(inode) {
 		if l.Session == session {
@@ -17,7 +18,7 @@ func (t *Table) Revoke(session, inode uint64) {
 	}
 }
 
-// RevokeFile is Revoke that also records a file which the session has only pinned.
+// RevokeFile is like Revoke, but marks the session's pin as revoked even if the session had no lock on the file.
 func (t *Table) RevokeFile(session, inode uint64) {
 	t.Revoke(session, inode)
 	if t.Pinned(session, inode) {
@@ -37,7 +38,7 @@ func (t *Table) IsRevoked(session, inode uint64) bool {
 // Revoked returns the files for which IsRevoked is true.
 func (t *Table) Revoked(session uint64) []uint64 { return inodesOf(t.revoked, session) }
 
-// CodeRevoked is Code for what Revoke has recorded. It follows Code.
+// CodeRevoked writes or reads the marks of revoked pins in a snapshot. Call it after Code, which reads the pins.
 func (t *Table) CodeRevoked(x *document.Coder) {
 	const name = "revoked_file_locks"
 	if !x.Optional(name, t.revoked.Len() > 0) {

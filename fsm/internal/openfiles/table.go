@@ -20,15 +20,16 @@ const (
 // recordBytes is about what a pin or a lock takes in memory.
 const recordBytes = 160
 
-// Pin is a file that a session has open. Once the file is deleted, grants are checked against Path, which is zero
-// if the file may not be read then.
+// Pin is a file that a session has open. A deleted file has no path, so the right to read it is checked against
+// the Path of the pin. A zero Path means that the file may not be read once it is deleted.
 type Pin struct {
 	Inode, Session uint64
 	Path           dfs.Path // where it was opened
-	// Missed dates the last edit of the file by somebody else: it is the session's count of lease renewals at that
-	// time, plus one. It is 0 if nobody else has edited the file since the session wrote to it or locked it.
+	// Missed dates the last edit of the file by somebody else. It is set to the Renewals of the session's lease plus
+	// one, so it exceeds Renewals until the session renews again. It is 0 if nobody else has edited the file since
+	// the session wrote to it or locked it.
 	Missed uint64
-	Saving bool // the session has made or changed the file, and no event has told of that
+	Saving bool // the session has made or changed the file, and no S3 event has announced that yet
 }
 
 type pinKey struct{ session, inode uint64 }
@@ -102,7 +103,8 @@ func (t *Table) PinOf(session, inode uint64) (_ Pin, found bool) {
 // SetPin adds or changes a pin, and tells whether it is new.
 func (t *Table) SetPin(p Pin) (added bool) {
 	old, replaced := t.pins.Set(p)
-	if t.pathBytes += int64(len(p.Path.String()) - len(old.Path.String())); !replaced {
+	t.pathBytes += int64(len(p.Path.String()) - len(old.Path.String())) // old is zero for a new pin
+	if !replaced {
 		t.bySession.Set(pinKey{p.Session, p.Inode})
 		t.count(p.Session, 1)
 	}
@@ -163,7 +165,7 @@ func (t *Table) Code(x *document.Coder, live func(session uint64) bool) {
 		if !live(p.Session) {
 			return errors.New("its session is not there")
 		}
-		if !t.SetPin(*p) {
+		if added := t.SetPin(*p); !added {
 			return document.ErrTwice
 		}
 		return nil
