@@ -36,10 +36,11 @@ func (s treeSet[T]) Cursor(from T) func() (T, bool) {
 	at := s.Iter() // it holds no lock, so it need not be released
 	more := at.Seek(from)
 	return func() (item T, found bool) {
-		if found = more; found {
-			item = at.Item()
-			more = at.Next()
+		if !more {
+			return item, false
 		}
-		return item, found
+		item = at.Item()
+		more = at.Next()
+		return item, true
 	}
 }
