@@ -13,7 +13,7 @@ import (
 const (
 	maxHistoryBytes = 16 << 20
 	recordBytes     = 300      // of a Record without its texts
-	keysBytes       = 16 << 10 // that a copy of the keys does not share with the one before it
+	keysBytes       = 16 << 10 // estimates the memory that a new version of Record.Keys adds to the previous one
 )
 
 // Position is a place in the events of the log. It means the same at every NameNode.
@@ -25,7 +25,8 @@ type Position struct {
 
 // ParsePosition reads what String writes. Errors: dfs.Invalid.
 func ParsePosition(text string) (p Position, _ error) {
-	if _, err := fmt.Sscanf(text, "%d.%d.%d", &p.Generation, &p.Index, &p.Count); err != nil || p.String() != text {
+	_, err := fmt.Sscanf(text, "%d.%d.%d", &p.Generation, &p.Index, &p.Count)
+	if err != nil || p.String() != text {
 		return p, dfs.Errorf(dfs.Invalid, "%.80q is no position; send the one of the last response", text)
 	}
 	return p, nil
@@ -38,7 +39,8 @@ func (p Position) compare(other Position) int {
 	return cmp.Or(cmp.Compare(p.Generation, other.Generation), cmp.Compare(p.Index, other.Index), cmp.Compare(p.Count, other.Count))
 }
 
-// Record is an event before it is known to which bucket it belongs: its Key is a whole path.
+// Record is an event as it is kept for listeners. Each listener decides which directory is the bucket, so the Key
+// of a Record is a whole path.
 type Record struct {
 	Event
 	At Position
@@ -50,7 +52,7 @@ type Record struct {
 	// Above and Keys say who had which rights at the time.
 	Above   []access.Scope // the directories with settings that the object lay in
 	Keys    *access.Keys
-	newKeys bool // the record before it has other Keys, so Bytes counts these
+	newKeys bool // Keys differs from that of the previous record, so Bytes includes keysBytes
 
 	Guards      []Guard        // the private directories that it lay in
 	Permissions dfs.Attributes // of the object, if it was private
@@ -78,7 +80,7 @@ func (r *Record) Bytes() int {
 // History has the latest events of all paths, for listeners. It is no part of the replicated state:
 // every NameNode derives the same from the log, so a listener can go on at another leader.
 type History struct {
-	first, end Position // all between them is known
+	first, end Position // records has every event from first up to end
 	records    []Record
 	bytes      int
 }
@@ -97,7 +99,7 @@ func (h *History) Advance(index uint64) {
 // End returns the position behind all records.
 func (h *History) End() Position { return h.end }
 
-// Add appends a record, and gives it its position.
+// Add appends a record, gives it its position, and forgets the oldest records beyond maxHistoryBytes.
 func (h *History) Add(r Record) {
 	r.At = h.end
 	r.newKeys = len(h.records) > 0 && h.records[len(h.records)-1].Keys != r.Keys
@@ -108,8 +110,8 @@ func (h *History) Add(r Record) {
 		oldest := &h.records[0]
 		h.bytes -= oldest.Bytes()
 		h.first = oldest.At
-		h.first.Count++ // just behind the record that is dropped
-		*oldest = Record{}
+		h.first.Count++    // just behind the record that is dropped
+		*oldest = Record{} // so that what it refers to can be collected
 		h.records = h.records[1:]
 	}
 }

@@ -41,8 +41,8 @@ func (e *Event) bytes() int {
 // Webhook is where events go.
 type Webhook struct {
 	Name, URL string
-	Token     access.Sealed // encrypted with the cluster's secret; plain if By is "": the cluster had none
-	Dropped   uint64        // events that it never got, since its last Set
+	Token     access.Sealed // encrypted with the cluster's secret; plain, with an empty By, if there was no secret
+	Dropped   uint64        // events that were dropped undelivered since Table.Set was last called for the webhook
 	Events    []Event       // the oldest first; only appended to, so copies share them
 	bytes     int
 }
@@ -60,7 +60,7 @@ func (t *Table) Copy() Table { return Table{t.Sequence, t.All()} }
 func (t *Table) All() []Webhook {
 	all := slices.Clone(t.webhooks)
 	for i := range all {
-		all[i].Events = slices.Clip(all[i].Events)
+		all[i].Events = slices.Clip(all[i].Events) // so that an append to the copy does not write into t's array
 	}
 	return all
 }
@@ -75,8 +75,8 @@ func (t *Table) Get(name string) *Webhook {
 	return nil
 }
 
-// Set adds a webhook. One that exists gets the URL and the token, keeps its events, and counts
-// the dropped ones from 0. Errors: dfs.OverLimit.
+// Set adds a webhook, or changes the URL and the token of an existing one. An existing webhook keeps its events,
+// and its Dropped is reset to 0. Errors: dfs.OverLimit.
 func (t *Table) Set(name, url string, token access.Sealed) error {
 	if w := t.Get(name); w != nil {
 		w.URL, w.Token, w.Dropped = url, token, 0
@@ -102,7 +102,7 @@ func (t *Table) Remove(name string) error {
 	return nil
 }
 
-// Add gives an event its sequence number, and queues it if there is such a webhook.
+// Add gives an event its sequence number, and queues it for the named webhook. It ignores an unknown name.
 func (t *Table) Add(name string, e Event) {
 	if w := t.Get(name); w != nil {
 		t.Sequence++
@@ -111,32 +111,45 @@ func (t *Table) Add(name string, e Event) {
 	}
 }
 
-// Drop counts events that a webhook never gets, if there is such a webhook.
+// Drop adds a number of events to the Dropped of the named webhook. It ignores an unknown name.
 func (t *Table) Drop(name string, events uint64) {
 	if w := t.Get(name); w != nil {
 		w.Dropped += events
 	}
 }
 
+// push queues an event, and drops the oldest events beyond the bounds.
 func (w *Webhook) push(e Event) {
-	w.Events, w.bytes = append(w.Events, e), w.bytes+e.bytes()
+	w.Events = append(w.Events, e)
+	w.bytes += e.bytes()
 	for len(w.Events) > MaxEvents || w.bytes > maxBytes {
 		w.pop()
 		w.Dropped++
 	}
 }
 
+// pop removes the oldest event.
 func (w *Webhook) pop() {
-	if w.bytes -= w.Events[0].bytes(); len(w.Events) > 1 {
+	w.bytes -= w.Events[0].bytes()
+	if len(w.Events) > 1 {
 		w.Events = w.Events[1:]
 	} else {
-		w.Events = nil // or the array of a long outage would stay
+		w.Events = nil // free the array, which a long outage may have made large
 	}
+}
+
+// comesLast tells whether a sequence number is above those of all queued events.
+func (w *Webhook) comesLast(sequence uint64) bool {
+	return len(w.Events) == 0 || sequence > w.Events[len(w.Events)-1].Sequence
 }
 
 // Acknowledge removes the events of a webhook up to a sequence number.
 func (t *Table) Acknowledge(name string, through uint64) {
-	for w := t.Get(name); w != nil && len(w.Events) > 0 && w.Events[0].Sequence <= through; {
+	w := t.Get(name)
+	if w == nil {
+		return
+	}
+	for len(w.Events) > 0 && w.Events[0].Sequence <= through {
 		w.pop()
 	}
 }
@@ -146,7 +159,7 @@ func (t *Table) CodeHeader(x *document.Coder) {
 	document.SomeNumber(x, "last_notification", &t.Sequence, math.MaxUint64)
 }
 
-// Code does the same for its sections.
+// Code writes the webhooks and their events into a snapshot, or reads them into an empty Table.
 func (t *Table) Code(x *document.Coder) {
 	document.Records(x, "webhooks", func(yield func(*Webhook) bool) {
 		for i := range t.webhooks {
@@ -158,15 +171,15 @@ func (t *Table) Code(x *document.Coder) {
 		if t.Get(w.Name) != nil {
 			return document.ErrTwice
 		}
-		err := t.Set(w.Name, w.URL, w.Token)
-		if err == nil {
-			t.Get(w.Name).Dropped = w.Dropped
+		if err := t.Set(w.Name, w.URL, w.Token); err != nil {
+			return err
 		}
-		return err
+		t.Get(w.Name).Dropped = w.Dropped
+		return nil
 	})
-	document.Records(x, "outbox", t.queued, (*queued).code, func(q *queued) error {
+	document.Records(x, "outbox", t.scanQueued, (*queued).code, func(q *queued) error {
 		w := t.Get(q.webhook)
-		if w == nil || q.Sequence > t.Sequence || len(w.Events) > 0 && q.Sequence <= w.Events[len(w.Events)-1].Sequence {
+		if w == nil || q.Sequence > t.Sequence || !w.comesLast(q.Sequence) {
 			return errors.New("it has no webhook, or is out of order")
 		}
 		w.push(q.Event)
@@ -190,7 +203,7 @@ type queued struct {
 	Event
 }
 
-func (t *Table) queued(yield func(*queued) bool) {
+func (t *Table) scanQueued(yield func(*queued) bool) {
 	for _, w := range t.webhooks {
 		for _, e := range w.Events {
 			if !yield(&queued{w.Name, e}) {
