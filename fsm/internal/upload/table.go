@@ -37,16 +37,16 @@ func (t *Table) Get(id dfs.UploadID) (*Upload, error) {
 	return u, nil
 }
 
-// Promise adds by to the Promised counters of an open upload and of the table. by is -1 when one of its chunks
-// gets its first replica, and 1 when one loses its last. It does nothing if the upload is not open.
-func (t *Table) Promise(id dfs.UploadID, by int) {
+// Promise adds delta to the Promised counters of an open upload and of the table. delta is -1 when a chunk of the
+// upload gets its first replica, and 1 when a chunk loses its last. Promise does nothing if the upload is not open.
+func (t *Table) Promise(id dfs.UploadID, delta int) {
 	u, ok := t.Uploads.Get(id)
 	if !ok {
 		return
 	}
 	changed := *u
-	changed.Promised += by
-	t.Promised += by
+	changed.Promised += delta
+	t.Promised += delta
 	t.Uploads.Set(id, &changed)
 }
 
@@ -74,9 +74,9 @@ func (t *Table) PoolOpen(id dfs.UploadID) bool {
 	return open
 }
 
-// Unused tells whether no file and no open upload or pool refers to c. An unused chunk stays unused, so it
-// is safe to delete: only an open upload or pool can commit its chunks, none is ever reopened, and another file
-// can share only a chunk that still has a reference.
+// Unused tells whether no file and no open upload or pool refers to c. An unused chunk is safe to delete, because
+// it can never be used again. To commit it would need its upload or pool, and those are never reopened. To share it
+// with another file would need an existing reference.
 func (t *Table) Unused(c *chunk.Chunk) bool {
 	if c.Refs > 0 {
 		return false

@@ -5,11 +5,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Upload is a file in the making. One that is in a table is replaced, never changed.
+// Upload is a file in the making. Copies of a Table share their uploads, so to change one, store a changed copy.
 type Upload struct {
 	Parent      uint64 // inode of the directory, so that the upload moves with it
 	Name        string
-	Base        uint64 // version that stood there at the beginning, 0 for none
+	Base        uint64 // version of the file that had this name when the upload began; 0 for none
 	Overwrite   bool
 	Replication int
 	ChunkSize   int64
@@ -33,7 +33,8 @@ type Allocation struct {
 	Targets []chunk.NodeNum
 }
 
-// CheckPosition makes sure that count chunks can follow at a position. Position 0 begins anew.
+// CheckPosition makes sure that a commit may name count chunks from a position in the file on. The position must be
+// the end of the chunks sealed so far, or 0 to begin anew.
 func (u *Upload) CheckPosition(id dfs.UploadID, position, count int) error {
 	if position != 0 && position != len(u.Sealed) {
 		return dfs.Errorf(dfs.Conflict, "upload %s is being committed by two callers at once; ask for the file to see the outcome", id)
@@ -48,9 +49,11 @@ func (u *Upload) CheckPosition(id dfs.UploadID, position, count int) error {
 // got yet has the pool's ID as its Upload.
 type Pool struct {
 	First    dfs.ChunkID
-	Reserved int   // chunks, from first on
-	Left     int   // of those, that no file has got
-	Touched  int64 // clock when they were reserved; use does not renew it, or chunks handed out in vain would stay for ever
+	Reserved int // how many chunks, from First on
+	Left     int // how many of them no file has got yet
+	// Touched is the clock at the reservation. Use of the pool does not renew it, so that chunks which were handed
+	// out and never committed do expire.
+	Touched int64
 }
 
 // Summary is an upload or a pool that may expire.
@@ -58,8 +61,8 @@ type Summary struct {
 	ID      dfs.UploadID
 	Pool    bool
 	Touched int64 // clock, in milliseconds, of its last sign of life; of a pool, of its reservation
-	Chunks  int   // that were allocated
-	Stored  int   // of those that some DataNode holds; not of a pool
+	Chunks  int   // chunks that were allocated or reserved
+	Stored  int   // allocated chunks that some DataNode holds; 0 for a pool
 	Sealed  int   // chunks that it has named or adopted
 }
 
