@@ -16,9 +16,9 @@ import (
 // remainder of the key. Usually the rest is the file's name: the key "a/b" is the file b in directory a.
 //
 // If the rest is not a valid name, or the name is taken, the file gets a generated name: an alias. For example,
-// the key "a/../b" has the rest "../b", and is stored as "a/~s3~..%2Fb". The record keeps the true rest in
-// object.rest. That field counts only while the file's name is an alias of it, so a rename makes the file an
-// ordinary one.
+// the key "a/../b" has the rest "../b", and is stored as "a/~s3~..%2Fb". The record keeps "/" + rest in
+// object.slashRest; the slash tells an empty rest from none. That field counts only while the file's name is an
+// alias of the rest, so a rename makes the file an ordinary one.
 
 const (
 	// aliasPrefix begins every alias. Ordinary names may begin with it too. The keyIndex has all such names, so
@@ -48,20 +48,23 @@ func aliasOf(rest string) string {
 	return name.String()
 }
 
-// restUnder returns the object.rest of n if name is an alias of it, else "".
-func (n *Inode) restUnder(name string) string {
+// slashRestUnder returns the object.slashRest of n if name is an alias for that rest, else "".
+func (n *Inode) slashRestUnder(name string) string {
 	if !strings.HasPrefix(name, aliasPrefix) {
 		return ""
 	}
-	if rest := n.getObject().rest; rest != "" {
-		if number, ok := strings.CutPrefix(name, aliasOf(rest[1:])); ok && (number == "" || number[0] == '-') { // rest[0] is a slash
-			return rest
-		}
+	slashRest := n.getObject().slashRest
+	if slashRest == "" {
+		return ""
+	}
+	suffix, isAlias := strings.CutPrefix(name, aliasOf(slashRest[1:]))
+	if isAlias && (suffix == "" || suffix[0] == '-') { // freeAlias may have added a hyphen and a number
+		return slashRest
 	}
 	return ""
 }
 
-// rest returns the key of n as seen from its directory. That of a directory ends in a slash.
+// rest returns the key of n as seen from its directory. The key of a directory ends in a slash.
 func (n *Inode) rest() string {
 	if n.Directory {
 		return n.Name + "/"
@@ -78,18 +81,23 @@ func (n *Inode) IsFolder() bool { return n.Name == aliasPrefix && n.Size == 0 &&
 // the rest.
 func (t *Tree) Aliases(path dfs.Path, after string, fn func(name, rest string) bool) error {
 	dir, err := t.ResolveDirectory(path)
-	if err == nil {
-		const before = "~s3}\xff" // sorts just before every name with aliasPrefix
-		t.List(dir, max(after, before), func(n Ref) bool {
-			return strings.HasPrefix(n.Name, aliasPrefix) && (n.Directory || fn(n.Name, n.rest()))
-		})
+	if err != nil {
+		return err
 	}
-	return err
+	const beforeAliases = "~s3}\xff" // sorts just before every name with aliasPrefix
+	t.List(dir, max(after, beforeAliases), func(n Ref) bool {
+		if !strings.HasPrefix(n.Name, aliasPrefix) {
+			return false
+		}
+		return n.Directory || fn(n.Name, n.rest())
+	})
+	return nil
 }
 
-// fileOf returns the file that stores a rest in a directory, under that name or under an alias; nil for none.
+// fileOf returns the file that stores a rest in a directory, or nil. That is the file named rest, unless its name
+// is an alias for another rest; or else the file whose alias stands for this rest.
 func (t *Tree) fileOf(dir uint64, rest string) *Inode {
-	if n := t.Child(dir, rest); n.isObject() && n.restUnder(rest) == "" {
+	if n := t.Child(dir, rest); n.isObject() && n.slashRestUnder(rest) == "" {
 		return n
 	}
 	if n := t.byKey.prefixed.first(dir, rest, math.MaxUint64); n.isObject() {
@@ -119,7 +127,7 @@ func (t *Tree) KeyOf(bucket uint64, n *Inode) string {
 
 // prefixOf returns what the keys in dir begin with, as seen from top.
 func (t *Tree) prefixOf(top, dir uint64) string {
-	names := []string{""}
+	names := []string{""} // ends up last, and gives the trailing slash
 	for n, ok := t.dirs.Get(dir); ok && n.ID != top; n, ok = t.dirs.Get(n.Parent) {
 		names = append(names, n.Name)
 	}
@@ -130,16 +138,16 @@ func (t *Tree) prefixOf(top, dir uint64) string {
 // Slot is where the object with a key is, or would be. It is good until the tree changes.
 type Slot struct {
 	Top     uint64   // the directory that the key is relative to
-	Dir     dfs.Path // that holds the object; it may be missing
+	Dir     dfs.Path // the directory that holds the object; it may be missing
 	Rest    string   // the part of the key below Dir
-	Current *Inode   // a file; Dir itself when that stands for a key that ends in a slash; or nil
-	Blocker *Inode   // a file or a link that has the name of the first missing directory
+	Current *Inode   // the object: a file, or Dir itself for a key that ends in a slash; nil for none
+	Blocker *Inode   // a file or a symbolic link that has the name of the first missing directory
 
-	deepest uint64   // the deepest directory on the way to Dir that exists
-	missing []string // the names from there down to Dir
-	plain   bool     // Rest can be a name
-	bucket  *bucket  // nil unless versioned
-	key     string   // in that bucket
+	deepest    uint64   // the deepest directory on the way to Dir that exists
+	missing    []string // the names from there down to Dir; nil if Dir exists
+	restIsName bool     // Rest is valid as the name of a file
+	bucket     *bucket  // the versioned bucket that the slot is in, or nil; it may lie above or below Top
+	key        string   // the key relative to that bucket
 }
 
 // Bucket finds the directory at path. Errors: dfs.NoSuchBucket, dfs.IsSymlink.
@@ -159,30 +167,42 @@ func (t *Tree) Locate(top dfs.Path, key string) (s Slot, _ error) {
 	}
 	s.Top = dir.ID
 	s.Dir, s.Rest = dfs.SplitKey(top, key)
-	s.plain = dfs.IsKeyName(s.Rest, s.Dir == top)
-	for way := key[:len(key)-len(s.Rest)]; way != ""; {
-		name, below, _ := strings.Cut(way, "/")
+	s.restIsName = dfs.IsKeyName(s.Rest, s.Dir == top)
+	// Descend through the directories of the key as far as they exist. Each name in remaining ends in a slash.
+	for remaining := key[:len(key)-len(s.Rest)]; remaining != ""; {
+		name, below, _ := strings.Cut(remaining, "/")
 		next := t.Child(dir.ID, name)
 		if next == nil || !next.Directory {
-			s.Blocker, s.missing = next, strings.Split(way[:len(way)-1], "/")
+			s.Blocker = next
+			s.missing = strings.Split(remaining[:len(remaining)-1], "/")
 			break
 		}
-		dir, way = next, below
+		dir, remaining = next, below
 	}
 	s.deepest = dir.ID
-	if s.bucket = t.bucketAt(Location{deepest: dir.ID, Missing: s.missing}); s.bucket != nil {
+	s.bucket = t.bucketAt(Location{deepest: dir.ID, Missing: s.missing})
+	if s.bucket != nil {
 		s.key = t.keyAt(s.bucket, dir.ID, s.missing, s.Rest)
 	}
 	if s.missing == nil {
 		s.Current = t.fileOf(dir.ID, s.Rest)
-	}
-	// A key that ends in a slash may be stored as the directory itself, if somebody has made that on purpose.
-	if s.Current == nil && s.missing == nil && s.Rest == "" && !dir.Implicit && dir.ID != s.Top {
-		if s.bucket == nil || s.bucket.dir != dir.ID && t.standsForKey(dir, s.bucket, s.key) {
+		if s.Current == nil && t.directoryIsObject(&s, dir) {
 			s.Current = dir
 		}
 	}
 	return s, nil
+}
+
+// directoryIsObject tells whether dir, the Dir of a slot, is itself the object of that slot. Only a directory that
+// was made on purpose can be, and only for a key that ends in a slash. The bucket itself has no key.
+func (t *Tree) directoryIsObject(s *Slot, dir *Inode) bool {
+	if s.Rest != "" || dir.Implicit || dir.ID == s.Top {
+		return false
+	}
+	if s.bucket == nil {
+		return true
+	}
+	return dir.ID != s.bucket.dir && t.standsForKey(dir, s.bucket, s.key)
 }
 
 // keyAt returns the key in a bucket for a rest in a directory that may be missing.
@@ -193,8 +213,14 @@ func (t *Tree) keyAt(b *bucket, deepest uint64, missing []string, rest string) s
 // standsForKey tells whether a directory is an object: it was put through S3, and no file or
 // version has taken over its key. The bucket may be nil.
 func (t *Tree) standsForKey(dir *Inode, b *bucket, key string) bool {
-	_, put := dir.Attributes().Get(dfs.AttrETag)
-	return put && !dir.Implicit && t.fileOf(dir.ID, "") == nil && (b == nil || t.byKey.versions.first(b.dir, key, math.MaxUint64) == nil)
+	_, putThroughS3 := dir.Attributes().Get(dfs.AttrETag)
+	if !putThroughS3 || dir.Implicit {
+		return false
+	}
+	if folderObject := t.fileOf(dir.ID, ""); folderObject != nil {
+		return false
+	}
+	return b == nil || t.byKey.versions.first(b.dir, key, math.MaxUint64) == nil
 }
 
 // Missing returns how many directories are missing above the slot.
@@ -214,18 +240,19 @@ func (s *Slot) BlockerPath() dfs.Path {
 // dfs.IsSymlink, and dfs.Invalid for a path that would be too long.
 func (t *Tree) Claim(s *Slot) (at Location, path dfs.Path, err error) {
 	at = Location{deepest: s.deepest, Missing: s.missing, name: s.Rest, byKey: true}
-	dir := uint64(0) // in which no name is taken
+	dir := uint64(0) // no directory has this ID, so it stands for a missing one, in which every name is free
 	if s.missing == nil {
 		dir = s.deepest
 	}
 	if s.Current.isObject() {
 		at.Old = s.Current
 	}
-	// The file needs an alias if the rest is not a valid name, or if something other than the old object has
-	// that name.
-	if holder := t.Child(dir, s.Rest); !s.plain || holder != nil && holder != at.Old {
-		if at.rest = "/" + s.Rest; at.Old != nil {
-			at.name = at.Old.Name
+	occupant := t.Child(dir, s.Rest)
+	nameTaken := occupant != nil && occupant != at.Old
+	if !s.restIsName || nameTaken { // the file needs an alias
+		at.slashRest = "/" + s.Rest
+		if at.Old != nil {
+			at.name = at.Old.Name // it takes over the alias of the object that it replaces
 		} else {
 			at.name = t.freeAlias(dir, s.Rest, "")
 		}
@@ -234,7 +261,8 @@ func (t *Tree) Claim(s *Slot) (at Location, path dfs.Path, err error) {
 	case s.Blocker == nil: // nothing is in the way
 	case s.Blocker.Symlink:
 		return at, path, isSymlink(s.BlockerPath().String())
-	case len(s.Dir.String())+1+dfs.MaxNameLength > dfs.MaxPathLength: // the Blocker's alias might make too long a path
+	case len(s.Dir.String())+1+dfs.MaxNameLength > dfs.MaxPathLength:
+		// Clear would rename the Blocker to an alias, which might make its path too long.
 		return at, path, notDirectory(s.Blocker, s.BlockerPath().String())
 	}
 	path, err = s.Dir.Join(at.name)
@@ -246,7 +274,8 @@ func (t *Tree) Claim(s *Slot) (at Location, path dfs.Path, err error) {
 func (t *Tree) Clear(s *Slot) string {
 	n, rest := s.Blocker, s.Blocker.rest()
 	name := t.freeAlias(n.Parent, rest, n.Name)
-	t.rename(t.withObject(n, func(o *object) { o.rest = "/" + rest }), name)
+	aliased := t.changeObject(n, func(o *object) { o.slashRest = "/" + rest })
+	t.rename(aliased, name)
 	return name
 }
 
@@ -257,7 +286,8 @@ func (t *Tree) Unalias(dir uint64, name string) string {
 	if n == nil || t.Child(dir, name) != nil {
 		return ""
 	}
-	t.rename(t.withObject(n, func(o *object) { o.rest = "" }), name)
+	ordinary := t.changeObject(n, func(o *object) { o.slashRest = "" })
+	t.rename(ordinary, name)
 	return n.Name
 }
 
@@ -268,18 +298,20 @@ func (t *Tree) rename(n *Inode, name string) {
 	t.widen(n.Parent, Extent{}.Under(name))
 }
 
-// withObject changes the object of a file, and returns its record.
-func (t *Tree) withObject(n *Inode, change func(*object)) *Inode {
+// changeObject applies change to the S3 fields of a file, and returns the file's record as it is afterwards.
+func (t *Tree) changeObject(n *Inode, change func(*object)) *Inode {
 	o := n.getObject()
-	if change(&o); o == n.getObject() {
+	change(&o)
+	if o == n.getObject() {
 		return n
 	}
-	if n.ID == 0 { // in no tree
+	if n.ID == 0 { // a new inode is not in the tree yet, so it may be changed in place
 		n.setObject(o)
 		return n
 	}
 	changed := *n
-	if changed.setObject(o); n.Linked() { // its other names keep their keys
+	changed.setObject(o)
+	if n.Linked() { // change this record only, so that the file's other names keep their keys
 		t.Update(n, &changed)
 	} else {
 		t.Modify(n, &changed)

@@ -18,7 +18,7 @@ func (n *Inode) ArchivedVersion() dfs.ArchivedVersion {
 }
 
 // AliasKey returns the key of a file from its directory on, and whether that differs from its name.
-func (n *Inode) AliasKey() (string, bool) { return n.rest(), n.restUnder(n.Name) != "" }
+func (n *Inode) AliasKey() (string, bool) { return n.rest(), n.slashRestUnder(n.Name) != "" }
 
 // ConfigOf returns the settings of a directory that is itself versioned; else the zero value.
 func (t *Tree) ConfigOf(dir uint64) dfs.BucketConfig {
@@ -28,17 +28,18 @@ func (t *Tree) ConfigOf(dir uint64) dfs.BucketConfig {
 	return dfs.BucketConfig{}
 }
 
-// Misses tells whether the snapshot may lack a version that existed when it was taken, because the version was
-// not current then. IDs tell that: they rise with time, and a version gets a new record, with a new ID,
-// whenever it becomes current or noncurrent.
+// Misses tells whether the version n existed when the snapshot was taken, but may not have been current then, so
+// that the snapshot lacks it. All IDs come from one counter, so comparing them tells what happened first.
 func (s *Snapshot) Misses(n *Inode) bool {
 	existed := n.isObject() && n.getObject().serial < s.id && n.Version() < s.id
-	return existed && (n.IsNoncurrent() || n.ID > s.id)
+	becameCurrentLater := n.ID > s.id // a version gets a new inode ID whenever it becomes current
+	return existed && (n.IsNoncurrent() || becameCurrentLater)
 }
 
 // HasVersion tells whether the ID or the serial of a version is taken in a versioned slot.
 func (t *Tree) HasVersion(s *Slot, v dfs.ArchivedVersion) bool {
-	for _, n := range []*Inode{s.Current, t.byKey.versions.first(s.bucket.dir, s.key, v.Serial)} {
+	nearestNoncurrent := t.byKey.versions.first(s.bucket.dir, s.key, v.Serial)
+	for _, n := range []*Inode{s.Current, nearestNoncurrent} {
 		if n != nil && n.getObject().serial == v.Serial {
 			return true
 		}
@@ -46,26 +47,27 @@ func (t *Tree) HasVersion(s *Slot, v dfs.ArchivedVersion) bool {
 	return t.Version(s, v.ID()) != nil
 }
 
-// InsertVersion adds a noncurrent version with the content of a file, or for nil a delete marker.
-// If it is the newest of its key, the caller demotes the current file, and promotes this one
-// unless it is a marker.
+// InsertVersion adds a noncurrent version with the given content, or a delete marker if content is nil, and returns
+// its record. If the new version is the newest of its key, the caller must then Demote the current file, and
+// Promote the new version unless it is a delete marker.
 func (t *Tree) InsertVersion(s *Slot, content *Inode, v dfs.ArchivedVersion) *Inode {
-	t.NextID = max(t.NextID, v.Serial+1)
+	t.NextID = max(t.NextID, v.Serial+1) // so that later versions get higher serials
 	n := &Inode{MTime: v.Since}
-	place := &noncurrent{bucket: s.bucket.dir, key: s.key, since: v.Since, marker: v.Marker}
+	version := &noncurrent{bucket: s.bucket.dir, key: s.key, since: v.Since, marker: v.Marker}
 	if content != nil {
 		n = t.duplicate(content)
-		place.payers = t.quotasWithin(s.bucket.dir, s.deepest)
+		version.payers = t.quotaDirsBetween(s.bucket.dir, s.deepest)
 	}
 	// A null version with a serial was written while versioning was suspended; one without is from before versioning.
-	return t.addNoncurrent(n, object{serial: v.Serial, suspended: v.Null && v.Serial != 0, lock: v.Lock, noncurrent: place})
+	suspended := v.Null && v.Serial != 0
+	return t.addNoncurrent(n, object{serial: v.Serial, suspended: suspended, lock: v.Lock, noncurrent: version})
 }
 
 // Demote makes the current file of a versioned slot noncurrent, also while versioning is suspended.
 func (t *Tree) Demote(s *Slot, now int64) {
-	keeping := *s.bucket
-	keeping.Versioning = dfs.VersioningEnabled
-	t.archive(&keeping, s.Current, now)
+	asIfEnabled := *s.bucket
+	asIfEnabled.Versioning = dfs.VersioningEnabled
+	t.archive(&asIfEnabled, s.Current, now)
 	t.DestroyVersion(s.Current, Supersession{Now: now})
 }
 
@@ -75,16 +77,17 @@ func (t *Tree) SetModified(dir uint64, clock int64) {
 	times.Modified = clock
 	times.Changed = t.moment.Clock
 	t.times.Set(dir, times)
-	t.record(dir, dir) // outdates what readers have cached
+	t.outdateCaches(dir, dir)
 }
 
-// Way returns what each name of a path leads to, as far as that is a directory.
+// Way returns the directories along a path, from the top and without the root. It leads into snapshots, and stops
+// before the first name that is missing or is no directory.
 func (t *Tree) Way(path dfs.Path) (way []Ref) {
 	current := Present(t.root())
 	for _, name := range path.Names() {
 		next := t.stepByPath(current, name)
-		if next.Inode == nil && name == dfs.SnapshotDir && t.Reserved && !current.InSnapshot() {
-			next = Ref{Inode: current.Inode, epoch: present, snapshotDir: true} // the virtual list of snapshots
+		if next.Inode == nil && t.namesSnapshotDir(current, name) {
+			next = Ref{Inode: current.Inode, epoch: present, snapshotDir: true}
 		}
 		if next.Inode == nil || !next.Directory {
 			break

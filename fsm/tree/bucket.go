@@ -14,14 +14,14 @@ import (
 // MaxBuckets is how many directories may be versioned.
 const MaxBuckets = 10000
 
-// bucket is a directory that is versioned, or was. It is no attribute, since any writer may set
-// those, and copies do not inherit it.
+// bucket holds the settings of a directory whose versioning is enabled or suspended. They are not stored as
+// attributes of the directory, because any writer may set attributes. Copies do not inherit the settings.
 type bucket struct {
 	dir uint64
 	dfs.BucketConfig
 }
 
-// bucketTable has the buckets by directory. One in it is replaced and never changed.
+// bucketTable has the buckets by the ID of their directory. A bucket in the table is replaced and never changed.
 type bucketTable struct{ ordered.Map[uint64, *bucket] }
 
 func newBucketTable() bucketTable { return bucketTable{ordered.NewMap[uint64, *bucket]()} }
@@ -33,15 +33,16 @@ func (bt bucketTable) get(dir uint64) *bucket {
 	return b
 }
 
-// CodeBuckets is the section that files.json has from level 6 on.
+// CodeBuckets writes or reads the buckets, a section that files.json has from level 6 on.
 func (t *Tree) CodeBuckets(x *document.Coder) {
 	document.Records(x, "buckets", document.Values(t.buckets.Scan), (*bucket).code, func(b *bucket) error {
-		// With KeepsOrigins, the settings may outlive their directory; see origins.go.
-		if _, there := t.dirs.Get(b.dir); !there && !t.KeepsOrigins || b.Versioning == "" {
+		_, exists := t.dirs.Get(b.dir)
+		orphaned := !exists && !t.KeepsOrigins // with KeepsOrigins, the settings may outlive their directory
+		if orphaned || b.Versioning == "" {
 			return fmt.Errorf("directory %d cannot be a versioned bucket", b.dir)
 		}
 		_, twice := t.buckets.Set(b.dir, b)
-		return cmp.Or(once(twice), b.Check())
+		return cmp.Or(rejectDuplicate(twice), b.Check())
 	})
 }
 
@@ -56,29 +57,29 @@ func (b *bucket) code(x *document.Coder) {
 	}
 }
 
-// bucketOver returns the versioned bucket that dir is or lies in, or nil. through is the first name on the way
+// bucketOver returns the versioned bucket that dir is or lies in, or nil. topName is the first name on the way
 // from the bucket down to dir; "" if dir is the bucket.
-func (t *Tree) bucketOver(dir uint64) (_ *bucket, through string) {
+func (t *Tree) bucketOver(dir uint64) (_ *bucket, topName string) {
 	if t.buckets.Len() == 0 {
 		return nil, ""
 	}
 	for n, ok := t.dirs.Get(dir); ok; n, ok = t.dirs.Get(n.Parent) {
 		if b := t.buckets.get(n.ID); b != nil {
-			return b, through
+			return b, topName
 		}
-		through = n.Name
+		topName = n.Name
 	}
 	return nil, ""
 }
 
-// bucketAt returns the bucket that keeps the versions of a file at a place, or nil. Multipart
-// uploads have none.
+// bucketAt returns the bucket that keeps the versions of a file at a place, or nil. Files in the bucket's
+// directory of multipart uploads have no versions.
 func (t *Tree) bucketAt(at Location) *bucket {
-	b, through := t.bucketOver(at.deepest)
-	if through == "" && len(at.Missing) > 0 {
-		through = at.Missing[0]
+	b, topName := t.bucketOver(at.deepest)
+	if topName == "" && len(at.Missing) > 0 {
+		topName = at.Missing[0]
 	}
-	if through == dfs.MultipartDir {
+	if topName == dfs.MultipartDir {
 		return nil
 	}
 	return b
@@ -100,7 +101,8 @@ func (s *Slot) Config() dfs.BucketConfig {
 func (t *Tree) BucketAround(path dfs.Path) (dfs.BucketConfig, dfs.Path) {
 	for i, dir := range t.directoriesOn(path) {
 		if b := t.buckets.get(dir); b != nil {
-			for range len(path.Names()) - 1 - i {
+			namesBelowBucket := len(path.Names()) - 1 - i
+			for range namesBelowBucket {
 				path = path.Parent()
 			}
 			return b.BucketConfig, path
@@ -122,7 +124,7 @@ func Holds[V any](t *Tree, top *Inode, table iter.Seq2[uint64, V], count int, ma
 	}
 	for id := range table {
 		if !found && match(id) {
-			t.climb(id, func(dir uint64) { found = found || dir == top.ID })
+			found = t.isWithin(id, top.ID)
 		}
 	}
 	return found
@@ -136,9 +138,9 @@ func (t *Tree) holdsBucket(top *Inode, match func(*bucket) bool) bool {
 	})
 }
 
-// SetBucket changes the settings of the directory dir, which is at path. An empty Versioning stays
-// as it is, and so does object lock unless change has it. Errors: dfs.Invalid, dfs.Conflict,
-// dfs.TooLarge.
+// SetBucket changes the settings of the directory dir, which is at path. An empty change.Versioning leaves the
+// versioning as it is. Object lock can be turned on, with its default retention, but never off.
+// Errors: dfs.Invalid, dfs.Conflict, dfs.TooLarge.
 func (t *Tree) SetBucket(dir *Inode, path dfs.Path, change dfs.BucketConfig) error {
 	b := bucket{dir: dir.ID}
 	if old := t.buckets.get(dir.ID); old != nil {
@@ -146,7 +148,8 @@ func (t *Tree) SetBucket(dir *Inode, path dfs.Path, change dfs.BucketConfig) err
 	} else if err := t.checkNewBucket(dir, path); err != nil {
 		return err
 	}
-	if b.Versioning = cmp.Or(change.Versioning, b.Versioning); change.ObjectLock {
+	b.Versioning = cmp.Or(change.Versioning, b.Versioning)
+	if change.ObjectLock {
 		b.ObjectLock, b.Default = true, change.Default
 	}
 	switch {
@@ -163,7 +166,7 @@ func (t *Tree) checkNewBucket(dir *Inode, path dfs.Path) error {
 	switch above, _ := t.bucketOver(dir.ID); {
 	case dir.ID == Root:
 		return dfs.Errorf(dfs.Invalid, "the root cannot be versioned; choose a directory")
-	case above != nil || t.holdsBucket(dir, func(*bucket) bool { return true }):
+	case above != nil || t.HoldsBucket(dir):
 		return dfs.Errorf(dfs.Invalid, "a directory above or below %s is versioned, and versioned buckets do not nest", path)
 	case t.holdsLinks(dir):
 		return dfs.Errorf(dfs.Invalid, "a file in %s has hard links, and so cannot have versions; replace it by a copy", path)
@@ -176,14 +179,17 @@ func (t *Tree) checkNewBucket(dir *Inode, path dfs.Path) error {
 // holdsLinks tells whether a file below top has other names. It goes through the names below top or
 // through all linked files, whichever are fewer.
 func (t *Tree) holdsLinks(top *Inode) (found bool) {
-	if inside := t.accounts.below.of(top.ID); int64(t.links.records.Len()) <= inside.Files+inside.Directories {
+	inside := t.accounts.below.of(top.ID)
+	if int64(t.links.records.Len()) <= inside.Files+inside.Directories {
 		for n := range t.links.records.Scan {
-			t.climb(n.Parent, func(dir uint64) { found = found || dir == top.ID })
+			if t.isWithin(n.Parent, top.ID) {
+				return true
+			}
 		}
-		return found
+		return false
 	}
 	t.Children(top.ID, "", func(n *Inode) bool {
-		found = n.Linked() || n.Directory && t.holdsLinks(n)
+		found = n.Linked() || (n.Directory && t.holdsLinks(n))
 		return !found
 	})
 	return found
@@ -197,14 +203,14 @@ func (t *Tree) checkLink(file *Inode, at Location) error {
 	return nil
 }
 
-// CheckDeparture refuses to take a directory from its path, in whatever way, when that would get
-// past versioning or object lock. Errors: dfs.CrossDevice, dfs.Retained.
+// CheckDeparture refuses to move, replace or delete the directory n if that would bypass versioning or object
+// lock. It accepts every file. Errors: dfs.CrossDevice, dfs.Retained.
 func (t *Tree) CheckDeparture(n *Inode, path dfs.Path) error {
 	if !n.Directory || t.buckets.Len() == 0 {
 		return nil
 	}
-	// Each file of a directory inside a versioned bucket would need a delete marker.
-	if t.buckets.get(n.ID) == nil && t.Versioned(n.ID) && t.firstChild(n.ID) != nil {
+	insideBucket := t.buckets.get(n.ID) == nil && t.Versioned(n.ID)
+	if insideBucket && t.firstChild(n.ID) != nil { // each of its files would need a delete marker
 		return fileByFile(path)
 	}
 	locked := t.holdsBucket(n, func(b *bucket) bool { return b.ObjectLock && t.hasVersions(b) })
@@ -237,12 +243,13 @@ func (t *Tree) hasVersions(b *bucket) bool {
 	return files > 0 || t.byKey.anyVersion(b.dir) != nil
 }
 
-// checkArrival is CheckDeparture for the place that n is moved or copied to.
+// checkArrival refuses to move or copy the directory n to a place in a versioned bucket if buckets would nest, or
+// if n has content, each file of which would need a version. It accepts every file.
 func (t *Tree) checkArrival(n *Inode, at Location, path dfs.Path) error {
 	if b, _ := t.bucketOver(at.deepest); b == nil || !n.Directory {
 		return nil
 	}
-	if t.holdsBucket(n, func(*bucket) bool { return true }) {
+	if t.HoldsBucket(n) {
 		return dfs.Errorf(dfs.Invalid, "%s is in a versioned bucket, and versioned buckets do not nest", path)
 	}
 	if t.bucketAt(at) != nil && t.firstChild(n.ID) != nil {

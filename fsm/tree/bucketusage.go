@@ -10,7 +10,7 @@ import (
 // versionCount is a number of noncurrent versions and delete markers.
 type versionCount struct {
 	all     int64
-	charged int64 // those that count as files in a dfs.Usage
+	charged int64 // those that count as files in a dfs.Usage: all but the empty ones
 }
 
 func (c versionCount) plus(other versionCount) versionCount {
@@ -24,14 +24,14 @@ type versionCounts struct {
 
 func newVersionCounts() versionCounts { return versionCounts{ordered.NewMap[uint64, versionCount]()} }
 
-// add adds or subtracts a record, if it is noncurrent.
+// add counts a noncurrent record in (sign 1) or out (sign -1). It ignores other records.
 func (c versionCounts) add(n *Inode, sign int64) {
 	v := n.asNoncurrent()
 	if v == nil {
 		return
 	}
 	count, _ := c.Get(v.bucket)
-	count = count.plus(versionCount{sign, sign * n.own().Files})
+	count = count.plus(versionCount{all: sign, charged: sign * n.ownUsage().Files})
 	if count.all == 0 {
 		c.Delete(v.bucket)
 	} else {
@@ -49,15 +49,16 @@ type BucketUsage struct {
 	Charged  dfs.Usage // what counts toward the quota
 }
 
-// BucketUsages yields the directories in root by name, and nothing if root is no directory. Its time
-// grows with the entries of root, and not with what they hold.
+// BucketUsages yields the usage of each directory in root, in the order of their names; nothing if root is no
+// directory. Its time grows with the entries of root, and not with what they hold.
 func (t *Tree) BucketUsages(root dfs.Path) iter.Seq[BucketUsage] {
 	return func(yield func(BucketUsage) bool) {
 		top, err := t.Directory(root)
 		if err != nil {
 			return
 		}
-		versions := make(map[uint64]versionCount) // versioning may be set on a directory within a bucket
+		// Versioning may be set on a directory deep inside an S3 bucket, so add each count to all directories above.
+		versions := make(map[uint64]versionCount)
 		for versioned, count := range t.byKey.counts.Scan {
 			t.climb(versioned, func(dir uint64) { versions[dir] = versions[dir].plus(count) })
 		}
@@ -69,9 +70,13 @@ func (t *Tree) BucketUsages(root dfs.Path) iter.Seq[BucketUsage] {
 
 func (t *Tree) bucketUsage(dir *Inode, versions versionCount) BucketUsage {
 	live := t.accounts.below.of(dir.ID)
+	// live.Files also counts noncurrent versions, folder objects and the parts of uploads.
 	objects := live.Files - versions.charged - t.FoldersBelow(dir.ID)
 	if uploads := t.Child(dir.ID, dfs.MultipartDir); uploads != nil {
 		objects -= t.accounts.below.of(uploads.ID).Files
 	}
-	return BucketUsage{Name: dir.Name, Bytes: live.Bytes, Objects: objects, Versions: versions.all, Quota: t.QuotaOf(dir), Charged: t.accounts.used(dir.ID)}
+	return BucketUsage{
+		Name: dir.Name, Bytes: live.Bytes, Objects: objects, Versions: versions.all,
+		Quota: t.QuotaOf(dir), Charged: t.accounts.used(dir.ID),
+	}
 }

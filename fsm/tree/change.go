@@ -10,12 +10,12 @@ import (
 // Location is a place where a file or directory may be put: a name in a directory, whose parents may be
 // missing. It is valid until the tree changes.
 type Location struct {
-	deepest uint64 // the deepest directory above the place that exists
-	name    string
-	Missing []string // names of the missing directories between deepest and the place
-	Old     *Inode   // what is at the place now, or nil
-	byKey   bool     // Claim has made it, for an S3 key
-	rest    string   // with byKey, the object.rest that the file gets
+	deepest   uint64 // the deepest directory above the place that exists
+	name      string
+	Missing   []string // names of the missing directories between deepest and the place
+	Old       *Inode   // what is at the place now, or nil
+	byKey     bool     // Claim has chosen the place, for an S3 key
+	slashRest string   // with byKey, the object.slashRest that the file gets
 
 	parents []dfs.Attributes // attributes for the Missing directories, or nil
 }
@@ -29,7 +29,7 @@ func (t *Tree) LocationIn(dir uint64, name string) Location {
 }
 
 func (t *Tree) locationAt(path dfs.Path) (Location, error) {
-	deepest, missing, err := t.missing(path.Parent())
+	deepest, missing, err := t.deepestDirectory(path.Parent())
 	if err != nil {
 		return Location{}, err
 	}
@@ -43,7 +43,8 @@ func (t *Tree) locationAt(path dfs.Path) (Location, error) {
 	return at, err
 }
 
-// LocationOf finds the place for a file at path, other than the root.
+// LocationOf finds the place for a file at path, which must not be the root. It refuses a path that has a
+// directory, and without overwrite also one that has a file.
 func (t *Tree) LocationOf(path dfs.Path, overwrite bool) (Location, error) {
 	at, err := t.locationAt(path)
 	switch {
@@ -56,7 +57,8 @@ func (t *Tree) LocationOf(path dfs.Path, overwrite bool) (Location, error) {
 	return at, err
 }
 
-// LocationFor finds the place to which n may be moved or copied.
+// LocationFor finds the place at the path to, and checks that n may be moved or copied there. Whatever is at the
+// place will be deleted for good, so it must not hold snapshots.
 func (t *Tree) LocationFor(n *Inode, to dfs.Path, how *dfs.Placing) (Location, error) {
 	at, err := t.LocationKeepingOld(n, to, how)
 	if err == nil && at.Old != nil {
@@ -65,7 +67,8 @@ func (t *Tree) LocationFor(n *Inode, to dfs.Path, how *dfs.Placing) (Location, e
 	return at, err
 }
 
-// LocationKeepingOld is LocationFor when what stands there goes into the trash, and so may hold snapshots.
+// LocationKeepingOld is like LocationFor, but whatever is at the place will go into the trash, and so may hold
+// snapshots.
 func (t *Tree) LocationKeepingOld(n *Inode, to dfs.Path, how *dfs.Placing) (Location, error) {
 	if to.IsRoot() {
 		return Location{}, dfs.Errorf(dfs.Invalid, "the root cannot be replaced")
@@ -91,14 +94,17 @@ func (t *Tree) LocationKeepingOld(n *Inode, to dfs.Path, how *dfs.Placing) (Loca
 // makes that directory. With parents, as in mkdir -p, directories above it may be missing, and an existing
 // directory is no error.
 func (t *Tree) LocationBelow(path dfs.Path, parents bool) (Location, error) {
-	deepest, names, err := t.missing(path)
+	deepest, names, err := t.deepestDirectory(path)
 	switch {
 	case err != nil:
-		// If the obstacle is at path itself, the error is that it exists. mkdir -p on a link keeps the first error.
-		if n, lookupErr := t.Lookup(path); lookupErr == nil && !n.Directory && !(n.Symlink && parents) {
-			return Location{}, dfs.Errorf(dfs.Exists, "%s exists and is a file", path)
+		n, lookupErr := t.Lookup(path)
+		if lookupErr != nil || n.Directory { // the obstacle is not a file at path itself
+			return Location{}, err
 		}
-		return Location{}, err
+		if n.Symlink && parents { // the link may lead to a directory, so err stays dfs.IsSymlink
+			return Location{}, err
+		}
+		return Location{}, dfs.Errorf(dfs.Exists, "%s exists and is a file", path)
 	case len(names) == 0 && !parents:
 		return Location{}, dfs.Errorf(dfs.Exists, "%s exists", path)
 	case len(names) > 1 && !parents:
@@ -115,14 +121,19 @@ func (t *Tree) MakeParents(at Location, now int64, implicit bool) uint64 {
 	if len(at.Missing) == 0 {
 		return parent
 	}
-	below, inside := t.extentOf(at.Missing), dfs.Usage{Directories: int64(len(at.Missing))}
+	// The extent and the usage of the new directories below parent. Both shrink as the loop descends.
+	below := t.extentOf(at.Missing)
+	inside := dfs.Usage{Directories: int64(len(at.Missing))}
 	t.namesChanged(parent)
 	t.widen(parent, below)
 	t.accounts.charge(&t.index, parent, inside)
 	attributes := t.takeParents(at)
 	for i, name := range at.Missing {
 		// The name is cloned so that its path need not stay in memory.
-		dir := &Inode{ID: t.newInodeID(), Parent: parent, Name: strings.Clone(name), Directory: true, Implicit: implicit, MTime: now, born: t.history.epoch}
+		dir := &Inode{
+			ID: t.newInodeID(), Parent: parent, Name: strings.Clone(name),
+			Directory: true, Implicit: implicit, MTime: now, born: t.history.epoch,
+		}
 		if t.moment.Owners != nil {
 			attributes[i] = t.moment.Owners.OwnParent(parent, name, attributes[i])
 		}
@@ -132,8 +143,9 @@ func (t *Tree) MakeParents(at Location, now int64, implicit bool) uint64 {
 			dir.Below = below
 		}
 		t.index.add(dir)
-		if inside.Directories--; inside.Directories > 0 {
-			t.accounts.open(dir.ID, inside)
+		inside.Directories--
+		if inside.Directories > 0 {
+			t.accounts.initTotal(dir.ID, inside)
 		}
 		parent = dir.ID
 	}
@@ -146,31 +158,33 @@ func (t *Tree) Add(n *Inode) {
 	t.widen(n.Parent, Extent{}.Under(n.Name))
 }
 
-// Move puts n, which is or was at the path from, at the place that LocationFor has found for the
-// path to, and discards what stood there. Errors: dfs.OverQuota, and dfs.Invalid for what would
-// lie too deep.
+// Move moves n from the path from to the path to, and discards whatever was there. at is the place that
+// LocationFor has returned for to. If n is in the trash, from is the path that it had.
+// Errors: dfs.OverQuota, and dfs.Invalid if a path below n would become too deep.
 func (t *Tree) Move(n *Inode, from, to dfs.Path, at Location, now int64) error {
 	return t.MoveWith(n, from, to, at, Supersession{Now: now})
 }
 
-// MoveWith is Move that can put what stood there into the trash.
+// MoveWith is like Move, but how can send whatever was at the place into the trash.
 func (t *Tree) MoveWith(n *Inode, from, to dfs.Path, at Location, how Supersession) error {
 	if n.Linked() {
 		if err := t.checkLink(n, at); err != nil {
 			return err
 		}
 	}
+	// For the quota check, what is replaced frees no space if it goes into a trash that counts toward quotas.
 	freeSpace := at
 	if !how.TrashAs.IsZero() && !t.accounts.freesTrash {
-		freeSpace.Old = nil // it frees nothing: the trash counts toward every quota above the place
+		freeSpace.Old = nil
 	}
+	// n is passed twice: it takes space at the new place, and frees the same at its old place.
 	if err := cmp.Or(t.CheckDeparture(n, from), t.CheckSpace(freeSpace, n, n)); err != nil {
 		return err
 	}
 	if err := t.checkExtent(n, from, to); err != nil {
 		return err
 	}
-	n = t.Child(n.Parent, n.Name) // it may just have been measured
+	n = t.Child(n.Parent, n.Name) // checkExtent may have replaced the record, to store its true extent
 	at.name = to.Name()
 	t.Supersede(at, n, how)
 	return nil

@@ -18,19 +18,23 @@ import (
 // ChunkSizes returns how many bytes a chunk has, 0 for one that is not known.
 type ChunkSizes func(dfs.ChunkID) int32
 
-// extentList is extents by their ends: an ordered.Set, or the root page of a packed list.
+// extentList holds extents in the order of their ends. It is an ordered.Set, or the root page of a packed list.
 type extentList interface {
 	Len() int
 	Scan(visit func(dfs.Extent) bool)
 	Ascend(from dfs.Extent, visit func(dfs.Extent) bool)
 }
 
-// extentMap is extents that do not overlap. One that an inode has is never changed.
+// endingAfter returns the search key with which Ascend begins at the first extent that ends after offset.
+func endingAfter(offset int64) dfs.Extent { return dfs.Extent{Offset: offset + 1} }
+
+// extentMap holds the extents of a file, which do not overlap. A long plain list uses the type too, with plain
+// set, to hold its pages and its offset index. The extentMap of an inode is never changed.
 type extentMap struct {
-	extentList              // nil beside an unpacked plain list
-	holes      int64        // bytes of the file that they do not cover
-	plain      bool         // it stands for a plain list: its entries have only their chunks
-	offsets    *offsetIndex // of a long plain list
+	extentList              // nil for a plain list that is not packed, whose chunks are in rare.chunks
+	holes      int64        // bytes of the file that no extent covers
+	plain      bool         // the content is a plain list, so the entries have only their Chunk set
+	offsets    *offsetIndex // of a long plain list, else nil
 }
 
 // extentBytes is about what an extent and its place in a B-tree take.
@@ -72,10 +76,11 @@ func (n *Inode) Holes() int64 {
 	return 0
 }
 
-// Extents calls fn with the extents of any file that end behind an offset, until it returns false.
+// Extents calls fn with the extents that end after the offset from, until fn returns false. Each chunk of a plain
+// list comes as one extent.
 func (n *Inode) Extents(from int64, sizes ChunkSizes, fn func(dfs.Extent) bool) {
 	if n.Mapped() {
-		n.rare.extents.Ascend(dfs.Extent{Offset: from + 1}, fn)
+		n.rare.extents.Ascend(endingAfter(from), fn)
 		return
 	}
 	index, start := n.seek(from, sizes)
@@ -114,12 +119,13 @@ func (n *Inode) Positions(yield func(int64, dfs.ChunkID) bool) {
 	}
 }
 
-// ChunkAt returns the first chunk of a file from a position on, or 0, in O(log n).
+// ChunkAt returns the chunk at a position that Positions has yielded, in O(log n). For a position in a hole it
+// returns the next chunk. It returns 0 if there is none.
 func (n *Inode) ChunkAt(position int64) (id dfs.ChunkID) {
 	switch {
 	case position < 0 || position >= n.Size: // outside the file
 	case n.Mapped():
-		n.rare.extents.Ascend(dfs.Extent{Offset: position + 1}, func(e dfs.Extent) bool {
+		n.rare.extents.Ascend(endingAfter(position), func(e dfs.Extent) bool {
 			id = e.Chunk
 			return false
 		})
@@ -148,11 +154,13 @@ func (n *Inode) PlainList(sizes ChunkSizes) ([]dfs.ChunkID, bool) {
 		}
 	}
 	ids := m.chunks()
-	return ids, len(slices.Compact(slices.Sorted(slices.Values(ids)))) == len(ids)
+	sorted := slices.Sorted(slices.Values(ids))
+	allDistinct := len(slices.Compact(sorted)) == len(ids)
+	return ids, allDistinct
 }
 
-// Layout is a version that also changes when compaction moves the same bytes into other chunks.
-// Whoever names chunks by their positions must go by it.
+// Layout returns a number that changes with the Version, and also when compaction moves the same bytes into other
+// chunks. A position in the list of chunks is valid only for one Layout.
 func (n *Inode) Layout() uint64 {
 	if n == nil {
 		return 0
@@ -160,15 +168,15 @@ func (n *Inode) Layout() uint64 {
 	return cmp.Or(n.getMore().layout, n.Version())
 }
 
-// SetLayout is for an inode that is in no tree. SetVersion undoes it.
+// SetLayout sets the Layout of an inode that is not in a tree. SetVersion resets the Layout to the Version.
 func (n *Inode) SetLayout(layout uint64) {
 	m := n.getMore()
 	m.layout = layout
 	n.setMore(m)
 }
 
-// GrownFrom returns a version since which the file has only grown at its end, or 0. A reader of
-// any version from that on finds its bytes in the present one.
+// GrownFrom returns a version since which the file has only grown at its end, or 0. A reader of that version,
+// or of a later one, finds all its bytes unchanged in the present version.
 func (n *Inode) GrownFrom() uint64 { return n.getMore().grownFrom }
 
 // fragmentTable finds, by ID, the present files that compaction has to look at.
@@ -178,15 +186,17 @@ func newFragmentTable() fragmentTable { return fragmentTable{ordered.NewMap[uint
 
 func (ft fragmentTable) copy() fragmentTable { return fragmentTable{ft.byID.Copy()} }
 
-// fewChunks is how many short chunks a plain file may have before it counts as fragmented, beyond
-// four for each chunk size of bytes: deduplication cuts a little over three.
+// fewChunks is how many chunks a plain file may have in excess before it counts as fragmented.
 const fewChunks = 16
 
+// fragmented tells whether compaction has to look at n: it has an extent map, or too many chunks for its size.
 func (n *Inode) fragmented() bool {
 	if n.rare == nil || n.Directory || n.Parent == Discarded || n.Parent == Staged {
 		return false
 	}
-	return n.Mapped() || int64(n.ChunkCount()) > fewChunks+4*n.Size/max(1, int64(n.ChunkSize))
+	// Four chunks for each ChunkSize of bytes are normal, because deduplication cuts a little over three.
+	normalCount := 4 * n.Size / max(1, int64(n.ChunkSize))
+	return n.Mapped() || int64(n.ChunkCount()) > normalCount+fewChunks
 }
 
 func (ft fragmentTable) add(n *Inode) {
@@ -207,13 +217,14 @@ func (t *Tree) Fragmented(id uint64) *Inode {
 	if !ok {
 		return nil
 	}
-	if _, root := t.whereabouts(n.Parent); root == Discarded && !n.Linked() { // Purge may have cut its list short
+	// Leave out a file in a deleted directory, unless it has other names: Purge may have cut its list short.
+	if _, root := t.whereabouts(n.Parent); root == Discarded && !n.Linked() {
 		return nil
 	}
 	return t.links.first(n)
 }
 
-// AllFragmented calls fn with each such file, until it returns false.
+// AllFragmented calls fn with each file that has an extent map or many short chunks, until fn returns false.
 func (t *Tree) AllFragmented(fn func(*Inode) bool) { document.Values(t.fragments.byID.Scan)(fn) }
 
 // contentRecord is what a record in files.json says of edits and links.
@@ -228,7 +239,10 @@ type contentRecord struct {
 // of fills r from an inode that is to be written. The extents of a packed list are written with its pages instead.
 func (r *contentRecord) of(n *Inode) {
 	m := n.getMore()
-	*r = contentRecord{n.Mapped() && n.rootPage() == nil, r.extents[:0], m.layout, m.grownFrom, m.linked, m.links}
+	*r = contentRecord{
+		mapped: n.Mapped() && n.rootPage() == nil, extents: r.extents[:0],
+		layout: m.layout, grownFrom: m.grownFrom, linked: m.linked, links: m.links,
+	}
 	if r.mapped {
 		r.extents = slices.AppendSeq(r.extents, n.rare.extents.Scan)
 	}
@@ -260,28 +274,34 @@ func (r *contentRecord) complete(n *Inode) error {
 		m.layout, m.grownFrom, m.linked, m.links = r.layout, r.grownFrom, r.linked, r.links
 		n.setMore(m)
 	}
-	switch {
-	// A directory has neither extents nor links, and a file has either a plain list or extents.
-	case n.Directory && (r.mapped || r.linked), r.mapped && n.ChunkCount() > 0, !r.mapped && len(r.extents) > 0:
+	directoryAsFile := n.Directory && (r.mapped || r.linked)
+	bothForms := r.mapped && n.ChunkCount() > 0
+	strayExtents := !r.mapped && len(r.extents) > 0
+	if directoryAsFile || bothForms || strayExtents {
 		return errors.New("it has extents or links that it cannot have")
-	case !r.mapped: // a plain list is complete already
+	}
+	if !r.mapped { // a plain list is complete already
 		return nil
 	}
 	set := newExtentSet()
-	m, end := &extentMap{extentList: set, holes: n.Size}, int64(0)
+	m := &extentMap{extentList: set, holes: n.Size}
+	var end int64 // of the previous extent
 	for _, e := range r.extents {
 		if e.Length == 0 || e.Offset < end || e.End() > n.Size {
 			return errors.New("its extents overlap, or lie beyond its end")
 		}
 		set.Load(e)
-		m.holes, end = m.holes-int64(e.Length), e.End()
+		m.holes -= int64(e.Length)
+		end = e.End()
 	}
 	n.setExtents(m)
 	return nil
 }
 
+// setExtents makes m the content of n, in place of any plain list.
 func (n *Inode) setExtents(m *extentMap) {
+	n.only[0] = 0
 	r := n.getRare()
-	n.only[0], r.chunks, r.extents = 0, nil, m
+	r.chunks, r.extents = nil, m
 	n.setRare(r)
 }

@@ -6,17 +6,18 @@ import "github.com/dfs-go/dfs-go/internal/dfs"
 // file is left to Purge, so that no step takes long.
 const MaxDirectRelease = 1024
 
-// Deletable finds what is to be deleted; a directory that is not empty only when recursive.
+// Deletable returns the inode at path, and checks that it may be deleted. A directory that is not empty may be
+// deleted only if recursive is set.
 func (t *Tree) Deletable(path dfs.Path, recursive bool) (*Inode, error) {
 	if path.IsRoot() {
 		return nil, dfs.Errorf(dfs.Invalid, "the root cannot be deleted; delete what is in it")
 	}
 	n, err := t.Lookup(path)
-	if err == nil && n.Directory && !recursive && t.firstChild(n.ID) != nil {
-		return nil, dfs.Errorf(dfs.NotEmpty, "%s is not empty; delete it recursively to delete all that is in it", path)
-	}
 	if err != nil {
 		return nil, err
+	}
+	if n.Directory && !recursive && t.firstChild(n.ID) != nil {
+		return nil, dfs.Errorf(dfs.NotEmpty, "%s is not empty; delete it recursively to delete all that is in it", path)
 	}
 	return n, t.CheckDeparture(n, path)
 }
@@ -24,15 +25,19 @@ func (t *Tree) Deletable(path dfs.Path, recursive bool) (*Inode, error) {
 // CheckDiscard refuses to delete a directory for good while it holds snapshots, because snapshots exist to undo
 // just such a mistake. It includes CheckDeparture.
 func (t *Tree) CheckDiscard(n *Inode, path dfs.Path) error {
-	if count := t.accounts.weigh(n).Snapshots; count > 0 {
+	if count := t.accounts.totalUsage(n).Snapshots; count > 0 {
 		return dfs.Errorf(dfs.Conflict, "%s holds snapshots (%d); remove them first with 'dfs snapshot rm', or move it into the trash", path, count)
 	}
 	return t.CheckDeparture(n, path)
 }
 
-// Prunable tells whether a directory was made only for files that are gone.
+// Prunable tells whether a directory may be removed with its last file: it is implicit and empty, and has neither
+// a quota nor versioning.
 func (t *Tree) Prunable(dir *Inode) bool {
-	return dir.Implicit && t.accounts.below.of(dir.ID) == dfs.Usage{} && t.QuotaOf(dir) == dfs.Quota{} && t.buckets.get(dir.ID) == nil
+	if !dir.Implicit || t.accounts.below.of(dir.ID) != (dfs.Usage{}) {
+		return false
+	}
+	return t.QuotaOf(dir) == dfs.Quota{} && t.buckets.get(dir.ID) == nil
 }
 
 // Discard deletes a record for good. Commands call it through Supersede. Purge, which runs in later commands,
@@ -50,23 +55,23 @@ func (t *Tree) Discard(n *Inode) {
 
 // DiscardContent releases the chunks that a file had before an Update, as Discard would.
 func (t *Tree) DiscardContent(old *Inode) {
-	if old.hasOwningPages() { // they go with their last record
+	if old.hasOwningPages() { // the pages hold the chunks, and release them when no record has the pages any more
 		return
 	}
 	if old.ChunkCount() <= MaxDirectRelease {
 		t.refs.Release(old.Chunks())
 		return
 	}
-	rest := &Inode{Parent: Discarded, Name: hiddenName(t.NextID)} // holds the chunks until Purge releases them
-	rest.SetChunks(old.Chunks())
-	t.Link(rest)
+	holder := &Inode{Parent: Discarded, Name: hiddenName(t.NextID)} // holds the chunks until Purge releases them
+	holder.SetChunks(old.Chunks())
+	t.Link(holder)
 }
 
 // Purgeable tells whether there is anything to Purge.
 func (t *Tree) Purgeable() bool { return t.firstChild(Discarded) != nil || t.history.sweepDue() }
 
-// Purge works off about limit names and chunks: first of what was discarded, then of the
-// past that no snapshot shows any more.
+// Purge does one bounded step of deletion, of about limit names and chunks. It first removes what is below
+// Discarded, and then the records of the past that no snapshot shows any more.
 func (t *Tree) Purge(limit int) {
 	t.history.resetSearchWork()
 	for work := 0; work+t.history.searchWork() < limit; {
@@ -78,41 +83,42 @@ func (t *Tree) Purge(limit int) {
 			}
 			return
 		}
-		below := t.firstChild(n.ID)
+		child := t.firstChild(n.ID)
 		switch {
-		case below == nil: // a file, or an empty directory
+		case child == nil: // n is a file, or an empty directory
 			work += t.purgeLeaf(n, limit-work)
-		case below.Directory: // move it directly below Discarded, so that no step has to descend far
-			t.hide(below, Discarded)
+		case child.Directory: // move it directly below Discarded, so that no step has to descend far
+			t.hide(child, Discarded)
 			work++
 		default:
-			work += t.purgeLeaf(below, limit-work)
+			work += t.purgeLeaf(child, limit-work)
 		}
 	}
 }
 
-// purgeLeaf removes an empty directory or a file with at most limit chunks; of
-// a larger file it releases that many. It returns the work done, at least 1.
+// purgeLeaf removes an empty directory or a file, and returns the work done, at least 1. From a file with more than
+// limit chunks it only cuts off limit chunks. A file that is still open moves to Unlinked instead.
 func (t *Tree) purgeLeaf(n *Inode, limit int) int {
-	if n.Linked() {
+	if n.Linked() { // the other names keep the chunks; the work is to update their count of links
 		t.unlink(n)
 		return 1 + n.Links()
 	}
-	if n.hasOwningPages() && t.Pinned(n.ID) == nil { // most of its pages stay, unless it is the last version
+	if n.hasOwningPages() && t.Pinned(n.ID) == nil {
+		// Such a file goes in one step. Only the pages that it shares with no other version make work.
 		work := 1
 		t.unshared(n, func(dfs.Extent) { work++ })
 		t.unlink(n)
 		return work
 	}
 	chunks := n.Chunks()
-	switch rest := len(chunks) - limit; {
+	switch keep := len(chunks) - limit; {
 	case t.Pinned(n.ID) != nil:
 		t.hide(n, Unlinked)
-	case rest > 0: // release the last limit chunks, and keep the others for the next step
+	case keep > 0: // release the last limit chunks, and keep the others for the next step
 		shorter := *n
-		shorter.SetChunks(chunks[:rest:rest])
+		shorter.SetChunks(chunks[:keep:keep])
 		t.Update(n, &shorter)
-		t.refs.Release(chunks[rest:])
+		t.refs.Release(chunks[keep:])
 	default:
 		t.unlink(n)
 	}

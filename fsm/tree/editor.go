@@ -15,16 +15,16 @@ type Editor struct {
 	sizes        ChunkSizes
 	extents      extentSet
 	size, stored int64         // bytes of the file, and of its extents
-	lowest       int64         // offset of the first byte that was edited
-	gained, lost []dfs.ChunkID // one for each extent that came or went
+	firstEdited  int64         // the lowest offset that was edited; math.MaxInt64 for none
+	gained, lost []dfs.ChunkID // the chunk of each extent that was added, and of each that was removed
 }
 
 // extentSet is an extentList that is being edited.
 type extentSet interface {
 	Len() int
 	Ascend(from dfs.Extent, visit func(dfs.Extent) bool)
-	insert(dfs.Extent) // one that overlaps none
-	delete(dfs.Extent) // one that it has
+	insert(dfs.Extent) // the extent must overlap no other
+	delete(dfs.Extent) // the extent must be in the set
 	list() extentList
 }
 
@@ -35,15 +35,16 @@ func (b btreeEditor) insert(x dfs.Extent) { b.Set.Set(x) }
 func (b btreeEditor) delete(x dfs.Extent) { b.Delete(x) }
 func (b btreeEditor) list() extentList    { return b.Set }
 
-// Edit begins with the content that a file has. Sizes must also know the chunks that are put.
+// Edit returns an Editor that begins with the content of file. sizes must also know the chunks that Put will add.
 func Edit(file *Inode, sizes ChunkSizes) *Editor {
-	e := &Editor{old: file, sizes: sizes, size: file.Size, stored: file.Size - file.Holes(), lowest: math.MaxInt64}
+	e := &Editor{old: file, sizes: sizes, size: file.Size, stored: file.Size - file.Holes(), firstEdited: math.MaxInt64}
 	switch {
 	case file.hasOwningPages():
 		e.extents = &pageEditor{file.rootPage()}
-	case file.Mapped() && file.rootPage() == nil:
-		e.extents = btreeEditor{file.rare.extents.extentList.(ordered.Set[dfs.Extent]).Copy()}
-	default:
+	case file.Mapped() && file.rootPage() == nil: // the extents are a B-tree already, which is copied in O(1)
+		set := file.rare.extents.extentList.(ordered.Set[dfs.Extent])
+		e.extents = btreeEditor{set.Copy()}
+	default: // a plain list, or a packed extent map
 		set := newExtentSet()
 		file.Extents(0, sizes, func(x dfs.Extent) bool {
 			set.Load(x)
@@ -62,17 +63,19 @@ func (e *Editor) Work() int { return len(e.gained) + len(e.lost) }
 
 func (e *Editor) add(x dfs.Extent) {
 	e.extents.insert(x)
-	e.stored, e.gained = e.stored+int64(x.Length), append(e.gained, x.Chunk)
+	e.stored += int64(x.Length)
+	e.gained = append(e.gained, x.Chunk)
 }
 
 func (e *Editor) remove(x dfs.Extent) {
 	e.extents.delete(x)
-	e.stored, e.lost = e.stored-int64(x.Length), append(e.lost, x.Chunk)
+	e.stored -= int64(x.Length)
+	e.lost = append(e.lost, x.Chunk)
 }
 
 // between returns the extents that have bytes between two offsets.
 func (e *Editor) between(from, to int64) (found []dfs.Extent) {
-	e.extents.Ascend(dfs.Extent{Offset: from + 1}, func(x dfs.Extent) bool {
+	e.extents.Ascend(endingAfter(from), func(x dfs.Extent) bool {
 		if x.Offset < to {
 			found = append(found, x)
 		}
@@ -86,9 +89,10 @@ func (e *Editor) Punch(from, to int64) {
 	if from >= to {
 		return
 	}
-	e.lowest = min(e.lowest, from)
+	e.firstEdited = min(e.firstEdited, from)
 	for _, x := range e.between(from, to) {
-		if e.remove(x); x.Offset < from {
+		e.remove(x)
+		if x.Offset < from {
 			e.add(x.Clip(x.Offset, from))
 		}
 		if x.End() > to {
@@ -97,13 +101,16 @@ func (e *Editor) Punch(from, to int64) {
 	}
 }
 
-// Put lays an extent over what is there, and joins it with neighbors that it continues.
+// Put lays an extent over what is there. It joins the extent with neighbors that have the adjacent bytes of the
+// same chunk.
 func (e *Editor) Put(x dfs.Extent) {
 	e.Punch(x.Offset, x.End())
-	for _, next := range e.between(x.Offset-1, x.End()+1) {
-		if next.InLine(x) {
-			e.remove(next)
-			x = dfs.Extent{Offset: min(x.Offset, next.Offset), Chunk: x.Chunk, Skip: min(x.Skip, next.Skip), Length: x.Length + next.Length}
+	for _, neighbor := range e.between(x.Offset-1, x.End()+1) {
+		if neighbor.InLine(x) {
+			e.remove(neighbor)
+			x.Offset = min(x.Offset, neighbor.Offset)
+			x.Skip = min(x.Skip, neighbor.Skip)
+			x.Length += neighbor.Length
 		}
 	}
 	e.add(x)
@@ -116,29 +123,29 @@ func (e *Editor) Resize(size int64) {
 	e.size = size
 }
 
-// Relocate is for compaction, which has copied the bytes of the extent old into another chunk, from the offset
-// skip on. An old without a chunk stands for a hole, copied as zeros. Relocate points the file at the copy
-// wherever the file still has the content that old describes. Ranges that were overwritten meanwhile stay as
-// they are.
+// Relocate points the file at a copy that compaction has made of the extent old. The copy is in chunk, from the
+// offset skip on. If old has no chunk, it stands for a hole, and the copy is zeros. Only the ranges in which the
+// file still has the content of old are changed; ranges that were overwritten meanwhile stay as they are.
 func (e *Editor) Relocate(old dfs.Extent, chunk dfs.ChunkID, skip int32) {
 	moved := dfs.Extent{Offset: old.Offset, Chunk: chunk, Skip: skip, Length: old.Length}
-	gap, end := old.Offset, min(old.End(), e.size)
-	if gap >= end {
+	end := min(old.End(), e.size)
+	if old.Offset >= end {
 		return
 	}
-	// gap is where the hole before x begins. The empty extent at the end closes the last hole.
-	for _, x := range append(e.between(gap, end), dfs.Extent{Offset: end}) {
+	// Visit each extent x of the range, and the hole before it. An empty extent at the end closes the last hole.
+	holeStart := old.Offset
+	for _, x := range append(e.between(old.Offset, end), dfs.Extent{Offset: end}) {
 		switch {
-		case old.Chunk == 0 && gap < x.Offset: // this part is still a hole
-			e.Put(moved.Clip(gap, x.Offset))
+		case old.Chunk == 0 && holeStart < x.Offset: // this part is still a hole
+			e.Put(moved.Clip(holeStart, x.Offset))
 		case old.Chunk != 0 && x.InLine(old): // this part still has the old bytes
 			e.Put(moved.Clip(x.Offset, x.End()))
 		}
-		gap = x.End()
+		holeStart = x.End()
 	}
 }
 
-// fewExtents is how many extents a file may have for every edit to look whether it is plain again.
+// fewExtents is the number of extents up to which Into always checks whether a file can be a plain list again.
 const fewExtents = 64
 
 // Into stores the edited content in file, which is a copy of the original inode. It turns the content back into
@@ -155,17 +162,20 @@ func (e *Editor) Into(file *Inode, thorough bool) {
 	}
 }
 
-// Rewrite makes file, which Into has filled, the next version of the edited one.
+// Rewrite applies the edits: file, which Into has filled, replaces the edited inode, with a new Version.
 func (t *Tree) Rewrite(e *Editor, file *Inode) {
-	if file.SetVersion(t.NewID()); e.old.Size > 0 && e.lowest >= e.old.Size { // the edits only appended
+	file.SetVersion(t.NewID())
+	onlyAppended := e.old.Size > 0 && e.firstEdited >= e.old.Size
+	if onlyAppended {
 		m := file.getMore()
 		m.grownFrom = cmp.Or(e.old.GrownFrom(), e.old.Version())
 		file.setMore(m)
 	}
-	long := file.Mapped() && file.ChunkCount() > longestUnpacked
 	// A long extent map whose edit leaves a version behind changes to owning pages; see pageowners.go.
-	if t.pages.owning && long && !file.hasOwningPages() && t.keeps(e.old) && !amends(e.old, file) {
-		file.setRootPage(t.pages.pack(file, true))
+	longMap := file.Mapped() && file.ChunkCount() > longestUnpacked
+	canConvert := t.pages.owning && longMap && !file.hasOwningPages()
+	if canConvert && t.leavesVersion(e.old, file) {
+		file.setRootPage(t.pages.pack(file, owningPages))
 	}
 	t.swapContent(e, file, func() { t.Modify(e.old, file) })
 }
@@ -176,6 +186,7 @@ func (t *Tree) Rewrite(e *Editor, file *Inode) {
 func (t *Tree) swapContent(e *Editor, file *Inode, replace func()) {
 	gained, lost := e.gained, e.lost
 	if e.old.hasOwningPages() || file.hasOwningPages() {
+		// Owning pages hold their own chunks. Only the side without them, if any, has references to count here.
 		gained, lost = file.heldChunks(), e.old.heldChunks()
 	}
 	t.refs.Retain(gained)
@@ -185,13 +196,14 @@ func (t *Tree) swapContent(e *Editor, file *Inode, replace func()) {
 	t.refs.Release(lost)
 }
 
-// Rearrange is Rewrite for edits that have left all bytes as they were. It is no change of the
-// inode: at most its layout is new.
+// Rearrange is like Rewrite, for edits that have left all bytes as they were. The file keeps its Version and its
+// times. It gets a new Layout if any extent has changed.
 func (t *Tree) Rearrange(e *Editor, file *Inode) {
+	becamePlain := e.old.Mapped() && !file.Mapped()
 	if e.Work() > 0 {
 		file.SetLayout(t.NewID())
-	} else if file.Mapped() || !e.old.Mapped() { // nothing moved, and no extent map became plain
-		return
+	} else if !becamePlain {
+		return // nothing has changed
 	}
 	t.swapContent(e, file, func() { t.updateAll(t.Records(e.old), file) })
 }

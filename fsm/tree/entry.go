@@ -26,7 +26,7 @@ type Entry struct {
 	Mapped      bool   // it has an extent map, and Chunks counts the extents
 	Holes       int64  // bytes
 	Links       int    // the names of a file with hard links, else 0
-	Closed      bool   // the reader may not open it, and gets only dfs.Attributes.OfStat
+	Closed      bool   // the reader may not open it, so Attributes has only what dfs.Attributes.OfStat keeps
 }
 
 // Entry shows the inode as it stands at path.
@@ -51,7 +51,8 @@ func (t *Tree) Page(path dfs.Path, after string, limit int) (entries []Entry, mo
 		prefix += "/"
 	}
 	t.List(dir, after, func(n Ref) bool {
-		if more = len(entries) == limit; more {
+		if len(entries) == limit {
+			more = true
 			return false
 		}
 		entries = append(entries, n.Entry(prefix+n.Name))
@@ -82,19 +83,27 @@ func (t *Tree) ListKeys(path dfs.Path, prefix, after string, shallow bool, enter
 		return err
 	}
 	above := strings.TrimSuffix(path.String(), "/") + "/"
-	deep := func(key string, dir *Inode) bool {
-		return (!shallow || strings.HasPrefix(prefix, key)) && (enters == nil || enters(dir))
+	descends := func(key string, subdir *Inode) bool {
+		leadsToPrefix := strings.HasPrefix(prefix, key)
+		if shallow && !leadsToPrefix {
+			return false
+		}
+		return enters == nil || enters(subdir)
 	}
-	t.Keys(dir, max(prefix, after+"\x00"), deep, func(key string, r Ref) bool { // after+"\x00" is the first key behind after
+	from := max(prefix, after+"\x00") // after+"\x00" is the first key behind after
+	t.Keys(dir, from, descends, func(key string, r Ref) bool {
+		if !strings.HasPrefix(key, prefix) { // the walk has passed all keys with the prefix
+			return false
+		}
 		entry := r.Entry(above + strings.TrimSuffix(key, "/"))
 		entry.Name = key
-		return strings.HasPrefix(key, prefix) && fn(entry)
+		return fn(entry)
 	})
 	return nil
 }
 
-// DirectoriesWith returns the directories that have an attribute. It looks at all, so it is for
-// a copy of the state, which holds up no command.
+// DirectoriesWith returns the paths of the directories that have an attribute. It scans all directories, so call
+// it on a copy of the state, where it holds up no command.
 func (ix *index) DirectoriesWith(attribute string) (found []dfs.Path) {
 	for n := range ix.Directories {
 		if _, has := n.Attributes().Get(attribute); has {

@@ -15,9 +15,9 @@ func (t *Tree) Exchange(a, b *Inode, pathA, pathB dfs.Path) error {
 	if err := cmp.Or(t.checkExtent(a, pathA, pathB), t.checkExtent(b, pathB, pathA)); err != nil {
 		return err
 	}
-	a = t.arriving(a)
-	b = t.arriving(b)
-	for _, n := range []*Inode{a, b} {
+	a = t.beforeGettingName(a)
+	b = t.beforeGettingName(b)
+	for _, n := range []*Inode{a, b} { // keep their pages while both are out of the tree
 		t.retainPages(n)
 		defer t.releasePages(n)
 	}
@@ -25,9 +25,11 @@ func (t *Tree) Exchange(a, b *Inode, pathA, pathB dfs.Path) error {
 	t.remove(b)
 	aliasAtB := t.insertAs(*a, b)
 	aliasAtA := t.insertAs(*b, a)
+	// A key has only one file, so an alias whose key one of the two has taken over must give it up.
 	for _, alias := range []*Inode{aliasAtB, aliasAtA} {
 		if alias != nil {
-			t.displace(nil, t.Child(alias.Parent, alias.Name), t.moment.Clock)
+			current := t.Child(alias.Parent, alias.Name) // displacing the first alias may have replaced this record
+			t.displace(nil, current, t.moment.Clock)     // nil: neither place is in a versioned bucket
 		}
 	}
 	return nil
@@ -41,14 +43,14 @@ func (t *Tree) checkExchange(n, other *Inode, path dfs.Path) error {
 	return cmp.Or(t.CheckDeparture(n, path), t.CheckSpace(other.Location(), n, n))
 }
 
-// insertAs gives n the name that old had. A file also takes over the S3 key of that name.
-// It returns the alias that had the key, or nil.
+// insertAs inserts n under the name that old had. A file also takes over the S3 key of that name. If another file
+// stores the same key under an alias, insertAs returns that file, else nil.
 func (t *Tree) insertAs(n Inode, old *Inode) (alias *Inode) {
 	n.Parent, n.Name = old.Parent, old.Name
 	if n.isObject() {
-		rest := old.restUnder(old.Name)
-		n.setObject(object{rest: rest})
-		if rest == "" {
+		slashRest := old.slashRestUnder(old.Name)
+		n.setObject(object{slashRest: slashRest})
+		if slashRest == "" { // the name is no alias, so it is the key
 			alias = t.fileOf(n.Parent, n.Name)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// MaxMeasure is how many names a rename looks at when it has to find out how deep
-// a tree really is: everybody waits meanwhile, for about a millisecond.
+// MaxMeasure is how many names a rename looks at when it has to find out how deep a tree really is. All other
+// commands wait meanwhile, for about a millisecond.
 const MaxMeasure = 4096
 
 // Extent is how far a tree reaches below its directory: the number of names in its deepest path, and the bytes
@@ -34,12 +34,12 @@ func (e Extent) Or(other Extent) Extent {
 	return Extent{max(e.Names, other.Names), max(e.Bytes, other.Bytes)}
 }
 
-// fits tells whether paths lead to all of the extent when it lies at path.
+// fits tells whether all paths stay within the limits if a directory with this extent lies at path.
 func (e Extent) fits(path dfs.Path) bool {
 	return depthOf(path.String())+int(e.Names) <= dfs.MaxPathDepth && len(path.String())+int(e.Bytes) <= dfs.MaxPathLength
 }
 
-// Reachable tells whether a path may lead to a name in the directory at dir.
+// Reachable tells whether the path dir/name is within the limits on length and depth.
 func Reachable(dir, name string) bool {
 	return len(dir)+1+len(name) <= dfs.MaxPathLength && depthOf(dir)+1 <= dfs.MaxPathDepth
 }
@@ -47,9 +47,9 @@ func Reachable(dir, name string) bool {
 // depthOf returns how many names a path has that is not the root.
 func depthOf(path string) int { return strings.Count(path, "/") }
 
-// widen grows the extents of dir and the directories above it to cover by. It stops at the first directory
-// whose extent is large enough already, which mostly is dir itself.
-func (ix *index) widen(dir uint64, by Extent) {
+// widen grows the extent of dir to cover needed, and the extents of the directories above it accordingly. It stops
+// at the first directory whose extent is large enough already, which mostly is dir itself.
+func (ix *index) widen(dir uint64, needed Extent) {
 	if !ix.measured {
 		return
 	}
@@ -58,58 +58,60 @@ func (ix *index) widen(dir uint64, by Extent) {
 		if !ok {
 			return
 		}
-		wide := n.Below.Or(by)
+		wide := n.Below.Or(needed)
 		if wide == n.Below {
 			return
 		}
-		changed := *n
-		changed.Below = wide
-		ix.Put(&changed)
-		dir, by = n.Parent, wide.Under(n.Name)
+		ix.setExtent(n, wide)
+		dir, needed = n.Parent, wide.Under(n.Name)
 	}
 }
 
-// Measure finds out how far every directory reaches, and has the tree keep that up to
-// date from now on. It is the only step that takes long: a second for some
-// millions of names, once.
+// setExtent replaces the record of a directory by one with another extent.
+func (ix *index) setExtent(dir *Inode, below Extent) {
+	changed := *dir
+	changed.Below = below
+	ix.Put(&changed)
+}
+
+// Measure computes the extent of every directory, and has the tree keep the extents up to date from now on. It
+// runs once, and is the only step that takes long: a second for some millions of names.
 func (ix *index) Measure() {
 	ix.measured = true
-	found := make(map[uint64]Extent)
+	extents := make(map[uint64]Extent) // by directory
 	// What lies deeper was mostly made later. Going backwards thus meets the deepest entries first, and most later
 	// walks up stop at once.
 	ix.inodes.Reverse(func(n *Inode) bool {
-		by := found[n.ID].Under(n.Name)
-		for dir := n.Parent; dir != Root; {
-			at, ok := ix.dirs.Get(dir)
-			wide := found[dir].Or(by)
-			if !ok || wide == found[dir] {
+		needed := extents[n.ID].Under(n.Name)
+		for id := n.Parent; id != Root; {
+			dir, ok := ix.dirs.Get(id)
+			wide := extents[id].Or(needed)
+			if !ok || wide == extents[id] {
 				break
 			}
-			found[dir] = wide
-			dir, by = at.Parent, wide.Under(at.Name)
+			extents[id] = wide
+			id, needed = dir.Parent, wide.Under(dir.Name)
 		}
 		return true
 	})
-	for dir, below := range found {
-		n, _ := ix.dirs.Get(dir)
-		changed := *n
-		changed.Below = below
-		ix.Put(&changed)
+	for id, below := range extents {
+		dir, _ := ix.dirs.Get(id)
+		ix.setExtent(dir, below)
 	}
 }
 
-// reach is a directory and how far it really reaches.
-type reach struct {
-	dir   *Inode
-	above int // index of its parent in the result of measure
-	below Extent
+// measuredDir is a directory with its true extent.
+type measuredDir struct {
+	dir         *Inode
+	parentIndex int // in the result of measureSubtree
+	below       Extent
 }
 
-// measure returns the true extent of top, followed by that of every directory below it. It gives up, with ok
-// false, if there are more than limit names below top.
-func (ix *index) measure(top *Inode, limit int) (all []reach, ok bool) {
-	all = []reach{{dir: top}}
-	for i := 0; i < len(all); i++ {
+// measureSubtree returns the true extent of top, followed by that of every directory below it. It gives up, with
+// ok false, if there are more than limit names below top.
+func (ix *index) measureSubtree(top *Inode, limit int) (all []measuredDir, ok bool) {
+	all = []measuredDir{{dir: top}}
+	for i := 0; i < len(all); i++ { // breadth first; this pass counts only the direct entries of each directory
 		dir := all[i].dir.ID
 		ix.inodes.Ascend(&Inode{Parent: dir}, func(n *Inode) bool {
 			if n.Parent != dir {
@@ -118,7 +120,7 @@ func (ix *index) measure(top *Inode, limit int) (all []reach, ok bool) {
 			limit--
 			all[i].below = all[i].below.Or(Extent{}.Under(n.Name))
 			if n.Directory {
-				all = append(all, reach{dir: n, above: i})
+				all = append(all, measuredDir{dir: n, parentIndex: i})
 			}
 			return limit >= 0
 		})
@@ -126,34 +128,34 @@ func (ix *index) measure(top *Inode, limit int) (all []reach, ok bool) {
 			return nil, false
 		}
 	}
-	for i := len(all) - 1; i > 0; i-- { // children before their parents
-		m := &all[i]
-		above := &all[m.above]
-		above.below = above.below.Or(m.below.Under(m.dir.Name))
+	for i := len(all) - 1; i > 0; i-- { // add each directory to its parent, children first
+		child := &all[i]
+		parent := &all[child.parentIndex]
+		parent.below = parent.below.Or(child.below.Under(child.dir.Name))
 	}
 	return all, true
 }
 
 // recordMeasured stores the true extents in their directories, in place of the upper bounds.
-func (ix *index) recordMeasured(all []reach) {
+func (ix *index) recordMeasured(all []measuredDir) {
 	for _, m := range all {
 		if m.dir.Below != m.below {
-			changed := *m.dir
-			changed.Below = m.below
-			ix.Put(&changed)
+			ix.setExtent(m.dir, m.below)
 		}
 	}
 }
 
 // checkExtent refuses a move after which a path below n would be too deep or too long. A state from before this
-// check may have such paths already, so a move that makes no path deeper or longer is always allowed.
+// check may have such paths already, so a move that makes no path deeper or longer is always allowed. If only the
+// true extent lets the move pass, checkExtent stores that extent, and so may replace the record n.
 func (ix *index) checkExtent(n *Inode, from, to dfs.Path) error {
 	below := n.Depth()
 	if !ix.measured || below.fits(to) || bringsNearer(from.String(), to.String()) {
 		return nil
 	}
-	if all, ok := ix.measure(n, MaxMeasure); ok {
-		if below = all[0].below; below.fits(to) {
+	if all, ok := ix.measureSubtree(n, MaxMeasure); ok {
+		below = all[0].below
+		if below.fits(to) {
 			ix.recordMeasured(all)
 			return nil
 		}

@@ -6,12 +6,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Find returns an inode and its present path. For inode 0, that is whatever is at the path named. Otherwise it
-// is the inode with that ID, which may have moved: it is found elsewhere if it is a directory, has hard links,
-// or is pinned. The path is zero for a file that is deleted and still pinned.
+// Find returns an inode and its present path. If inode is 0, it returns whatever is at the path named. Otherwise it
+// returns the inode with that ID, and looks at named first. An inode that has moved from there is found only if
+// it has hard links, is a directory, or is pinned. The path is zero for a file that is deleted and still pinned.
 func (t *Tree) Find(named dfs.Path, inode uint64) (Ref, dfs.Path, error) {
 	found, err := t.Resolve(named)
-	if inode == 0 || err == nil && found.ID == inode {
+	stillThere := err == nil && found.ID == inode
+	if inode == 0 || stillThere {
 		return found, named, err
 	}
 	for _, n := range t.links.of(inode) {
@@ -31,13 +32,13 @@ func (t *Tree) Find(named dfs.Path, inode uint64) (Ref, dfs.Path, error) {
 	return Ref{}, dfs.Path{}, ReplacedMeanwhile(named)
 }
 
-// Changeable is Find for what is in the namespace, and in no snapshot.
+// Changeable is like Find, for an inode that is to be changed. It refuses one that is deleted or in a snapshot.
 func (t *Tree) Changeable(named dfs.Path, inode uint64) (*Inode, dfs.Path, error) {
 	_, path, err := t.Find(named, inode)
 	if err != nil || path.IsZero() {
 		return nil, path, cmp.Or(err, ReplacedMeanwhile(named))
 	}
-	n, err := t.Lookup(path)
+	n, err := t.Lookup(path) // unlike Find, this does not lead into snapshots
 	return n, path, err
 }
 
@@ -49,15 +50,19 @@ func ReplacedMeanwhile(path dfs.Path) error {
 // SearchBelow tells whether match accepts a directory below top. It looks at no more than limit
 // names; known is false when those did not decide it.
 func (t *Tree) SearchBelow(top *Inode, limit int, match func(*Inode) bool) (found, known bool) {
-	for dirs := []*Inode{top}; len(dirs) > 0 && !found && limit >= 0; dirs = dirs[1:] {
-		if inside, _ := t.Usage(dirs[0]); inside.Directories == 0 {
+	searching := func() bool { return !found && limit >= 0 }
+	for queue := []*Inode{top}; len(queue) > 0 && searching(); queue = queue[1:] {
+		dir := queue[0]
+		if inside, _ := t.Usage(dir); inside.Directories == 0 {
 			continue
 		}
-		t.Children(dirs[0].ID, "", func(n *Inode) bool {
-			if limit--; n.Directory {
-				found, dirs = match(n), append(dirs, n)
+		t.Children(dir.ID, "", func(n *Inode) bool {
+			limit--
+			if n.Directory {
+				found = match(n)
+				queue = append(queue, n)
 			}
-			return !found && limit >= 0
+			return searching()
 		})
 	}
 	return found, found || limit >= 0

@@ -10,11 +10,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// A file with hard links has one record for each name. They are equal but for parent, name and key,
-// and together hold its chunks once. None of them lies directly below Discarded or Unlinked: only
-// the last record of an inode goes there, and that one is not linked any more.
+// A file with hard links has one record for each name. The records differ only in parent, name and S3 key, and
+// together they hold the file's chunks once. No linked record lies directly below Discarded or Unlinked: only the
+// last record of an inode goes there, and by then it is not linked any more.
 
-// maxLinkedChunks bounds names times chunks of a file: a snapshot of the state has them all.
+// maxLinkedChunks bounds the product of a file's names and its chunks, because a snapshot of the state may list
+// the chunks once for each name.
 const maxLinkedChunks = 1 << 21
 
 // Linked tells whether the inode has other records.
@@ -30,7 +31,9 @@ func (n *Inode) setLinks(linked bool, links int) {
 	}
 }
 
-// linkTable has the present records of linked inodes. It follows from them.
+func (n *Inode) clearLinks() { n.setLinks(false, 0) }
+
+// linkTable finds the present records of a linked inode by its ID. It is derived from the records, and not stored.
 type linkTable struct{ records ordered.Set[*Inode] }
 
 func newLinkTable() linkTable {
@@ -100,7 +103,8 @@ func (t *Tree) PathTo(n *Inode) dfs.Path {
 // AddLink gives a file another name, at a place that is free and has its parents. A file that is
 // deleted but still open (pinned) gets a first name again. Errors: dfs.TooLarge, dfs.OverQuota.
 func (t *Tree) AddLink(file *Inode, at Location, now int64) error {
-	if file.Parent == Unlinked || file.Parent == Discarded { // purged from the trash, it is in Discarded until Purge sees its pin
+	// An open file that was purged from the trash is in Discarded until Purge moves it to Unlinked.
+	if file.Parent == Unlinked || file.Parent == Discarded {
 		err := t.CheckSpace(at, file, file)
 		if err == nil {
 			t.Supersede(at, file, Supersession{Now: now})
@@ -140,23 +144,26 @@ func checkLinkedChunks(names int, file *Inode) error {
 // countLinks stores the present number of names in every record of a linked inode. If only one record is left,
 // it is no longer Linked.
 func (t *Tree) countLinks(id uint64) {
-	all, links := t.links.of(id), 0
-	for _, n := range all {
-		if len(all) > 1 && n.Parent != Trash {
+	records := t.links.of(id)
+	if len(records) == 0 {
+		return
+	}
+	linked := len(records) > 1
+	links := 0
+	for _, n := range records {
+		if linked && n.Parent != Trash {
 			links++
 		}
 	}
-	if len(all) > 0 {
-		changed := *all[0]
-		changed.setLinks(len(all) > 1, links)
-		t.stampChange(all[0], &changed)
-		t.updateAll(all, &changed)
-	}
+	changed := *records[0]
+	changed.setLinks(linked, links)
+	t.stampChange(records[0], &changed)
+	t.updateAll(records, &changed)
 }
 
-// updateAll makes each record what changed is, at its own place.
+// updateAll replaces each record by a copy of changed that keeps the record's own parent, name and S3 key.
 func (t *Tree) updateAll(records []*Inode, changed *Inode) {
-	if len(records) > mostUnpackedLinks { // so many records share the pages of one chunk list
+	if len(records) > mostUnpackedLinks { // pack the chunk list, so that the records share its pages
 		changed = t.pages.packed(changed)
 	}
 	for _, old := range records {
@@ -169,24 +176,27 @@ func (t *Tree) updateAll(records []*Inode, changed *Inode) {
 	}
 }
 
-// CheckChange tells whether all quotas hold when the inode old becomes changed, under all its
-// names. A rejection tells only of directories above old. Errors: dfs.OverQuota, dfs.TooLarge.
+// CheckChange checks that all quotas hold when the inode old becomes changed, under all its names. The rejection
+// names a directory only if that directory lies above old. Errors: dfs.OverQuota, dfs.TooLarge.
 func (t *Tree) CheckChange(old, changed *Inode) (rejection error) {
-	records, growth := t.Records(old), changed.own().Plus(old.own().Negated())
+	records := t.Records(old)
+	growth := changed.ownUsage().Plus(old.ownUsage().Negated())
 	if changed.ChunkCount() > old.ChunkCount() {
 		rejection = checkLinkedChunks(len(records), changed)
 	}
 	if rejection != nil || t.accounts.quotas.Len() == 0 {
 		return rejection
 	}
-	sums := make(map[uint64]dfs.Usage)
+	sums := make(map[uint64]dfs.Usage) // the growth of each directory, over all names
 	for _, n := range records {
 		t.accounts.addShares(&t.index, &t.trash, sums, n, growth)
 	}
+	// Check the directories above old first, for a rejection with details.
 	t.climb(old.Parent, func(dir uint64) {
 		rejection = cmp.Or(rejection, t.accounts.checkQuota(&t.index, &t.trash, dir, sums[dir]))
 	})
-	for dir, sum := range sums { // in any order: the rejection is the same
+	// Then check all of them. This rejection names no directory, so the order of the map does not matter.
+	for dir, sum := range sums {
 		if rejection == nil && t.accounts.checkQuota(&t.index, &t.trash, dir, sum) != nil {
 			rejection = dfs.Errorf(dfs.OverQuota, "this would exceed the quota of a directory in which the file has or had another name; delete something there, or ask for more")
 		}
@@ -194,12 +204,14 @@ func (t *Tree) CheckChange(old, changed *Inode) (rejection error) {
 	return rejection
 }
 
-// validate makes sure that the records of each linked inode are several, and hold the same.
+// validate makes sure that each linked inode has several records, with the same content.
 func (lt linkTable) validate() error {
 	for n := range lt.records.Scan {
 		first := lt.first(n)
 		alone := n == first && len(lt.of(n.ID)) < 2
-		if alone || n.Parent == Discarded || n.Parent == Unlinked || n.Size != first.Size || n.Layout() != first.Layout() || !slices.Equal(n.Chunks(), first.Chunks()) {
+		deleted := n.Parent == Discarded || n.Parent == Unlinked
+		sameContent := n.Size == first.Size && n.Layout() == first.Layout() && slices.Equal(n.Chunks(), first.Chunks())
+		if alone || deleted || !sameContent {
 			return fmt.Errorf("the names of inode %d do not agree", n.ID)
 		}
 	}

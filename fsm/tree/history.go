@@ -12,12 +12,12 @@ import (
 // MaxSnapshots is how many snapshots one directory may have.
 const MaxSnapshots = 1024
 
-// searchesPerName is how many directories shown looks at in the time that purging a name takes.
+// searchesPerName is how many directories history.shown can look at in the time that it takes to purge one name.
 const searchesPerName = 4
 
-// Epoch is the time between two snapshots, of whichever directories. A snapshot is only the
-// number of the epoch that it ends. An inode that a snapshot shows is put into the past when it
-// is changed, as ZFS does with the birth times of blocks. Decision 0011 has the reasons.
+// Epoch numbers the time between two snapshots, whichever directories they are of. Taking a snapshot copies
+// nothing: it notes the current epoch and begins the next. A record that a snapshot shows is put into the past when
+// it is replaced or removed, as ZFS does with the birth times of blocks. Decision 0011 has the reasons.
 type Epoch uint32
 
 // present is the epoch from which the tree is seen as it is.
@@ -30,32 +30,32 @@ type Snapshot struct {
 	Undo       bool   // a hidden snapshot of the root, which the leader takes by default; see undo.go
 	id, dir    uint64 // its own ID, and that of the directory
 	epoch      Epoch
-	attributes dfs.Attributes // that the directory had
+	attributes dfs.Attributes // of the directory, when the snapshot was taken
 }
 
 func (s *Snapshot) bytes() int64 { return recordBytes + int64(len(s.Name)+len(s.attributes)) }
 
-// former is a record with its lifetime: it was in the tree during the epochs born <= e < died. Functions that
-// also visit live records give them the epoch present as died.
-type former struct {
+// timedRecord is a record with its lifetime: it was in the tree during the epochs born <= e < died. Functions
+// that also visit live records set died to the constant present for those.
+type timedRecord struct {
 	*Inode
 	died Epoch
 }
 
-func (f former) bytes() int64 { return recordBytes + int64(len(f.Name)) + f.rareBytes() }
+func (f timedRecord) bytes() int64 { return recordBytes + int64(len(f.Name)) + f.rareBytes() }
 
-// history holds the snapshots, and the inodes that only they still show. A snapshot also shows
-// present inodes, so the methods that follow one are given the index.
+// history holds the snapshots, and the past: the records that only snapshots still show. A snapshot also shows
+// live records that have not changed since, so many methods take the index of those as the parameter live.
 type history struct {
-	epoch     Epoch                 // the current one
-	snapshots ordered.Set[Snapshot] // by directory and epoch
-	past      ordered.Set[former]   // by parent, name and death
-	pastDirs  ordered.Set[former]   // the directories of those, by ID and death
-	searched  int                   // directories that shown has looked at during this Purge
-	bytes     int64                 // of memory that the snapshots and the past take
-	lastDeath Epoch                 // in which a record last went into the past
-	sweeps    uint8                 // passes over the past that are due, the one under way included
-	swept     struct {              // where that pass goes on
+	epoch     Epoch                    // the current one
+	snapshots ordered.Set[Snapshot]    // by directory and epoch
+	past      ordered.Set[timedRecord] // by parent, name and death
+	pastDirs  ordered.Set[timedRecord] // the directories in past, by ID and death
+	searched  int                      // how many directories history.shown has looked at during this Purge
+	bytes     int64                    // of memory that the snapshots and the past take
+	lastDeath Epoch                    // the epoch in which a record last went into the past
+	sweeps    uint8                    // how many passes over the past are due, including the one under way
+	swept     struct {                 // the key in past at which the pass under way resumes
 		parent uint64
 		name   string
 		died   Epoch
@@ -67,13 +67,15 @@ func newHistory() history {
 		snapshots: ordered.NewSet(func(a, b Snapshot) bool {
 			return cmp.Or(cmp.Compare(a.dir, b.dir), cmp.Compare(a.epoch, b.epoch), cmp.Compare(a.id, b.id)) < 0
 		}),
-		past: ordered.NewSet(func(a, b former) bool {
+		past: ordered.NewSet(func(a, b timedRecord) bool {
 			if a.Parent != b.Parent {
 				return a.Parent < b.Parent
 			}
 			return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.died, b.died)) < 0
 		}),
-		pastDirs: ordered.NewSet(func(a, b former) bool { return a.ID < b.ID || a.ID == b.ID && a.died < b.died }),
+		pastDirs: ordered.NewSet(func(a, b timedRecord) bool {
+			return a.ID < b.ID || (a.ID == b.ID && a.died < b.died)
+		}),
 	}
 }
 
@@ -82,7 +84,10 @@ func (h history) copy() history {
 	return h
 }
 
-// of returns the named snapshots of a directory, the oldest first: those for undo, or the others.
+// The values of Snapshot.Undo, as arguments of history.of.
+const undoSnapshots, ordinarySnapshots = true, false
+
+// of returns the named snapshots of a directory whose Undo equals undo, the oldest first.
 func (h *history) of(dir uint64, undo bool) (all []*Snapshot) {
 	h.snapshots.Ascend(Snapshot{dir: dir}, func(s Snapshot) bool {
 		if s.dir == dir && s.Name != "" && s.Undo == undo {
@@ -103,8 +108,7 @@ func (h *history) named(dir uint64, name string) (found *Snapshot) {
 	return found
 }
 
-// endEpoch begins a new epoch. It sets the directory and the epoch of s, so that s shows what a reader sees at
-// top.
+// endEpoch begins a new epoch. It sets the directory and the epoch of s, so that s shows what a reader sees at top.
 func (h *history) endEpoch(top Ref, s *Snapshot) error {
 	if h.epoch == present-1 {
 		return dfs.Errorf(dfs.TooLarge, "this cluster has used up its %d snapshots and copies of trees", h.epoch)
@@ -125,15 +129,14 @@ func (h *history) add(s *Snapshot) (twice bool) {
 func (h *history) drop(s *Snapshot) {
 	h.snapshots.Delete(*s)
 	h.bytes -= s.bytes()
-	if h.lastDeath > s.epoch { // else it has shown nothing of the past
+	if h.lastDeath > s.epoch { // otherwise no record of the past is recent enough for s to have shown it
 		h.sweeps = min(h.sweeps+1, 2)
 	}
 }
 
 // shown tells whether any snapshot shows a record that was in dir during the epochs from <= e < until. That is
 // so if dir, or a directory that was above it at the time, has a snapshot of such an epoch. Directories move,
-// so shown climbs through every parent that dir had in that time. It adds the directories that it looks at to
-// searched.
+// so the search climbs through every parent that dir had in that time. It counts its steps in *searched.
 func (h *history) shown(live *index, dir uint64, from, until Epoch, searched *int) (found bool) {
 	if from >= until || h.snapshots.Len() == 0 {
 		return false
@@ -143,17 +146,22 @@ func (h *history) shown(live *index, dir uint64, from, until Epoch, searched *in
 		found = s.dir == dir && s.epoch < until
 		return false
 	})
+	if found {
+		return true
+	}
+	// Climb through the present parent, for the epochs since the live record of dir was born.
 	now, there := live.dirs.Get(dir)
-	if found || there && h.shown(live, now.Parent, max(from, now.born), until, searched) {
+	if there && h.shown(live, now.Parent, max(from, now.born), until, searched) {
 		return true
 	}
 	if there && now.born <= from { // dir has had no other record in that time
 		return false
 	}
-	key := live.keys.Get().(*Inode) // pooled: allocating for each name would make Purge wait for the GC
-	defer live.keys.Put(key)
+	// Climb through the parent of each past record of dir, for the epochs in which that record lived.
+	key := live.scratch.Get().(*Inode) // pooled: allocating for each name would make Purge wait for the GC
+	defer live.scratch.Put(key)
 	key.ID = dir
-	h.pastDirs.Ascend(former{key, from + 1}, func(f former) bool {
+	h.pastDirs.Ascend(timedRecord{Inode: key, died: from + 1}, func(f timedRecord) bool {
 		if f.ID != dir || f.born >= until {
 			return false
 		}
@@ -163,8 +171,8 @@ func (h *history) shown(live *index, dir uint64, from, until Epoch, searched *in
 	return found
 }
 
-// showing is like shown, but calls visit with every such snapshot, including the unnamed ones that copies read
-// from.
+// showing calls visit with every snapshot that shows a record that was in dir during the epochs from <= e < until.
+// That includes the unnamed snapshots that copies read from. It climbs in the same way as history.shown.
 func (h *history) showing(live *index, dir uint64, from, until Epoch, visit func(Snapshot)) {
 	if from >= until || h.snapshots.Len() == 0 {
 		return
@@ -179,7 +187,7 @@ func (h *history) showing(live *index, dir uint64, from, until Epoch, visit func
 	if now, there := live.dirs.Get(dir); there {
 		h.showing(live, now.Parent, max(from, now.born), until, visit)
 	}
-	h.pastDirs.Ascend(former{&Inode{ID: dir}, from + 1}, func(f former) bool {
+	h.pastDirs.Ascend(timedRecord{Inode: &Inode{ID: dir}, died: from + 1}, func(f timedRecord) bool {
 		if f.ID != dir || f.born >= until {
 			return false
 		}
@@ -188,20 +196,20 @@ func (h *history) showing(live *index, dir uint64, from, until Epoch, visit func
 	})
 }
 
-// retire keeps an inode that leaves the tree, if a snapshot shows it. The caller then retains
-// its chunks.
+// retire puts a record that leaves the tree into the past, if a snapshot shows it, and tells whether it did. If
+// so, the caller must retain the record's chunks.
 func (h *history) retire(live *index, pages *pageTable, n *Inode) (kept bool) {
 	if !h.shown(live, n.Parent, n.born, h.epoch, &h.searched) {
 		return false
 	}
 	n = pages.packed(n)
 	pages.retain(n)
-	h.addFormer(former{n, h.epoch})
+	h.addPast(timedRecord{n, h.epoch})
 	h.lastDeath = h.epoch
 	return true
 }
 
-func (h *history) addFormer(f former) (twice bool) {
+func (h *history) addPast(f timedRecord) (twice bool) {
 	if f.Directory {
 		h.pastDirs.Set(f)
 	}
@@ -210,25 +218,28 @@ func (h *history) addFormer(f former) (twice bool) {
 	return twice
 }
 
-// sweep goes on through the past for about limit names and chunks, and drops what no snapshot
-// shows. The caller releases the chunks of what is returned.
-func (h *history) sweep(live *index, limit int) (unseen []former) {
+// sweep continues the pass over the past for about limit names and chunks. It removes the records that no snapshot
+// shows, and returns them, so that the caller can release their chunks.
+func (h *history) sweep(live *index, limit int) (unseen []timedRecord) {
 	if h.sweeps == 0 {
 		return nil
 	}
-	next := former{Inode: new(Inode)}
-	h.past.Ascend(former{&Inode{Parent: h.swept.parent, Name: h.swept.name}, h.swept.died}, func(f former) bool {
+	start := timedRecord{Inode: &Inode{Parent: h.swept.parent, Name: h.swept.name}, died: h.swept.died}
+	next := timedRecord{Inode: new(Inode)} // where to resume: zero, the beginning, if this pass reaches the end
+	h.past.Ascend(start, func(f timedRecord) bool {
 		if limit <= h.searchWork() {
 			next = f
 			return false
 		}
-		if limit--; !h.shown(live, f.Parent, f.born, f.died, &h.searched) {
-			unseen, limit = append(unseen, f), limit-f.ChunkCount()
+		limit--
+		if !h.shown(live, f.Parent, f.born, f.died, &h.searched) {
+			unseen = append(unseen, f)
+			limit -= f.ChunkCount()
 		}
 		return true
 	})
-	// next stays zero if the pass has reached the end. The following pass then starts from the beginning.
-	if h.swept.parent, h.swept.name, h.swept.died = next.Parent, next.Name, next.died; next.died == 0 {
+	h.swept.parent, h.swept.name, h.swept.died = next.Parent, next.Name, next.died
+	if reachedEnd := next.died == 0; reachedEnd {
 		h.sweeps--
 	}
 	for _, f := range unseen {
@@ -239,24 +250,29 @@ func (h *history) sweep(live *index, limit int) (unseen []former) {
 	return unseen
 }
 
-func (f former) livedIn(e Epoch) bool { return f.born <= e && e < f.died }
+func (f timedRecord) livedIn(e Epoch) bool { return f.born <= e && e < f.died }
 
-// everIn is index.Children for the present and the past together, merged by name. A name may come several
+// childrenEver is index.Children for the present and the past together, merged by name. A name may come several
 // times, once for each record that has had it.
-func (h *history) everIn(live *index, dir uint64, after string, fn func(former) bool) {
-	next, going := h.past.Cursor(former{&Inode{Parent: dir, Name: after}, present}), true
-	past, more := next()
-	upTo := func(name string) {
-		for ; going && more && past.Parent == dir && past.Name <= name; past, more = next() {
+func (h *history) childrenEver(live *index, dir uint64, after string, fn func(timedRecord) bool) {
+	// No past record died as late as present, so the cursor begins behind all that have the name after.
+	nextPast := h.past.Cursor(timedRecord{Inode: &Inode{Parent: dir, Name: after}, died: present})
+	past, morePast := nextPast()
+	going := true // fn has not returned false
+	visitPastUpTo := func(name string) {
+		for going && morePast && past.Parent == dir && past.Name <= name {
 			going = fn(past)
+			past, morePast = nextPast()
 		}
 	}
 	live.Children(dir, after, func(n *Inode) bool {
-		upTo(n.Name)
-		going = going && fn(former{n, present})
+		visitPastUpTo(n.Name)
+		if going {
+			going = fn(timedRecord{Inode: n, died: present})
+		}
 		return going
 	})
-	upTo("\xff") // above all UTF-8
+	visitPastUpTo(aboveUTF8)
 }
 
 // sweepDue tells whether the past may hold what no snapshot shows any more.
@@ -265,12 +281,13 @@ func (h *history) sweepDue() bool { return h.sweeps > 0 }
 // resetSearchWork begins the count of searchWork.
 func (h *history) resetSearchWork() { h.searched = 0 }
 
-// searchWork returns how many names could have been purged in the time that shown has taken.
+// searchWork returns how many names could have been purged in the time that history.shown has taken.
 func (h *history) searchWork() int { return h.searched / searchesPerName }
 
 // child returns the inode of the past that had a name in an epoch, or nil.
 func (h *history) child(dir uint64, name string, e Epoch) (found *Inode) {
-	h.past.Ascend(former{&Inode{Parent: dir, Name: name}, e + 1}, func(f former) bool {
+	// Only the first record of that name which died after e can have lived in e.
+	h.past.Ascend(timedRecord{Inode: &Inode{Parent: dir, Name: name}, died: e + 1}, func(f timedRecord) bool {
 		if f.Parent == dir && f.Name == name && f.born <= e {
 			found = f.Inode
 		}

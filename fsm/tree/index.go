@@ -13,9 +13,9 @@ import (
 type index struct {
 	inodes     ordered.Set[*Inode]         // by parent and name: a listing is a range
 	dirs       ordered.Map[uint64, *Inode] // directories by their own ID, to walk up
-	subdirs    ordered.Map[uint64, int]    // how many each directory has
+	subdirs    ordered.Map[uint64, int]    // how many subdirectories each directory has, unless none
 	byKey      keyIndex                    // aliases and noncurrent versions, by their S3 keys
-	keys       *sync.Pool                  // scratch inodes to search with, so that a lookup allocates nothing
+	scratch    *sync.Pool                  // scratch inodes to search with, so that a lookup allocates nothing
 	nameBytes  int64                       // of all inodes
 	rareBytes  int64                       // of memory that their attributes and lists of chunks take
 	measured   bool                        // directories know how deep they reach; see extent.go
@@ -33,7 +33,7 @@ func newIndex() index {
 		subdirs: ordered.NewMap[uint64, int](),
 		dirs:    ordered.NewMap[uint64, *Inode](),
 		byKey:   newKeyIndex(),
-		keys:    &sync.Pool{New: func() any { return new(Inode) }},
+		scratch: &sync.Pool{New: func() any { return new(Inode) }},
 	}
 	ix.dirs.Set(Root, &Inode{ID: Root, Directory: true})
 	return ix
@@ -47,11 +47,11 @@ func (ix index) copy() index {
 
 // Child returns what has a name in a directory, nil for nothing.
 func (ix *index) Child(parent uint64, name string) *Inode {
-	key := ix.keys.Get().(*Inode)
+	key := ix.scratch.Get().(*Inode)
 	key.Parent, key.Name = parent, name
 	n, _ := ix.inodes.Get(key)
 	key.Name = ""
-	ix.keys.Put(key)
+	ix.scratch.Put(key)
 	return n
 }
 
@@ -88,11 +88,11 @@ func (ix *index) Directories(fn func(*Inode) bool) {
 	ix.dirs.Scan(func(_ uint64, n *Inode) bool { return fn(n) })
 }
 
-// firstChild returns the first entry of a directory, or else a noncurrent version that it holds;
-// nil when it is empty.
+// firstChild returns the first entry of a directory, or nil if the directory is empty. A versioned bucket with
+// only noncurrent versions is not empty: firstChild returns one of those.
 func (ix *index) firstChild(dir uint64) (first *Inode) {
-	key := ix.keys.Get().(*Inode)
-	defer ix.keys.Put(key)
+	key := ix.scratch.Get().(*Inode)
+	defer ix.scratch.Put(key)
 	key.Parent = dir
 	ix.inodes.Ascend(key, func(n *Inode) bool {
 		if n.Parent == dir {
@@ -109,14 +109,16 @@ func (ix *index) firstChild(dir uint64) (first *Inode) {
 // PathOf returns where a directory is; ok is false when it was deleted. Renames
 // can make the path much longer than one that a caller may give.
 func (ix *index) PathOf(dir uint64) (path string, ok bool) {
-	var few [16]string          // most paths need no allocation
-	names, length := few[:0], 0 // from the end to the beginning
+	var buffer [16]string // most paths need no allocation
+	names := buffer[:0]   // from the end to the beginning
+	length := 0
 	for dir != Root {
 		n, found := ix.dirs.Get(dir)
 		if !found {
 			return "", false
 		}
-		names, length = append(names, n.Name), length+1+len(n.Name)
+		names = append(names, n.Name)
+		length += 1 + len(n.Name)
 		dir = n.Parent
 	}
 	var text strings.Builder
@@ -135,10 +137,20 @@ func (ix *index) climb(dir uint64, visit func(dir uint64)) {
 	}
 }
 
+// isWithin tells whether dir is the directory top, or lies below it.
+func (ix *index) isWithin(dir, top uint64) bool {
+	for n, ok := ix.dirs.Get(dir); ok; n, ok = ix.dirs.Get(n.Parent) {
+		if n.ID == top {
+			return true
+		}
+	}
+	return false
+}
+
 // Put stores n under its parent and name, without updating the history, the usage or the chunk references. It
 // is for changes that no reader sees, like that of the extent.
 func (ix *index) Put(n *Inode) {
-	if _, there := ix.inodes.Set(n); !there {
+	if _, replaced := ix.inodes.Set(n); !replaced {
 		ix.nameBytes += int64(len(n.Name))
 		ix.countSubdirectory(n, 1)
 	}
@@ -172,7 +184,7 @@ func (ix *index) setRoot(n *Inode) {
 	ix.recordPrivate(n)
 }
 
-// load is add for the inodes of a snapshot of the state, which come in order.
+// load is like add, for the inodes of a snapshot of the state, which come in order. It reports a name that comes twice.
 func (ix *index) load(n *Inode) (twice bool) {
 	if _, twice = ix.inodes.Load(n); twice {
 		return true

@@ -17,7 +17,7 @@ type Inode struct {
 	only        [1]dfs.ChunkID // the chunk of a file that has just one, else 0
 	rare        *rare          // nil for most; never changed, so copies share it
 	ChunkSize   int32          // bytes
-	born        Epoch          // in which this record was inserted: its last change or move
+	born        Epoch          // the epoch in which this record was inserted, by its last change or move
 	Below       Extent         // of a directory, once the tree is measured; a file keeps its CTime here
 	Replication uint8
 	Directory   bool
@@ -25,21 +25,22 @@ type Inode struct {
 	Implicit    bool // a directory that nobody has made on purpose
 }
 
-// rare is what a plain small file does not have.
+// rare holds the fields that a plain small file does not need. To change them, get a copy with getRare, and store
+// that copy with setRare.
 type rare struct {
-	chunks     []dfs.ChunkID // when there are several
+	chunks     []dfs.ChunkID // a plain list of several chunks, unless it is packed
 	attributes dfs.Attributes
-	version    uint64 // 0 while it is the ID
+	version    uint64 // 0 while the version is the inode's ID
 	more       *more
-	extents    *extentMap // in place of chunks, or only their offsets
+	extents    *extentMap // an extent map, a packed plain list, or the offset index of chunks; else nil
 }
 
-// more is what few files have. It is comparable, and never changed, so copies share it.
+// more holds the fields that even fewer files need. Like rare, it is never changed, so copies share it.
 type more struct {
-	layout         uint64  // 0 while it is the version
+	layout         uint64  // 0 while the layout is the version
 	grownFrom      uint64  // the version since which the file was only appended to, or 0
-	links          uint16  // its names, without those directly in the trash
-	linked         bool    // it has hard links
+	links          uint16  // how many names the file has, without those directly in the trash
+	linked         bool    // the file has hard links
 	ownReplication bool    // a user has chosen the Replication
 	object         *object // what only S3 needs, or nil
 }
@@ -53,7 +54,8 @@ func (n *Inode) getMore() more {
 
 func (n *Inode) setMore(m more) {
 	r := n.getRare()
-	if r.more = nil; m != (more{}) {
+	r.more = nil
+	if m != (more{}) {
 		r.more = new(m)
 	}
 	n.setRare(r)
@@ -84,8 +86,10 @@ func (n *Inode) packedCount() int {
 	return n.ChunkCount()
 }
 
-// weight is rareBytes for a present record. Scans go through the whole list of every named file, so
-// a packed entry counts as a byte: the bound of the namespace then also bounds their time.
+// weight returns the bytes that a present record adds to the size of the namespace, which is limited. That is
+// its rareBytes, plus one byte for each entry of a packed list. Packed entries are shared and take little memory,
+// but scans go through the whole list of each file, and this way the limit also bounds the time of a scan.
+// Noncurrent versions and hard links are not charged for their entries.
 func (n *Inode) weight() int64 {
 	if n.IsNoncurrent() || n.Linked() {
 		return n.rareBytes()
@@ -100,6 +104,7 @@ func (n *Inode) getRare() rare {
 	return *n.rare
 }
 
+// setRare stores r in n. It allocates nothing if r is empty, or equals the shared onlyOwnReplication.
 func (n *Inode) setRare(r rare) {
 	onlyMore := r.chunks == nil && r.attributes == "" && r.version == 0 && r.extents == nil
 	switch {
@@ -112,8 +117,8 @@ func (n *Inode) setRare(r rare) {
 	}
 }
 
-// Chunks returns the chunks of a file in order; of an extent map that of each extent, so they may
-// repeat. The slice must not be changed.
+// Chunks returns the chunks of a file in order. For an extent map it returns the chunk of each extent, so chunks
+// may repeat. The slice must not be changed.
 func (n *Inode) Chunks() []dfs.ChunkID {
 	if n.only[0] != 0 {
 		return n.only[:]
@@ -124,8 +129,8 @@ func (n *Inode) Chunks() []dfs.ChunkID {
 	return n.getRare().chunks
 }
 
-// SetChunks gives n, which is in no tree, the chunks in order. They must not be changed
-// after that, except when there is just one.
+// SetChunks makes the plain list ids the content of n, which must not be in a tree. If there are several ids, n
+// keeps the slice, so the caller must not change it afterwards.
 func (n *Inode) SetChunks(ids []dfs.ChunkID) {
 	r := n.getRare()
 	n.only[0], r.chunks, r.extents = 0, nil, nil
@@ -143,14 +148,14 @@ func (n *Inode) SetChunks(ids []dfs.ChunkID) {
 // Attributes returns the attributes.
 func (n *Inode) Attributes() dfs.Attributes { return n.getRare().attributes }
 
-// SetAttributes is for an inode that is in no tree.
+// SetAttributes sets the attributes of an inode that is not in a tree.
 func (n *Inode) SetAttributes(attributes dfs.Attributes) {
 	r := n.getRare()
 	r.attributes = attributes
 	n.setRare(r)
 }
 
-// Version changes with the content, and no two files ever have the same. That of nil is 0.
+// Version returns a number that changes with the content, and that no other file ever has. For nil it returns 0.
 func (n *Inode) Version() uint64 {
 	if n == nil {
 		return 0
@@ -158,7 +163,8 @@ func (n *Inode) Version() uint64 {
 	return cmp.Or(n.getRare().version, n.ID)
 }
 
-// SetVersion is for an inode that is in no tree. 0 makes its ID the version.
+// SetVersion sets the Version of an inode that is not in a tree; 0 makes its ID the Version. It also resets
+// Layout and GrownFrom.
 func (n *Inode) SetVersion(version uint64) {
 	if r := n.getRare(); r.version != version {
 		r.version = version

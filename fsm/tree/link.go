@@ -13,9 +13,9 @@ func (t *Tree) Link(n *Inode) *Inode {
 	return n
 }
 
-// Update replaces one record by a changed copy, perhaps at another place. What is below it comes
-// along, because children name their parent by number. Chunks that the file has lost are for the
-// caller to release afterwards. Commands use Modify or Supersede.
+// Update replaces one record by a changed copy, perhaps at another place. The content of a directory moves with
+// it, because children name their parent by ID. If a file loses chunks, the caller must release them afterwards.
+// Commands use Modify or Supersede instead.
 func (t *Tree) Update(old, changed *Inode) {
 	if old.ID == Root {
 		t.setRoot(changed)
@@ -46,7 +46,7 @@ func (t *Tree) remove(n *Inode) {
 	t.releasePages(n)
 	t.links.remove(n)
 	t.fragments.remove(n)
-	t.record(n.ID, n.Parent) // outdates what readers have cached
+	t.outdateCaches(n.ID, n.Parent)
 }
 
 func (t *Tree) move(n *Inode, parent uint64, name string) {
@@ -66,9 +66,10 @@ func (t *Tree) hide(n *Inode, root uint64) {
 
 func hiddenName(id uint64) string { return strconv.FormatUint(id, 16) }
 
-// unlink ends a file or an empty directory.
+// unlink removes the record of a file or of an empty directory. If it is the inode's last record, unlink releases
+// the chunks, and drops what the other tables have about the inode.
 func (t *Tree) unlink(n *Inode) {
-	t.remove(n) // first: the past may want the chunks
+	t.remove(n) // before the release below, because the past may have to retain the chunks
 	if n.Linked() {
 		t.countLinks(n.ID)
 		return
@@ -85,7 +86,8 @@ func (t *Tree) unlink(n *Inode) {
 	t.times.Delete(n.ID)
 	t.accounts.forget(n.ID)
 	t.removed.forgetBucket(n.ID)
-	if t.buckets.get(n.ID) != nil && !t.Remembers(n.ID) { // else a snapshot or the trash needs the settings
+	// The settings of a bucket stay as long as a snapshot or the trash holds something of it.
+	if t.buckets.get(n.ID) != nil && !t.Remembers(n.ID) {
 		t.buckets.Delete(n.ID)
 	}
 }

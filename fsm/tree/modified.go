@@ -11,8 +11,8 @@ import (
 // keeps.
 //
 // The exception is an object imported from another store. Only such an object has both an ETag and a time among
-// its attributes. It shows that imported time as long as its arrival is still the commit that brought it, and
-// nobody has set its time.
+// its attributes. It shows that imported time as long as its arrival equals its MTime, which is the time of the
+// commit that imported it. Moving the object or setting its time makes the two differ.
 
 // importedTime returns the time that n had at another store, if it comes from one.
 func importedTime(n *Inode) (at time.Time, imported bool) {
@@ -40,7 +40,7 @@ func (t *Tree) LastModified(top uint64, n *Inode) time.Time {
 		return n.Attributes().MTime(time.UnixMilli(n.MTime))
 	}
 	arrival := n.MTime
-	if !n.IsNoncurrent() {
+	if !n.IsNoncurrent() { // a current file arrives anew whenever a directory between it and top moves
 		arrival = t.ownArrival(n)
 		for dir, ok := t.dirs.Get(n.Parent); ok && dir.ID != top; dir, ok = t.dirs.Get(dir.Parent) {
 			if lag, moved := t.arrivals.Get(dir.ID); moved {
@@ -54,7 +54,8 @@ func (t *Tree) LastModified(top uint64, n *Inode) time.Time {
 	return time.UnixMilli(arrival).UTC()
 }
 
-// GoesBack tells whether next, in the place of old, would show an earlier time. Old may be nil.
+// GoesBack tells whether Last-Modified would go back if next replaced old, because next has an earlier imported
+// time. old may be nil.
 func (t *Tree) GoesBack(old, next *Inode) bool {
 	if !t.DatesObjects || old == nil {
 		return false
@@ -74,14 +75,16 @@ func (t *Tree) showArrival(n *Inode) {
 // ShowImportedTime makes LastModified return the imported time again, by setting the file's arrival back to its
 // commit. It is for a file that a restore has made under another name.
 func (t *Tree) ShowImportedTime(n *Inode) {
-	switch _, imported := importedTime(n); {
-	case !imported || !t.DatesObjects:
-	case n.Linked():
-		t.arrivals.Set(n.ID, 0)
-	default:
-		changed := *n
-		changed.setCTime(n.MTime)
-		t.Update(n, &changed)
-		t.arrivals.Delete(n.ID)
+	if _, imported := importedTime(n); !imported || !t.DatesObjects {
+		return
 	}
+	if n.Linked() { // one entry in the table serves all records of the file
+		t.arrivals.Set(n.ID, 0)
+		return
+	}
+	// Without an entry in the table, the arrival is the ctime.
+	changed := *n
+	changed.setCTime(n.MTime)
+	t.Update(n, &changed)
+	t.arrivals.Delete(n.ID)
 }

@@ -15,13 +15,13 @@ import (
 // This file has what S3 adds to a record (its key, version and object lock), and the index that finds aliases and
 // noncurrent versions by key.
 
-// object is what a record has only for the sake of S3. One that is in a record is never changed.
+// object holds the fields that a record has only for S3. The object of a record is replaced and never changed.
 type object struct {
-	rest       string // of an alias: a slash, and the part of its key below its directory
+	slashRest  string // of an alias: a slash, and the part of its key below its directory; else ""
 	serial     uint64 // orders the versions of a key; 0 for a file from before versioning
-	suspended  bool   // it was written while versioning was suspended
+	suspended  bool   // the version was written while versioning was suspended
 	lock       dfs.ObjectLock
-	noncurrent *noncurrent // of a record below Versions
+	noncurrent *noncurrent // nil unless the record is below Versions
 	writer     uint64      // the open file that made this version by an edit in place; see SetWriter
 	nextWriter uint64      // the writer of an edit that is not applied yet; Modify makes it the new version's writer
 }
@@ -44,7 +44,8 @@ func (n *Inode) getObject() object {
 
 func (n *Inode) setObject(o object) {
 	m := n.getMore()
-	if m.object = nil; o != (object{}) {
+	m.object = nil
+	if o != (object{}) {
 		m.object = new(o)
 	}
 	n.setMore(m)
@@ -57,13 +58,14 @@ func (n *Inode) objectBytes() int64 {
 	case o == nil:
 		return 0
 	case o.noncurrent == nil:
-		return int64(112 + len(o.rest))
+		return int64(112 + len(o.slashRest))
 	default:
-		return int64(192 + len(o.rest) + len(o.noncurrent.key) + 8*len(o.noncurrent.payers))
+		return int64(192 + len(o.slashRest) + len(o.noncurrent.key) + 8*len(o.noncurrent.payers))
 	}
 }
 
-// isObject tells whether n, which may be nil, is a file. Only files have versions.
+// isObject tells whether n, which may be nil, is a file, and not a directory or a symbolic link. It does not
+// depend on whether n has an object struct.
 func (n *Inode) isObject() bool { return n != nil && !n.Directory && !n.Symlink }
 
 // IsSpecial tells whether n is a FIFO, a socket or a device. Only listings of versions show those.
@@ -100,15 +102,15 @@ func (n *Inode) VersionID() dfs.VersionID {
 // Lock returns the retention and the legal hold.
 func (n *Inode) Lock() dfs.ObjectLock { return n.getObject().lock }
 
-// SetLock is for a file that is in no tree.
+// SetLock sets the retention and the legal hold of a file that is not in a tree.
 func (n *Inode) SetLock(lock dfs.ObjectLock) {
 	o := n.getObject()
 	o.lock = lock
 	n.setObject(o)
 }
 
-// keyed is a record under a key.
-type keyed struct {
+// keyEntry is an entry of a keySet: a record under its S3 key, which is relative to dir.
+type keyEntry struct {
 	dir    uint64
 	key    string
 	serial uint64
@@ -117,19 +119,24 @@ type keyed struct {
 
 // less orders by directory, key, descending serial and name. A search key has no Inode, and sorts before its
 // equals.
-func (a keyed) less(b keyed) bool {
-	if order := cmp.Or(cmp.Compare(a.dir, b.dir), strings.Compare(a.key, b.key), cmp.Compare(b.serial, a.serial)); order != 0 {
+func (a keyEntry) less(b keyEntry) bool {
+	order := cmp.Or(cmp.Compare(a.dir, b.dir), strings.Compare(a.key, b.key), cmp.Compare(b.serial, a.serial))
+	switch {
+	case order != 0:
 		return order < 0
+	case a.Inode == nil || b.Inode == nil:
+		return b.Inode != nil
 	}
-	return b.Inode != nil && (a.Inode == nil || a.Name < b.Name)
+	return a.Name < b.Name
 }
 
 // keySet has records by directory, key and descending serial.
-type keySet struct{ ordered.Set[keyed] }
+type keySet struct{ ordered.Set[keyEntry] }
 
-// first returns the record of a key that has the highest serial up to a bound, or nil.
+// first returns the newest record of a key whose serial is at most upTo, or nil. With math.MaxUint64 that is the
+// newest of all.
 func (s keySet) first(dir uint64, key string, upTo uint64) (found *Inode) {
-	s.Ascend(keyed{dir: dir, key: key, serial: upTo}, func(k keyed) bool {
+	s.Ascend(keyEntry{dir: dir, key: key, serial: upTo}, func(k keyEntry) bool {
 		if k.dir == dir && k.key == key {
 			found = k.Inode
 		}
@@ -148,7 +155,8 @@ type keyIndex struct {
 }
 
 func newKeyIndex() keyIndex {
-	return keyIndex{keySet{ordered.NewSet(keyed.less)}, keySet{ordered.NewSet(keyed.less)}, keySet{ordered.NewSet(keyed.less)}, newVersionCounts()}
+	newSet := func() keySet { return keySet{ordered.NewSet(keyEntry.less)} }
+	return keyIndex{prefixed: newSet(), versions: newSet(), nulls: newSet(), counts: newVersionCounts()}
 }
 
 func (k keyIndex) copy() keyIndex {
@@ -159,17 +167,17 @@ func (k keyIndex) copy() keyIndex {
 func (k *keyIndex) bytes() int64 { return 64 * int64(k.prefixed.Len()+k.versions.Len()+k.nulls.Len()) }
 
 func (k *keyIndex) add(n *Inode) {
-	k.update(n, ordered.Set[keyed].Set)
+	k.update(n, ordered.Set[keyEntry].Set)
 	k.counts.add(n, 1)
 }
 
-func (k *keyIndex) drop(n *Inode) { k.update(n, ordered.Set[keyed].Delete) }
+func (k *keyIndex) drop(n *Inode) { k.update(n, ordered.Set[keyEntry].Delete) }
 
-// update applies change, which is Set or Delete, to the sets that n belongs into. A version that change has
-// replaced or deleted leaves the counts.
-func (k *keyIndex) update(n *Inode, change func(ordered.Set[keyed], keyed) (keyed, bool)) {
+// update applies change, which is Set or Delete, to each set that n belongs in. If change replaces or deletes an
+// entry of a version, update subtracts that old version from the counts. Counting n in is left to add.
+func (k *keyIndex) update(n *Inode, change func(ordered.Set[keyEntry], keyEntry) (keyEntry, bool)) {
 	if v := n.asNoncurrent(); v != nil {
-		entry := keyed{v.bucket, v.key, n.getObject().serial, n}
+		entry := keyEntry{dir: v.bucket, key: v.key, serial: n.getObject().serial, Inode: n}
 		if old, found := change(k.versions.Set, entry); found {
 			k.counts.add(old.Inode, -1)
 		}
@@ -177,13 +185,13 @@ func (k *keyIndex) update(n *Inode, change func(ordered.Set[keyed], keyed) (keye
 			change(k.nulls.Set, entry)
 		}
 	} else if strings.HasPrefix(n.Name, aliasPrefix) {
-		change(k.prefixed.Set, keyed{n.Parent, n.rest(), 0, n}) // aliases need no serial
+		change(k.prefixed.Set, keyEntry{dir: n.Parent, key: n.rest(), Inode: n})
 	}
 }
 
 // anyVersion returns a noncurrent record of a bucket, or nil.
 func (k *keyIndex) anyVersion(bucket uint64) (found *Inode) {
-	k.versions.Ascend(keyed{dir: bucket, serial: math.MaxUint64}, func(e keyed) bool {
+	k.versions.Ascend(keyEntry{dir: bucket, serial: math.MaxUint64}, func(e keyEntry) bool {
 		if e.dir == bucket {
 			found = e.Inode
 		}
@@ -207,7 +215,7 @@ func objectFieldsOf(n *Inode) objectFields {
 }
 
 func (f *objectFields) code(x *document.Coder) {
-	document.SomeText(x, "rest", &f.rest)
+	document.SomeText(x, "rest", &f.slashRest)
 	document.SomeNumber(x, "serial", &f.serial, math.MaxUint64)
 	document.SomeBool(x, "suspended", &f.suspended)
 	document.SomeHex(x, "writer", &f.writer, document.IDDigits)
@@ -226,28 +234,36 @@ func (f *objectFields) complete(n *Inode) error {
 	if f.version.bucket != 0 { // only noncurrent records name a bucket
 		f.noncurrent = new(f.version)
 	}
-	switch {
-	case f.rest != "" && f.rest[0] != '/', f.object != object{} && !n.isObject(): // a malformed rest, or not a file
+	hasFields := f.object != object{}
+	malformedRest := f.slashRest != "" && f.slashRest[0] != '/'
+	if malformedRest || (hasFields && !n.isObject()) {
 		return errors.New("it cannot be an object")
-	case f.object != object{}:
+	}
+	if hasFields {
 		n.setObject(f.object)
 	}
 	return f.lock.Check()
 }
 
-// validateObject makes sure that a noncurrent version finds its bucket.
+// validateObject makes sure that the serial of n is below NextID, and that a noncurrent version has a bucket and
+// the name by which it is looked up.
 func (t *Tree) validateObject(n *Inode) error {
 	if n.getObject().serial >= t.NextID {
 		return fmt.Errorf("the serial of inode %d is not within the counter", n.ID)
 	}
-	if v := n.asNoncurrent(); n.IsNoncurrent() && (v == nil || t.buckets.get(v.bucket) == nil || n.Name != hiddenName(n.ID)) {
+	if !n.IsNoncurrent() {
+		return nil
+	}
+	v := n.asNoncurrent()
+	hasBucket := v != nil && t.buckets.get(v.bucket) != nil
+	if !hasBucket || n.Name != hiddenName(n.ID) {
 		return fmt.Errorf("inode %d is a version of no versioned bucket", n.ID)
 	}
 	return nil
 }
 
-// HomeOf returns the directory whose settings hold for a file: its own, or for a noncurrent version
-// the deepest that is left on the way to its key.
+// HomeOf returns the directory whose settings apply to a file. That is its parent or, for a noncurrent version,
+// the deepest directory of its key that still exists.
 func (t *Tree) HomeOf(n *Inode) uint64 {
 	if !n.IsNoncurrent() {
 		return n.Parent

@@ -29,7 +29,8 @@ type ObjectQuery struct {
 	Prefix, Delimiter string
 	Versions          bool // also noncurrent versions and delete markers
 	After             ObjectCursor
-	// Closed, unless nil, returns the key of a directory above a key whose content is left out, or "".
+	// Closed, unless nil, is asked about each key. If the key lies in a directory that the caller may not enter, it
+	// returns the key of that directory, whose content is then left out. Otherwise it returns "".
 	Closed func(key string) string
 }
 
@@ -40,9 +41,9 @@ const (
 	maxSkipped = 4096
 )
 
-// ListObjects calls fn with the objects below a directory, by key and then newest first, until
-// it returns false for one that it did not take. It returns where to go on; nil at the end. What a
-// page costs does not depend on the size of the bucket.
+// ListObjects calls fn with the objects below a directory, by key and then newest first. When fn returns false,
+// the page ends, and that object belongs to the next page. ListObjects returns the cursor for the next page, or nil
+// at the end of the listing. The cost of a page does not depend on the size of the bucket.
 // Errors: those of Bucket.
 func (t *Tree) ListObjects(path dfs.Path, q ObjectQuery, fn func(Object) bool) (*ObjectCursor, error) {
 	after, err := t.Locate(path, q.After.Key)
@@ -50,24 +51,27 @@ func (t *Tree) ListObjects(path dfs.Path, q ObjectQuery, fn func(Object) bool) (
 		return nil, err
 	}
 	top, _ := t.dirs.Get(after.Top)
-	l := &objectListing{t: t, q: q, fn: fn, bucket: t.bucketAt(Location{deepest: top.ID}), from: max(q.Prefix, q.After.Key), last: q.After}
+	l := &objectListing{t: t, q: q, fn: fn, from: max(q.Prefix, q.After.Key), last: q.After}
+	l.bucket = t.bucketAt(Location{deepest: top.ID})
 	if l.bucket != nil {
 		l.above = t.prefixOf(l.bucket.dir, top.ID)
 	}
 	l.resume(&after)
+	// If the cursor is in a common prefix, an earlier page has listed that prefix, so skip all its keys.
 	if strings.HasPrefix(q.After.Key, q.Prefix) {
 		if common := dfs.CommonPrefix(q.After.Key, q.Prefix, q.Delimiter); common != "" {
 			l.from = common + aboveUTF8
 		}
 	}
-	for l.again = true; l.again; {
+	l.pass(top)
+	for l.again {
 		l.again = false
 		l.pass(top)
 	}
 	return l.next, nil
 }
 
-// objectListing merges the files of a bucket with its noncurrent versions.
+// objectListing is the state of one page of ListObjects.
 type objectListing struct {
 	t      *Tree
 	q      ObjectQuery
@@ -76,63 +80,81 @@ type objectListing struct {
 	above  string  // the key of the listed directory in that bucket
 
 	from    string        // the lowest key that is still wanted
-	before  uint64        // the serials of q.After.Key that are wanted are below this
+	before  uint64        // of the key q.After.Key, only versions with a lower serial are wanted
 	latest  *Inode        // the newest version of q.After.Key
-	again   bool          // the pass has ended to jump to from
-	skipped int           // records that were no objects
-	last    ObjectCursor  // behind the last item that fn took
+	again   bool          // the pass has ended only to skip keys, so another pass must follow
+	skipped int           // how many records were no objects
+	last    ObjectCursor  // the position behind the last item that fn took
 	next    *ObjectCursor // where the next page begins; nil until this page ends early
 }
 
-// resume finds the position among the versions of the key that the page comes after. If that is a
-// null version which is gone, the key is listed again from its newest version, so that none is lost.
+func (l *objectListing) listsVersions() bool { return l.bucket != nil && l.q.Versions }
+
+// resume sets l.latest and l.before from the slot of the cursor's key.
 func (l *objectListing) resume(after *Slot) {
-	l.before, l.latest = uint64(l.q.After.Before), l.t.Latest(after)
+	l.latest = l.t.Latest(after)
 	if l.q.After.Before != dfs.NullVersion {
-		return
+		l.before = uint64(l.q.After.Before) // every other version ID is the serial
+	} else if null := l.t.Version(after, dfs.NullVersion); null != nil {
+		l.before = null.getObject().serial
+	} else {
+		l.before = math.MaxUint64 // the null version is gone: list the key again, so that no version is lost
 	}
-	if l.before = math.MaxUint64; l.t.Version(after, dfs.NullVersion) != nil {
-		l.before = l.t.Version(after, dfs.NullVersion).getObject().serial
+}
+
+// versionsStart returns the search key for the first noncurrent version that is still wanted.
+func (l *objectListing) versionsStart() keyEntry {
+	start := keyEntry{dir: l.bucket.dir, key: l.above + l.from, serial: math.MaxUint64}
+	switch {
+	case l.from != l.q.After.Key: // all versions of l.from are wanted
+	case l.before > 0:
+		start.serial = l.before - 1
+	default: // the cursor's key is done, so begin with the first key behind it
+		start.key += "\x00"
 	}
+	return start
 }
 
 // pass lists from l.from on, merging the current files with the noncurrent versions by key. To skip a range of
 // keys, visit raises l.from, sets l.again and ends the pass; ListObjects then starts another.
 func (l *objectListing) pass(top *Inode) {
-	var version keyed
-	var next func() (keyed, bool)
-	more := false
-	if l.bucket != nil && l.q.Versions {
-		start := keyed{dir: l.bucket.dir, key: l.above + l.from, serial: math.MaxUint64}
-		if l.from == l.q.After.Key && l.before > 0 {
-			start.serial = l.before - 1
-		} else if l.from == l.q.After.Key {
-			start.key += "\x00" // the first key behind it
-		}
-		next = l.t.byKey.versions.Cursor(start)
-		version, more = next()
+	var version keyEntry
+	var nextVersion func() (keyEntry, bool)
+	moreVersions := false
+	if l.listsVersions() {
+		nextVersion = l.t.byKey.versions.Cursor(l.versionsStart())
+		version, moreVersions = nextVersion()
 	}
-	going := true
-	// versionsBelow visits the remaining noncurrent versions whose keys sort before bound.
-	versionsBelow := func(bound string) bool {
-		for ; going && more && version.dir == l.bucket.dir; version, more = next() {
+	going := true // visit has not ended the pass
+	// visitVersionsBefore visits the remaining noncurrent versions whose keys sort before bound.
+	visitVersionsBefore := func(bound string) {
+		for going && moreVersions && version.dir == l.bucket.dir {
 			key, within := strings.CutPrefix(version.key, l.above)
 			if !within || key >= bound {
-				break
+				return
 			}
-			going = key < l.from || l.visit(key, version.Inode)
+			if key >= l.from {
+				going = l.visit(key, version.Inode)
+			}
+			version, moreVersions = nextVersion()
+		}
+	}
+	const uploadsKey = dfs.MultipartDir + "/" // the directory of multipart uploads is neither listed nor entered
+	visitCurrent := func(key string, r Ref) bool {
+		visitVersionsBefore(key)
+		wanted := key >= l.from && !(r.Directory && key == uploadsKey)
+		if going && wanted {
+			going = l.visit(key, r.Inode)
 		}
 		return going
 	}
-	// The walk enters neither the directory of multipart uploads, nor a directory just listed as a common
-	// prefix.
-	deep := func(key string, _ *Inode) bool { return key != dfs.MultipartDir+"/" && key+aboveUTF8 != l.from }
-	walk := keyWalk{t: l.t, from: l.from, deep: deep, byKey: true, fn: func(key string, r Ref) bool {
-		going = versionsBelow(key) && (key < l.from || r.Directory && key == dfs.MultipartDir+"/" || l.visit(key, r.Inode))
-		return going
-	}}
+	descends := func(key string, _ *Inode) bool {
+		listedAsCommonPrefix := l.from == key+aboveUTF8
+		return key != uploadsKey && !listedAsCommonPrefix
+	}
+	walk := keyWalk{t: l.t, from: l.from, descends: descends, byKey: true, fn: visitCurrent}
 	walk.directory(Present(top), "")
-	versionsBelow(aboveUTF8)
+	visitVersionsBefore(aboveUTF8)
 }
 
 // visit lists a record as an object or as a common prefix, or skips it. It returns false when the pass is over.
@@ -141,51 +163,81 @@ func (l *objectListing) visit(key string, n *Inode) bool {
 		return false
 	}
 	common := dfs.CommonPrefix(key, l.q.Prefix, l.q.Delimiter)
-	if l.q.Closed != nil { // skip all below a directory that the caller may not enter
-		if dir := l.q.Closed(key); dir != "" && len(cmp.Or(common, key)) > len(dir) {
-			l.from, l.again = dir+aboveUTF8, true
+	if l.q.Closed != nil { // skip all that would be listed from inside a directory that the caller may not enter
+		listedAs := cmp.Or(common, key)
+		if dir := l.q.Closed(key); dir != "" && len(listedAs) > len(dir) {
+			l.from = dir + aboveUTF8
+			l.again = true
 			return false
 		}
 	}
 	switch {
-	// Links are never listed, special files only among versions, and a directory only if it was put through S3.
-	case n.Symlink, n.IsSpecial() && (!l.q.Versions || l.bucket == nil), common == "" && n.Directory && !l.t.standsForKey(n, l.bucket, l.above+key):
-		// The record is no object. After maxSkipped of those the page ends, so that its cost stays bounded.
-		if l.skipped++; l.skipped > maxSkipped && common == "" {
-			l.next = &ObjectCursor{key, math.MaxUint64} // go on with all versions of this key
+	case l.skips(key, n, common):
+		l.skipped++
+		// End the page, to bound its cost; but not in a common prefix, which the next page would take as listed.
+		if l.skipped > maxSkipped && common == "" {
+			l.next = &ObjectCursor{Key: key, Before: math.MaxUint64} // go on with all versions of this key
 		}
 		return l.next == nil
-	case common != "": // list the common prefix once, and skip all keys that have it
-		if l.from = common + aboveUTF8; !l.take(Object{Key: common}, 0) {
-			return false
-		}
-		// A directory is not entered. Any other range is jumped over.
-		l.again = !n.Directory || key != common || l.q.Versions && l.bucket != nil
-		return !l.again
+	case common != "":
+		return l.listCommonPrefix(key, n, common)
 	}
+	return l.listObject(key, n)
+}
+
+// skips tells whether a record is left out because it is no object. common is its common prefix, or "".
+func (l *objectListing) skips(key string, n *Inode, common string) bool {
+	switch {
+	case n.Symlink:
+		return true
+	case n.IsSpecial():
+		return !l.listsVersions()
+	case n.Directory: // listed as a common prefix, or as an object if it was put through S3
+		return common == "" && !l.t.standsForKey(n, l.bucket, l.above+key)
+	}
+	return false
+}
+
+// listCommonPrefix lists a common prefix once, and skips all keys that have it. It returns false when the pass is over.
+func (l *objectListing) listCommonPrefix(key string, n *Inode, common string) bool {
+	l.from = common + aboveUTF8
+	if !l.take(Object{Key: common}, 0) {
+		return false
+	}
+	// The walk can skip a directory by not entering it. To skip any other range, or versions, takes a new pass.
+	passGoesOn := n.Directory && key == common && !l.listsVersions()
+	l.again = !passGoesOn
+	return passGoesOn
+}
+
+// listObject lists a current or noncurrent record. It returns false when the pass is over.
+func (l *objectListing) listObject(key string, n *Inode) bool {
 	o := n.getObject()
 	if key == l.q.After.Key && o.serial >= l.before { // an earlier page has listed it
 		return true
 	}
-	item := Object{Key: key, Record: n, Latest: !n.IsNoncurrent()}
+	item := Object{Key: key, Record: n, Latest: true}
 	if l.bucket != nil {
 		item.VersionID = n.VersionID()
 	}
 	if n.IsNoncurrent() {
-		item.Since, item.Latest = o.noncurrent.since, key != l.last.Key || n == l.latest
+		item.Since = o.noncurrent.since
+		firstOfKey := key != l.last.Key // versions come newest first
+		item.Latest = firstOfKey || n == l.latest
 	}
 	if !l.q.Versions {
-		o.serial = 0 // the cursor then goes on with the next key
+		return l.take(item, 0)
 	}
 	return l.take(item, o.serial)
 }
 
-// take passes an item to fn, and advances the cursor. If fn refuses the item, the next page begins with it.
+// take passes an item to fn, and advances the cursor behind the version with this serial; for 0, behind the whole
+// key. If fn refuses the item, take returns false, and the next page begins with that item.
 func (l *objectListing) take(item Object, serial uint64) bool {
 	if !l.fn(item) {
 		l.next = &l.last
 		return false
 	}
-	l.last = ObjectCursor{item.Key, dfs.VersionID(serial)}
+	l.last = ObjectCursor{Key: item.Key, Before: dfs.VersionID(serial)}
 	return true
 }

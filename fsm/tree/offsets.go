@@ -14,7 +14,7 @@ const offsetStride = 64
 // no part of the state: it follows from the sizes of the chunks, which never change.
 type offsetIndex struct {
 	once   sync.Once
-	starts []int64
+	starts []int64 // starts[i] is the offset in the file of chunk i*offsetStride
 }
 
 // newOffsetIndex returns nil for a list that is short enough to scan.
@@ -25,7 +25,8 @@ func newOffsetIndex(chunks int) *offsetIndex {
 	return new(offsetIndex)
 }
 
-// seek returns the index and the offset of a chunk of a plain list, at or shortly before an offset.
+// seek returns the chunk of a plain list from which to scan for an offset: its index, and where it starts in the
+// file. That chunk starts at or before the offset. For a short list it is always the first chunk.
 func (n *Inode) seek(offset int64, sizes ChunkSizes) (index int, start int64) {
 	m := n.getRare().extents
 	if offset <= 0 || m == nil || m.offsets == nil {
@@ -40,22 +41,25 @@ func (n *Inode) seek(offset int64, sizes ChunkSizes) (index int, start int64) {
 			end += int64(sizes(id))
 		}
 	})
-	behind, _ := slices.BinarySearch(m.offsets.starts, offset+1)
-	return (behind - 1) * offsetStride, m.offsets.starts[behind-1]
+	firstAfter, _ := slices.BinarySearch(m.offsets.starts, offset+1)
+	entry := firstAfter - 1
+	return entry * offsetStride, m.offsets.starts[entry]
 }
 
 // plainChunks yields the chunks of a plain list from an index on.
 func (n *Inode) plainChunks(from int, yield func(dfs.ChunkID) bool) {
 	if root := n.rootPage(); root != nil {
-		root.walk(func(p *page) bool {
-			if from < p.count {
+		toSkip := from // whole pages are skipped first, and then single entries
+		enter := func(p *page) bool {
+			if toSkip < p.count {
 				return true
 			}
-			from -= p.count
+			toSkip -= p.count
 			return false
-		}, func(e dfs.Extent) bool {
-			if from > 0 {
-				from--
+		}
+		root.walk(enter, func(e dfs.Extent) bool {
+			if toSkip > 0 {
+				toSkip--
 				return true
 			}
 			return yield(e.Chunk)

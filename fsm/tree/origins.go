@@ -13,15 +13,19 @@ import (
 // Remembers tells whether a directory exists or, with KeepsOrigins, whether a snapshot or the trash
 // may still hold something of it.
 func (t *Tree) Remembers(dir uint64) bool {
-	if _, there := t.dirs.Get(dir); there || !t.KeepsOrigins {
-		return there
+	if _, exists := t.dirs.Get(dir); exists {
+		return true
 	}
-	_, found := t.trash.origins.Get(dir)
-	t.history.pastDirs.Ascend(former{Inode: &Inode{ID: dir}}, func(f former) bool {
-		found = found || f.ID == dir
+	if !t.KeepsOrigins {
+		return false
+	}
+	_, inTrash := t.trash.origins.Get(dir)
+	inPast := false
+	t.history.pastDirs.Ascend(timedRecord{Inode: &Inode{ID: dir}}, func(f timedRecord) bool {
+		inPast = f.ID == dir
 		return false
 	})
-	return found
+	return inTrash || inPast
 }
 
 // directoriesOn returns the IDs of the directories of a path as far as they exist, without the root.
@@ -37,33 +41,22 @@ func (t *Tree) directoriesOn(path dfs.Path) (ids []uint64) {
 	return ids
 }
 
-// Origin returns the IDs of the directories on the Path of an item when it was deleted, from the
-// top and without the root. It is empty for what was deleted below level 8, or without a key below level 13.
+// Origin returns the IDs of the directories on the Path of an item when it was deleted, from the top and without
+// the root. They are recorded from level 8 on if an access key deleted the item, and from level 13 on always.
+// Otherwise the result is empty.
 func (item *Trashed) Origin() []uint64 { return item.origin }
 
-// KeyUnder returns the key, as seen from its directory, that a file had when it had a name.
+// KeyUnder returns the S3 key, as seen from its directory, that a file has if it is called name. That is name
+// itself, unless name is the file's alias.
 func (n *Inode) KeyUnder(name string) string {
-	if rest := n.restUnder(name); rest != "" {
-		return rest[1:]
+	if slashRest := n.slashRestUnder(name); slashRest != "" {
+		return slashRest[1:]
 	}
 	return name
 }
 
-// directoryIn returns the record that a directory had in an epoch, or nil.
-func (t *Tree) directoryIn(e Epoch, id uint64) (found *Inode) {
-	if dir, there := t.dirs.Get(id); there && dir.born <= e || e == present {
-		return dir
-	}
-	t.history.pastDirs.Ascend(former{&Inode{ID: id}, e + 1}, func(f former) bool { // the first that died after e
-		if f.ID == id && f.livedIn(e) {
-			found = f.Inode
-		}
-		return false
-	})
-	return found
-}
-
-// WayTo returns the names that lead from top, as its reader sees it, down to a directory.
+// WayTo returns the names that lead from top down to a directory, in the epoch of top. If top is the virtual list
+// of snapshots, the names begin with the oldest snapshot that has the directory.
 func (t *Tree) WayTo(top Ref, dir uint64) (names []string, found bool) {
 	if top.snapshotDir {
 		for _, s := range t.Snapshots(top.ID) {
@@ -74,7 +67,7 @@ func (t *Tree) WayTo(top Ref, dir uint64) (names []string, found bool) {
 		return nil, false
 	}
 	for dir != top.ID {
-		n := t.directoryIn(top.epoch, dir)
+		n := t.history.directoryIn(&t.index, dir, top.epoch)
 		if n == nil {
 			return nil, false
 		}
@@ -94,21 +87,23 @@ func (t *Tree) CopyOf(job, dir uint64) uint64 {
 	}
 	copied, _ := t.Staging(job)
 	for _, name := range names {
-		if copied = t.Child(copied.ID, name); copied == nil {
+		copied = t.Child(copied.ID, name)
+		if copied == nil {
 			return 0
 		}
 	}
 	return copied.ID
 }
 
-// VersionedBuckets yields the settings by directory, also of those that are only remembered.
+// VersionedBuckets yields the ID and the settings of each versioned directory, including the deleted ones that
+// the tree still Remembers.
 func (t *Tree) VersionedBuckets(yield func(uint64, dfs.BucketConfig) bool) {
 	t.buckets.Scan(func(dir uint64, b *bucket) bool { return yield(dir, b.BucketConfig) })
 }
 
 // ForgetBuckets drops the versioning of directories that are not remembered any more.
 func (t *Tree) ForgetBuckets() {
-	for dir := range t.buckets.Copy().Scan {
+	for dir := range t.buckets.Copy().Scan { // a copy, because the loop deletes
 		if !t.Remembers(dir) {
 			t.buckets.Delete(dir)
 		}

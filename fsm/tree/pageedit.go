@@ -40,7 +40,7 @@ func (e *pageEditor) list() extentList {
 	return e.root
 }
 
-// change has edit change the leaf in which x belongs, at its index there.
+// change calls edit with the leaf in which x belongs and with the index of x there. It then rebalances the tree.
 func (e *pageEditor) change(x dfs.Extent, edit func(leaf *page, at int)) {
 	root := e.root.changed(x, edit)
 	if parts := root.split(); len(parts) > 1 {
@@ -52,9 +52,10 @@ func (e *pageEditor) change(x dfs.Extent, edit func(leaf *page, at int)) {
 	e.root = root
 }
 
-// changed is pageEditor.change below p. The result may have too few or too many entries.
+// changed applies edit to the leaf below p in which x belongs, and returns the page that replaces p. It rebalances
+// the children, but the result itself may have too few or too many entries.
 func (p *page) changed(x dfs.Extent, edit func(leaf *page, at int)) *page {
-	if p.key != "" {
+	if p.key != "" { // sealed, so change a copy
 		p = &page{owning: true, extents: slices.Clone(p.extents), children: slices.Clone(p.children)}
 	}
 	if len(p.children) == 0 {
@@ -69,9 +70,10 @@ func (p *page) changed(x dfs.Extent, edit func(leaf *page, at int)) *page {
 	for at < len(p.children)-1 && p.children[at].end < x.End() {
 		at++
 	}
-	child, from, to := p.children[at].changed(x, edit), at, at+1 // child will replace p.children[from:to]
+	child := p.children[at].changed(x, edit)
+	from, to := at, at+1 // child will replace p.children[from:to]
 	switch {
-	case child.entries() == 0: // an only child cannot be merged before it is empty
+	case child.entries() == 0: // a child without neighbors is never merged, and so can shrink to nothing
 		p.children = slices.Delete(p.children, from, to)
 		return p.summarize()
 	case child.entries() >= mergeBelow: // large enough as it is
@@ -98,9 +100,9 @@ func (p *page) split() []*page {
 	if p.entries() <= splitAbove {
 		return []*page{p}
 	}
-	extents, children := len(p.extents)/2, len(p.children)/2
-	left := &page{owning: true, extents: slices.Clone(p.extents[:extents]), children: slices.Clone(p.children[:children])}
-	right := &page{owning: true, extents: slices.Clone(p.extents[extents:]), children: slices.Clone(p.children[children:])}
+	i, j := len(p.extents)/2, len(p.children)/2 // one of the two lists is empty
+	left := &page{owning: true, extents: slices.Clone(p.extents[:i]), children: slices.Clone(p.children[:j])}
+	right := &page{owning: true, extents: slices.Clone(p.extents[i:]), children: slices.Clone(p.children[j:])}
 	return []*page{left.summarize(), right.summarize()}
 }
 

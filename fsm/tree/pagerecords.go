@@ -34,7 +34,8 @@ func (r *pageRecord) code(x *document.Coder) {
 	}
 }
 
-// code writes or reads the pages. Those that are read enter the table with their records.
+// code writes or reads the pages, and returns their numbers. A page that is read enters the table only later, with
+// the first inode that refers to it.
 func (pt *pageTable) code(x *document.Coder) *pageNumbers {
 	numbers := &pageNumbers{written: make(map[string]uint32)}
 	if !pt.enabled {
@@ -86,7 +87,8 @@ func (pn *pageNumbers) take(r *pageRecord) error {
 	return nil
 }
 
-// inOrder tells whether the entries of a page follow each other, given that those of its children do.
+// inOrder tells whether the entries of a page ascend without overlap, and its children are all plain or all extent
+// maps. It assumes that the children have been checked.
 func (p *page) inOrder() bool {
 	end := int64(0)
 	for _, e := range p.extents {
@@ -104,16 +106,19 @@ func (p *page) inOrder() bool {
 	return true
 }
 
-// owningFits tells whether a page is of the kind of its children and, if owning, fit for a pageEditor.
+// owningFits tells whether a page and its children agree on being owning. An owning page must also suit a
+// pageEditor: it lists extents, and all its children have the same height.
 func (p *page) owningFits() bool {
 	for _, child := range p.children {
-		if child.owning != p.owning || p.owning && child.height()+1 != p.height() {
+		unbalanced := p.owning && child.height()+1 != p.height()
+		if child.owning != p.owning || unbalanced {
 			return false
 		}
 	}
 	return !p.owning || !p.plain()
 }
 
+// start returns the offset of the first extent below p.
 func (p *page) start() int64 {
 	for e := range p.Scan {
 		return e.Offset
@@ -127,7 +132,8 @@ func (pn *pageNumbers) attach(n *Inode, number uint32) error {
 	if err != nil {
 		return err
 	}
-	if n.Directory || n.Mapped() || n.ChunkCount() > 0 || root.end > n.Size {
+	hasOtherContent := n.Mapped() || n.ChunkCount() > 0
+	if n.Directory || hasOtherContent || root.end > n.Size {
 		return errors.New("it has a page that it cannot have")
 	}
 	n.setRootPage(root)

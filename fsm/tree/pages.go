@@ -17,7 +17,7 @@ import (
 // pages are the exception; see pageowners.go.
 
 const (
-	longestUnpacked   = 32 // entries of a list
+	longestUnpacked   = 32 // a list with at most this many entries is not packed
 	mostUnpackedLinks = 4  // a file with more names is packed again after each edit
 
 	// A page ends after minPage entries at the earliest, then with a chance of one in 1<<boundaryBits.
@@ -28,19 +28,22 @@ const (
 	pageBytes = 240 // of memory for a page and its row in the table, without its entries
 )
 
-// page is part of a packed list. Exactly one of its three lists is not empty. It never changes.
+// The values of page.owning, as arguments of pack.
+const owningPages, ordinaryPages = true, false
+
+// page is part of a packed list. Exactly one of its three lists is not empty. It never changes once it is sealed.
 type page struct {
 	chunks   []dfs.ChunkID
 	extents  []dfs.Extent
 	children []*page
-	owning   bool // like all pages of its tree
+	owning   bool // see pageowners.go; the same in all pages of a list
 
 	key         string // its height, then a hash of its content: children sort before parents
 	count       int    // of chunks or extents below it
 	end, stored int64  // where its last extent ends, and the bytes of all; 0 in a plain list
 }
 
-// summarize computes the sums of the entries.
+// summarize computes count, end and stored from the entries, and returns p.
 func (p *page) summarize() *page {
 	p.count, p.end, p.stored = len(p.chunks)+len(p.extents), 0, 0
 	for _, e := range p.extents {
@@ -59,7 +62,7 @@ func (p *page) summarize() *page {
 func (p *page) seal() *page {
 	text := make([]byte, 0, 2048) // what is hashed
 	if p.owning {
-		text = append(text, maxPage+1) // no other text begins so
+		text = append(text, maxPage+1) // a marker: any other text begins with a length of at most maxPage
 	}
 	text = append(text, byte(len(p.chunks)), byte(len(p.extents)))
 	height := byte(0)
@@ -122,8 +125,8 @@ func (p *page) Scan(visit func(dfs.Extent) bool) { p.walk(func(*page) bool { ret
 
 // Ascend implements extentList.
 func (p *page) Ascend(from dfs.Extent, visit func(dfs.Extent) bool) {
-	reaches := func(p *page) bool { return p.end >= from.End() }
-	p.walk(reaches, func(e dfs.Extent) bool { return e.End() < from.End() || visit(e) })
+	reachesFrom := func(below *page) bool { return below.end >= from.End() }
+	p.walk(reachesFrom, func(e dfs.Extent) bool { return e.End() < from.End() || visit(e) })
 }
 
 // chunkAt returns an entry of a plain list.
@@ -158,7 +161,7 @@ func (n *Inode) setRootPage(root *page) {
 
 // pageTable has exactly the pages that can be reached from a record, present or past.
 type pageTable struct {
-	enabled bool
+	enabled bool // long lists are packed
 	owning  bool // edits in versioned buckets make owning pages
 	byKey   ordered.Map[string, pageRow]
 	bytes   int64
@@ -179,13 +182,14 @@ func (pt pageTable) copy() pageTable {
 // SharePages has long chunk lists packed from now on.
 func (t *Tree) SharePages() { t.pages.enabled = true }
 
-// retain is Tree.retainPages for a record whose owning pages hold their chunks already: it is read
-// from a snapshot, or another record has them.
-func (pt *pageTable) retain(n *Inode) { pt.count(n.rootPage(), 1, func(*page) {}) }
+// retain adds a reference to the root page of n, if any. Unlike Tree.retainPages it retains no chunks. It is for a
+// record whose owning pages hold their chunks already: it is read from a snapshot of the state, or another record
+// has the same pages.
+func (pt *pageTable) retain(n *Inode) { pt.changeRefs(n.rootPage(), 1, func(*page) {}) }
 
-// count changes the references to a page, which may be nil. It calls moved with each page that
-// enters or leaves the table.
-func (pt *pageTable) count(p *page, change int, moved func(*page)) {
+// changeRefs adds change, which is 1 or -1, to the references to a page, which may be nil. If the page thereby
+// enters or leaves the table, it is passed to moved, and its children get the same change.
+func (pt *pageTable) changeRefs(p *page, change int, moved func(*page)) {
 	if p == nil {
 		return
 	}
@@ -204,42 +208,47 @@ func (pt *pageTable) count(p *page, change int, moved func(*page)) {
 		pt.bytes += int64(change) * p.bytes()
 		moved(p)
 		for _, child := range p.children {
-			pt.count(child, change, moved)
+			pt.changeRefs(child, change, moved)
 		}
 	}
 }
 
-// packed returns n, or a copy of it with a packed list. The table does not change.
+// packed returns a copy of n with a packed list, or n itself if its list needs no packing. The table does not change.
 func (pt *pageTable) packed(n *Inode) *Inode {
 	if !pt.enabled || n.ChunkCount() <= longestUnpacked || n.rootPage() != nil {
 		return n
 	}
 	c := *n
-	c.setRootPage(pt.pack(n, false))
+	c.setRootPage(pt.pack(n, ordinaryPages))
 	return &c
 }
 
-// pack returns the root of pages with the list of n. Only an extent map can have owning ones.
+// pack builds a tree of pages for the list of n, from the leaves up, and returns its root. owning may be set only
+// for an extent map.
 func (pt *pageTable) pack(n *Inode, owning bool) *page {
 	var level []*page
 	if n.Mapped() {
 		extents := slices.AppendSeq(make([]dfs.Extent, 0, n.ChunkCount()), n.rare.extents.Scan)
-		level = paginate(extents, func(e dfs.Extent) uint64 { return uint64(e.Chunk) + uint64(e.Offset) },
-			func(part []dfs.Extent) *page { return pt.intern(page{extents: part, owning: owning}) })
+		identity := func(e dfs.Extent) uint64 { return uint64(e.Chunk) + uint64(e.Offset) }
+		build := func(part []dfs.Extent) *page { return pt.intern(page{extents: part, owning: owning}) }
+		level = paginate(extents, identity, build)
 	} else {
-		level = paginate(n.Chunks(), func(id dfs.ChunkID) uint64 { return uint64(id) },
-			func(part []dfs.ChunkID) *page { return pt.intern(page{chunks: part}) })
+		identity := func(id dfs.ChunkID) uint64 { return uint64(id) }
+		build := func(part []dfs.ChunkID) *page { return pt.intern(page{chunks: part}) }
+		level = paginate(n.Chunks(), identity, build)
 	}
 	for len(level) > 1 {
-		level = paginate(level, func(p *page) uint64 { return binary.LittleEndian.Uint64([]byte(p.key)) },
-			func(part []*page) *page { return pt.intern(page{children: part, owning: owning}) })
+		identity := func(p *page) uint64 { return binary.LittleEndian.Uint64([]byte(p.key)) }
+		build := func(part []*page) *page { return pt.intern(page{children: part, owning: owning}) }
+		level = paginate(level, identity, build)
 	}
 	return level[0]
 }
 
 // intern returns the known page with the entries of p, or a new one with its own copy of them.
 func (pt *pageTable) intern(p page) *page {
-	if row, known := pt.byKey.Get(p.seal().key); known {
+	p.seal()
+	if row, known := pt.byKey.Get(p.key); known {
 		return row.page
 	}
 	p.chunks = slices.Clone(p.chunks)
@@ -248,7 +257,8 @@ func (pt *pageTable) intern(p page) *page {
 	return new(p)
 }
 
-// paginate cuts entries into pages. The rule is part of the state machine, and cannot change.
+// paginate cuts entries into pages. A hash of each entry's identity decides whether a page ends there, so that
+// similar lists are cut at the same entries. The rule is part of the state machine, and cannot change.
 func paginate[T any](entries []T, identity func(T) uint64, build func([]T) *page) (pages []*page) {
 	const multiplier = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
 	start := 0
@@ -300,7 +310,7 @@ func (v Visited[Group]) Rest(n *Inode, group Group, visit func(dfs.Extent) bool)
 // reference from an unpacked list. packed has the number of references from packed lists, by chunk. It looks at
 // each page once, parents before children, and hands the counts down.
 func (t *Tree) CountHolders() (unpacked []dfs.ChunkID, packed map[dfs.ChunkID]uint32) {
-	uses := make(map[string]uint32)
+	uses := make(map[string]uint32) // by page key: how often the page occurs in the lists of all files
 	for h := range t.Holdings {
 		if root := h.rootPage(); root != nil {
 			uses[root.key]++

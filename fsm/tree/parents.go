@@ -15,18 +15,20 @@ import (
 // made anew with default permissions, the file would be exposed. So with KeepsParents, such directories get the
 // permissions that they last had. Where those are unknown, they let in only the file's owner.
 
-// ParentsFromTrash prepares the restore of a trash item, whose inode is n, to the path to. It returns the place at
-// with permissions for each missing parent: those of the original directory, if that still exists in the trash or
-// elsewhere, and otherwise permissions that let in only the owner of n.
+// ParentsFromTrash prepares the restore of a trash item, whose inode is n. It returns the place at, which has the
+// path to, with permissions added for each missing parent. A parent gets the permissions of the original directory,
+// if that still exists in the trash or elsewhere. Otherwise it lets in only the owner of n.
 func (t *Tree) ParentsFromTrash(at Location, to dfs.Path, item *Trashed, n *Inode) Location {
 	if !t.KeepsParents {
 		return at
 	}
 	at.parents = make([]dfs.Attributes, len(at.Missing))
+	parentPath := to
 	for i := range slices.Backward(at.Missing) {
-		to = to.Parent()
+		parentPath = parentPath.Parent()
 		at.parents[i] = n.Attributes().ClosedParent()
-		if depth := len(to.Names()); depth <= len(item.origin) && item.Path.Within(to) {
+		// If the item was deleted from below this path, its origin has the ID of the directory that was there.
+		if depth := len(parentPath.Names()); depth <= len(item.origin) && item.Path.Within(parentPath) {
 			if dir, exists := t.DirectoryByID(item.origin[depth-1]); exists {
 				at.parents[i] = dir.Attributes().OfParent()
 			}
@@ -35,9 +37,9 @@ func (t *Tree) ParentsFromTrash(at Location, to dfs.Path, item *Trashed, n *Inod
 	return at
 }
 
-// ParentsOfVersion is ParentsFromTrash for a file that takes the place of a delete marker. It closes all
-// missing parents to others, and MakeParents overrides that for the directories that the bucket remembers as
-// removed. Any other parent was a folder of S3, or was removed too long ago.
+// ParentsOfVersion prepares the restore of a version in a versioned bucket. It returns the place at with permissions
+// for each missing parent that let in only the file's owner. MakeParents later overrides them for each directory
+// that the bucket remembers as removed. Any other parent was a folder of S3, or was removed too long ago.
 func (t *Tree) ParentsOfVersion(at Location, file *Inode) Location {
 	if t.KeepsParents && file.Attributes().HasPermissions() {
 		at.parents = slices.Repeat([]dfs.Attributes{file.Attributes().ClosedParent()}, len(at.Missing))
@@ -65,10 +67,11 @@ func (t *Tree) takeParents(at Location) []dfs.Attributes {
 	return parents
 }
 
-// removedDirectory is one that a versioned bucket had. It is kept while a version has a key below it.
+// removedDirectory remembers the permissions of a directory that was removed from a versioned bucket. It is kept
+// as long as a noncurrent version has a key below that directory.
 type removedDirectory struct {
 	bucket      uint64
-	prefix      string // of those keys, with a slash at its end
+	prefix      string // the key of the directory, with a slash at its end
 	permissions dfs.Attributes
 }
 
@@ -95,6 +98,7 @@ func (r *removedDirectories) add(dir removedDirectory) (twice bool) {
 	return twice
 }
 
+// take deletes an entry, and returns it.
 func (r *removedDirectories) take(bucket uint64, prefix string) (removedDirectory, bool) {
 	dir, found := r.Delete(removedDirectory{bucket: bucket, prefix: prefix})
 	if found {
@@ -127,8 +131,9 @@ func (t *Tree) recordRemoved(dir *Inode) {
 		return
 	}
 	removed := removedDirectory{b.dir, t.prefixOf(b.dir, dir.ID), dir.Attributes().OfParent()}
-	t.removed.take(b.dir, removed.prefix)
-	if folder := dir.Implicit && removed.permissions == ""; !folder && t.hasVersionBelow(b.dir, removed.prefix) {
+	t.removed.take(b.dir, removed.prefix) // drop any older entry for the same prefix
+	plainFolder := dir.Implicit && removed.permissions == ""
+	if !plainFolder && t.hasVersionBelow(b.dir, removed.prefix) {
 		t.removed.add(removed)
 	}
 }
@@ -136,16 +141,21 @@ func (t *Tree) recordRemoved(dir *Inode) {
 // forgetRemoved forgets the removed directories above the key of a destroyed version, unless other versions lie
 // below them.
 func (t *Tree) forgetRemoved(v *noncurrent) {
-	for end := len(v.key); t.removed.Len() > 0; {
-		if end = strings.LastIndexByte(v.key[:end], '/'); end < 0 || t.hasVersionBelow(v.bucket, v.key[:end+1]) {
+	for end := len(v.key); t.removed.Len() > 0; { // from the deepest directory up
+		end = strings.LastIndexByte(v.key[:end], '/')
+		if end < 0 {
 			return
 		}
-		t.removed.take(v.bucket, v.key[:end+1])
+		prefix := v.key[:end+1]
+		if t.hasVersionBelow(v.bucket, prefix) {
+			return
+		}
+		t.removed.take(v.bucket, prefix)
 	}
 }
 
 func (t *Tree) hasVersionBelow(bucket uint64, prefix string) (found bool) {
-	t.byKey.versions.Ascend(keyed{dir: bucket, key: prefix, serial: math.MaxUint64}, func(k keyed) bool {
+	t.byKey.versions.Ascend(keyEntry{dir: bucket, key: prefix, serial: math.MaxUint64}, func(k keyEntry) bool {
 		found = k.dir == bucket && strings.HasPrefix(k.key, prefix)
 		return false
 	})
@@ -169,6 +179,6 @@ func (r *removedDirectories) code(x *document.Coder) {
 		if !dir.permissions.Valid() {
 			return errAttributes
 		}
-		return once(r.add(*dir))
+		return rejectDuplicate(r.add(*dir))
 	})
 }

@@ -107,7 +107,7 @@ func TestTrashBin(t *testing.T) {
 
 func TestCopyJobsAreNotChangedInPlace(t *testing.T) {
 	jobs := newCopyJobs()
-	jobs.set(&copying{id: 7, source: dirA, stack: []copyLevel{{from: dirA}}})
+	jobs.set(&copyJob{id: 7, source: dirA, stack: []copyLevel{{from: dirA}}})
 	frozen := jobs.copy()
 	c := jobs.resume(7)
 	c.stack[0].after = "x"

@@ -44,10 +44,10 @@ func (pt pinTable) follow(n *Inode) {
 	}
 }
 
-// Pin keeps a file until Unpin was called as often.
+// Pin keeps a file readable, even if it is deleted, until each Pin has had its Unpin.
 func (t *Tree) Pin(file *Inode) { t.pins.add(file) }
 
-// Unpin undoes a Pin.
+// Unpin undoes a Pin. After the last one, a file that was deleted meanwhile is left to Purge.
 func (t *Tree) Unpin(id uint64) {
 	if file := t.pins.release(id); file != nil && file.Parent == Unlinked {
 		t.hide(file, Discarded)

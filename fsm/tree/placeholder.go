@@ -20,16 +20,17 @@ func (t *Tree) RetainsByDefault(n *Inode) bool {
 	return b != nil && b.Default.Mode != ""
 }
 
-// ReleasePlaceholder takes the default retention from a version that the current command has made, if it is a placeholder.
+// ReleasePlaceholder removes the default retention from n, if n is a placeholder. n must be a version that the
+// current command has made.
 func (t *Tree) ReleasePlaceholder(n *Inode) {
 	if n.isPlaceholder() && t.RetainsByDefault(n) {
-		t.withObject(n, func(o *object) { o.lock = dfs.ObjectLock{} })
+		t.changeObject(n, func(o *object) { o.lock = dfs.ObjectLock{} })
 	}
 }
 
-// RetainPlaceholder undoes ReleasePlaceholder.
+// RetainPlaceholder gives the default retention, counted from now, to a placeholder that has stayed empty.
 func (t *Tree) RetainPlaceholder(n *Inode, now int64) {
 	if n.isPlaceholder() && n.Lock().Mode == "" && t.RetainsByDefault(n) {
-		t.withObject(n, func(o *object) { o.lock.Retention = t.bucketAt(n.Location()).Default.From(now) })
+		t.changeObject(n, func(o *object) { o.lock.Retention = t.bucketAt(n.Location()).Default.From(now) })
 	}
 }

@@ -8,14 +8,17 @@ import (
 )
 
 // A plain copy has the bytes of a mapped file as whole chunks, for clients that know no extents.
-// It is a file below Staged with the layout version of the original. Like the copy of a tree it is
-// named after its lease, and EndCopy ends it.
+// It is a file below Staged with the Layout of the original. Like the copy of a tree, it is named after the token
+// of its lease, and EndCopy with that token discards it.
 
-// PlainCopies calls fn with each plain copy and its lease, until it returns false.
+// PlainCopies calls fn with each plain copy and the token of its lease, until fn returns false.
 func (t *Tree) PlainCopies(fn func(token uint64, plain *Inode) bool) {
 	t.Children(Staged, "", func(n *Inode) bool {
 		token, err := strconv.ParseUint(n.Name, 16, 64)
-		return n.Directory || err != nil || fn(token, n)
+		if n.Directory || err != nil { // a directory here is the copy of a tree
+			return true
+		}
+		return fn(token, n)
 	})
 }
 
@@ -30,7 +33,7 @@ func (t *Tree) PlainCopy(layout uint64) (*Inode, uint64) {
 	return nil, 0
 }
 
-// BeginPlainCopy makes an empty one, and returns it with the token that its lease must have.
+// BeginPlainCopy makes an empty plain copy, and returns it with the token that its lease must have.
 func (t *Tree) BeginPlainCopy(layout uint64, replication int, chunkSize int64) (*Inode, uint64) {
 	token := t.NewID()
 	plain := &Inode{Parent: Staged, Name: hiddenName(token), Replication: uint8(replication), ChunkSize: int32(chunkSize)}
@@ -38,7 +41,7 @@ func (t *Tree) BeginPlainCopy(layout uint64, replication int, chunkSize int64) (
 	return t.Link(plain), token
 }
 
-// ExtendPlainCopy adds chunks of so many bytes, which the caller has retained.
+// ExtendPlainCopy appends chunks that have size bytes in all. The caller has retained them.
 func (t *Tree) ExtendPlainCopy(plain *Inode, ids []dfs.ChunkID, size int64) {
 	longer := *plain
 	longer.SetChunks(slices.Concat(plain.Chunks(), ids))

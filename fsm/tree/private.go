@@ -11,18 +11,22 @@ func (n *Inode) Private() bool {
 	return n != nil && n.rare != nil && n.rare.attributes.Private(n.Directory)
 }
 
-// MayHoldPrivate is false only if nothing is private, in the present or the past. Use it only to skip work,
-// because NameNodes may disagree on it: a tree read from a snapshot of the state may say false where the
-// original says true.
+// MayHoldPrivate tells whether anything in the present or the past may be private. Use it only to skip work,
+// because NameNodes may disagree on it: it stays true after the last private inode has gone, until the tree is read
+// from a snapshot of the state.
 func (t *Tree) MayHoldPrivate() bool { return t.hadPrivate }
 
-func (ix *index) recordPrivate(n *Inode) { ix.hadPrivate = ix.hadPrivate || n.Private() }
+func (ix *index) recordPrivate(n *Inode) {
+	if !ix.hadPrivate {
+		ix.hadPrivate = n.Private()
+	}
+}
 
 // RecordPrivatePast completes MayHoldPrivate after a tree was read from a snapshot of the state. The index has
 // noted the present inodes, so it looks at the root, the past, the snapshots and the removed directories.
 func (t *Tree) RecordPrivatePast() {
 	t.recordPrivate(t.root())
-	t.history.past.Scan(func(f former) bool {
+	t.history.past.Scan(func(f timedRecord) bool {
 		t.recordPrivate(f.Inode)
 		return !t.hadPrivate
 	})
@@ -32,29 +36,38 @@ func (t *Tree) RecordPrivatePast() {
 		}
 	}
 	t.removed.Scan(func(dir removedDirectory) bool {
-		t.hadPrivate = t.hadPrivate || dir.permissions.Private(true)
+		const isDirectory = true
+		if dir.permissions.Private(isDirectory) {
+			t.hadPrivate = true
+		}
 		return !t.hadPrivate
 	})
 }
 
-// PrivateOn calls fn with all that is private on the way to a path, and at it, from the root on, until it returns
-// false. The first length bytes of the path lead to n; the root has length 0.
+// PrivateOn calls fn with each private inode along a path, from the root to the last name, until fn returns
+// false. fn also gets the length of the inode's own path, which is a prefix of path; the root has length 0.
 //
-// A directory that a versioned bucket has removed still guards the versions below it. It comes with the ID 0.
+// A directory that was removed from a versioned bucket still guards the versions below it. fn gets such a
+// directory as an inode with the ID 0.
 func (t *Tree) PrivateOn(path dfs.Path, fn func(n *Inode, length int) bool) {
-	text, length := path.String(), 0
 	dir := Present(t.root())
-	if dir.Private() && !fn(dir.Inode, 0) || len(text) <= 1 { // fn has stopped at the root, or the path is "/"
+	if dir.Private() && !fn(dir.Inode, 0) {
 		return
 	}
+	text := path.String()
+	if len(text) <= 1 { // the path is "/"
+		return
+	}
+	length := 0 // text[:length] is the path of dir
 	for length < len(text) {
 		name, _, _ := strings.Cut(text[length+1:], "/") // with an iterator, fn would escape to the heap
 		next := t.step(dir, name)
-		if next.Inode == nil && name == dfs.SnapshotDir && t.Reserved && !dir.InSnapshot() {
-			next = Ref{&Inode{ID: dir.ID, Directory: true}, present, true} // the virtual list of snapshots
+		if next.Inode == nil && t.namesSnapshotDir(dir, name) {
+			next = Ref{Inode: &Inode{ID: dir.ID, Directory: true}, epoch: present, snapshotDir: true}
 		}
 		end := length + 1 + len(name)
-		if next.Inode == nil || !next.Directory && end < len(text) { // the path ends early, or a file is in its way
+		fileInTheWay := next.Inode != nil && !next.Directory && end < len(text)
+		if next.Inode == nil || fileInTheWay { // the rest of the path may name removed directories
 			if !dir.InSnapshot() {
 				t.privateRemoved(dir.ID, text, length, fn)
 			}
@@ -67,7 +80,8 @@ func (t *Tree) PrivateOn(path dfs.Path, fn func(n *Inode, length int) bool) {
 	}
 }
 
-// privateRemoved goes on for PrivateOn below dir, to which the first length bytes of path lead.
+// privateRemoved calls fn with the private removed directories along path[length:]. dir is the deepest directory
+// that exists, and has the path path[:length].
 func (t *Tree) privateRemoved(dir uint64, path string, length int, fn func(*Inode, int) bool) {
 	if t.removed.Len() == 0 {
 		return
@@ -81,7 +95,7 @@ func (t *Tree) privateRemoved(dir uint64, path string, length int, fn func(*Inod
 		name, _, _ := strings.Cut(path[length+1:], "/")
 		prefix += name + "/"
 		length += 1 + len(name)
-		removed, _ := t.removed.Get(removedDirectory{bucket: b.dir, prefix: prefix})
+		removed, _ := t.removed.Get(removedDirectory{bucket: b.dir, prefix: prefix}) // if missing, not private
 		n := &Inode{Directory: true}
 		n.SetAttributes(removed.permissions)
 		if n.Private() && !fn(n, length) {
@@ -92,7 +106,8 @@ func (t *Tree) privateRemoved(dir uint64, path string, length int, fn func(*Inod
 
 // Owners gives their owners to the directories that MakeParents makes.
 type Owners interface {
-	// OwnParent returns the attributes for a name in a directory. Given are those that it had earlier, or none.
+	// OwnParent returns the attributes for the new directory name in the directory above. given has the attributes
+	// that a restore wants for the new directory, and is otherwise empty.
 	OwnParent(above uint64, name string, given dfs.Attributes) dfs.Attributes
 }
 

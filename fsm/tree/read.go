@@ -13,8 +13,8 @@ import (
 // Ref is an inode as a reader has reached it: in the present, or through a snapshot.
 type Ref struct {
 	*Inode
-	epoch       Epoch
-	snapshotDir bool // it is the virtual directory dfs.SnapshotDir, which lists the snapshots of the directory with this ID
+	epoch       Epoch // of the snapshot, or present
+	snapshotDir bool  // the Ref is the virtual dfs.SnapshotDir, which lists the snapshots of the directory with this ID
 }
 
 // Present returns the Ref of an inode as it is now.
@@ -38,14 +38,21 @@ func (t *Tree) Resolve(path dfs.Path) (Ref, error) {
 			return Ref{}, notDirectory(current.Inode, pathTo(names[:i]))
 		}
 		next := t.stepByPath(current, name)
-		if next.Inode == nil && name == dfs.SnapshotDir && t.Reserved && !current.InSnapshot() {
-			next = Ref{&Inode{ID: current.ID, Name: name, Directory: true, MTime: current.MTime}, present, true} // the list of snapshots
+		if next.Inode == nil && t.namesSnapshotDir(current, name) {
+			virtual := &Inode{ID: current.ID, Name: name, Directory: true, MTime: current.MTime}
+			next = Ref{Inode: virtual, epoch: present, snapshotDir: true}
 		}
-		if current = next; current.Inode == nil {
+		if next.Inode == nil {
 			return Ref{}, notFound(path)
 		}
+		current = next
 	}
 	return current, nil
+}
+
+// namesSnapshotDir tells whether name, if dir has no such entry, leads to the virtual list of dir's snapshots.
+func (t *Tree) namesSnapshotDir(dir Ref, name string) bool {
+	return name == dfs.SnapshotDir && t.Reserved && !dir.InSnapshot()
 }
 
 // ResolveDirectory is Resolve for a directory.
@@ -76,7 +83,8 @@ func (t *Tree) step(dir Ref, name string) (found Ref) {
 	return found
 }
 
-// List is Children for readers.
+// List calls fn with the entries of dir whose names sort behind after, by name, until fn returns false. Unlike
+// Children, it can list a directory in a snapshot, and the snapshots themselves.
 func (t *Tree) List(dir Ref, after string, fn func(Ref) bool) {
 	switch {
 	case dir.snapshotDir:
@@ -84,7 +92,7 @@ func (t *Tree) List(dir Ref, after string, fn func(Ref) bool) {
 		slices.SortFunc(all, func(a, b *Snapshot) int { return strings.Compare(a.Name, b.Name) })
 		for _, s := range all {
 			top := s.top()
-			top.SetAttributes("") // so that the listing shows when each was taken
+			top.SetAttributes("") // dfs.AttrMTime would hide the time at which the snapshot was taken
 			if s.Name > after && !fn(top) {
 				return
 			}
@@ -92,28 +100,29 @@ func (t *Tree) List(dir Ref, after string, fn func(Ref) bool) {
 	case dir.epoch == present:
 		t.Children(dir.ID, after, func(n *Inode) bool { return fn(Present(n)) })
 	default:
-		t.history.everIn(&t.index, dir.ID, after, func(f former) bool { return !f.livedIn(dir.epoch) || fn(Ref{Inode: f.Inode, epoch: dir.epoch}) })
+		t.history.childrenEver(&t.index, dir.ID, after, func(f timedRecord) bool {
+			return !f.livedIn(dir.epoch) || fn(Ref{Inode: f.Inode, epoch: dir.epoch})
+		})
 	}
 }
 
-// Keys calls fn with what lies in and below a directory, in the byte order of whole
-// keys, as S3 lists. A key is the path from the directory on, and that of a directory ends in a
-// slash. It begins with the first key that is not below from. It goes down into the
-// directories that deep accepts.
+// Keys calls fn with what lies in and below a directory, in the byte order of whole keys, as S3 lists. A key is the
+// path relative to dir, with a trailing slash for a directory. Keys that sort before from are left out, and so is
+// the content of each directory for which descends returns false.
 //
 // That order differs from the order of names only in that directory "a" comes after "a-b" and
 // "a.txt". So directories wait on a stack until a name comes that sorts behind them.
-func (t *Tree) Keys(dir Ref, from string, deep func(key string, dir *Inode) bool, fn func(key string, r Ref) bool) {
-	(&keyWalk{t: t, from: from, deep: deep, fn: fn}).directory(dir, "")
+func (t *Tree) Keys(dir Ref, from string, descends func(key string, dir *Inode) bool, fn func(key string, r Ref) bool) {
+	(&keyWalk{t: t, from: from, descends: descends, fn: fn}).directory(dir, "")
 }
 
-// keyWalk is one run of Keys, or one pass of an S3 listing. Keys explains from, deep and fn.
+// keyWalk is one run of Keys, or one pass of an S3 listing. Keys explains from, descends and fn.
 type keyWalk struct {
-	t     *Tree
-	from  string
-	deep  func(key string, dir *Inode) bool
-	fn    func(string, Ref) bool
-	byKey bool // list each alias (alias.go) under its S3 key, not its name; not for snapshots
+	t        *Tree
+	from     string
+	descends func(key string, dir *Inode) bool
+	fn       func(string, Ref) bool
+	byKey    bool // list each alias (alias.go) under its S3 key, not its name; not for snapshots
 }
 
 // directory walks one directory, whose own key is prefix, and returns false when the whole walk is over. It
@@ -124,57 +133,68 @@ type keyWalk struct {
 //     are visited as "a-b", "a/", "b".
 //   - With byKey, the entries whose names begin with aliasPrefix. They come from the keyIndex, sorted by key.
 func (w *keyWalk) directory(dir Ref, prefix string) bool {
-	var waiting []Ref
-	rest, onTheWay := strings.CutPrefix(w.from, prefix)
-	if !onTheWay {
-		rest = ""
+	localFrom, resumesHere := strings.CutPrefix(w.from, prefix) // w.from, relative to dir
+	if !resumesHere {
+		localFrom = ""
 	}
-	first, _, _ := strings.Cut(rest, "/")
-	going, visitPrefixedBelow := true, w.prefixed(dir, prefix, rest)
-	// visit emits an entry, after all prefixed entries that sort before it.
-	visit := func(r Ref, key string) { going = going && visitPrefixedBelow(key) && w.visit(r, prefix+key) }
-	// visitWaitingBelow emits the waiting directories whose keys sort before name.
-	visitWaitingBelow := func(name string) {
-		for last := len(waiting) - 1; going && last >= 0 && waiting[last].Name+"/" < name; last-- {
-			visit(waiting[last], waiting[last].Name+"/")
-			waiting = waiting[:last]
+	visitAliasesBefore := w.aliasCursor(dir, prefix, localFrom)
+	going := true // the walk is not over
+	// emit visits an entry, after all aliases that sort before it.
+	emit := func(r Ref, localKey string) {
+		if going {
+			going = visitAliasesBefore(localKey) && w.visit(r, prefix+localKey)
 		}
 	}
-	atPrefix := false
-	// take handles the next entry in name order. With byKey, it stops the listing at the first prefixed name.
+	var waiting []Ref // the stack of subdirectories; the top has the lowest key
+	emitWaitingBefore := func(name string) {
+		for going && len(waiting) > 0 {
+			top := waiting[len(waiting)-1]
+			if top.Name+"/" >= name {
+				return
+			}
+			emit(top, top.Name+"/")
+			waiting = waiting[:len(waiting)-1]
+		}
+	}
+	stoppedAtAlias := false
+	// take handles the next entry in name order. With byKey, it stops the listing at the first alias.
 	take := func(r Ref) bool {
-		if atPrefix = w.byKey && strings.HasPrefix(r.Name, aliasPrefix); atPrefix {
+		stoppedAtAlias = w.byKey && strings.HasPrefix(r.Name, aliasPrefix)
+		if stoppedAtAlias {
 			return false
 		}
-		if visitWaitingBelow(r.Name); r.Directory {
+		emitWaitingBefore(r.Name)
+		if r.Directory {
 			waiting = append(waiting, r)
 		} else {
-			visit(r, r.Name)
+			emit(r, r.Name)
 		}
 		return going
 	}
-	// The listing resumes behind the name first. So take first itself, and each beginning of it whose key may
-	// still be due: when first is "a-b", the directory "a" has the later key "a/".
-	for end := 1; end <= min(len(first), dfs.MaxNameLength); end++ {
-		if end < len(first) && first[end] > '/' { // the key first[:end]+"/" sorts before first, so it is done
+	// List begins behind startName. So first take startName itself, and each shorter prefix of it whose key may
+	// still be due: when startName is "a-b", the directory "a" has the later key "a/".
+	startName, _, _ := strings.Cut(localFrom, "/")
+	for end := 1; end <= min(len(startName), dfs.MaxNameLength); end++ {
+		if end < len(startName) && startName[end] > '/' { // the key startName[:end]+"/" sorts before startName
 			continue
 		}
-		if r := w.t.step(dir, first[:end]); r.Inode != nil {
+		if r := w.t.step(dir, startName[:end]); r.Inode != nil {
 			take(r)
 		}
 	}
-	atPrefix = false
-	if w.t.List(dir, first, take); atPrefix {
-		w.t.List(dir, aliasPrefix+aboveUTF8, take) // go on behind all prefixed names
+	stoppedAtAlias = false // the loop above may have set it
+	w.t.List(dir, startName, take)
+	if stoppedAtAlias {
+		w.t.List(dir, aliasPrefix+aboveUTF8, take) // go on behind all aliases
 	}
-	visitWaitingBelow(aboveUTF8)
-	return going && visitPrefixedBelow(aboveUTF8)
+	emitWaitingBefore(aboveUTF8)
+	return going && visitAliasesBefore(aboveUTF8)
 }
 
-// prefixed returns a cursor over the entries of dir whose names begin with aliasPrefix, in key order, starting
-// at the key from. Each call of the cursor visits the remaining entries with a key below bound, and returns
+// aliasCursor returns a cursor over the entries of dir whose names begin with aliasPrefix, in key order, starting
+// at the key from. Each call of the cursor visits the remaining entries whose keys sort before bound, and returns
 // false when the walk is over. Without byKey the cursor visits nothing.
-func (w *keyWalk) prefixed(dir Ref, prefix, from string) (below func(bound string) bool) {
+func (w *keyWalk) aliasCursor(dir Ref, prefix, from string) (visitBefore func(bound string) bool) {
 	if !w.byKey || w.t.byKey.prefixed.Len() == 0 {
 		return func(string) bool { return true }
 	}
@@ -184,7 +204,7 @@ func (w *keyWalk) prefixed(dir Ref, prefix, from string) (below func(bound strin
 			from = name + "/"
 		}
 	}
-	next := w.t.byKey.prefixed.Cursor(keyed{dir: dir.ID, key: from})
+	next := w.t.byKey.prefixed.Cursor(keyEntry{dir: dir.ID, key: from})
 	entry, more := next()
 	return func(bound string) bool {
 		for ; more && entry.dir == dir.ID && entry.key < bound; entry, more = next() {
@@ -196,13 +216,19 @@ func (w *keyWalk) prefixed(dir Ref, prefix, from string) (below func(bound strin
 	}
 }
 
-// visit passes an entry to fn unless its key is below w.from. It then descends into a directory if deep accepts
-// it, and if the directory can hold keys from w.from on. It returns false when the walk is over.
+// visit passes an entry to fn unless its key sorts before w.from. It then walks the content of a directory, if
+// w.descends accepts the directory. It returns false when the walk is over.
 func (w *keyWalk) visit(r Ref, key string) bool {
 	if key >= w.from && !w.fn(key, r) {
 		return false
 	}
-	return !r.Directory || !w.deep(key, r.Inode) || key < w.from && !strings.HasPrefix(w.from, key) || w.directory(r, key)
+	if !r.Directory || !w.descends(key, r.Inode) {
+		return true
+	}
+	if allBeforeFrom := key < w.from && !strings.HasPrefix(w.from, key); allBeforeFrom {
+		return true
+	}
+	return w.directory(r, key)
 }
 
 // Holding is a file that has references to chunks. It may be live, in the trash, a noncurrent version, deleted
@@ -217,12 +243,16 @@ type Holding struct {
 // Holdings calls fn with every file of the present and the past, until it returns false. The
 // present names of a linked file come as one.
 func (t *Tree) Holdings(fn func(Holding) bool) {
-	var dir, root uint64 // files of a directory follow each other
+	// The files of a directory follow each other, so these are computed once for each directory.
+	var dir, root uint64
 	var prefix string
-	var kept bool // a snapshot shows that directory, and so perhaps its files
+	var kept bool // dir is deleted for good, but a snapshot shows it, and so perhaps its files
 	going := true
-	visit := func(f former) bool {
-		if f.Directory || f.IsDeleteMarker() || f.died == present && t.links.first(f.Inode) != f.Inode {
+	visit := func(f timedRecord) bool {
+		if f.Directory || f.IsDeleteMarker() {
+			return true
+		}
+		if f.died == present && t.links.first(f.Inode) != f.Inode { // a further name of a linked file
 			return true
 		}
 		if f.Parent != dir {
@@ -238,15 +268,18 @@ func (t *Tree) Holdings(fn func(Holding) bool) {
 		case f.Parent == Trash:
 			h.Path = t.trash.label(f.Inode)
 		case f.IsNoncurrent():
-			above, top := t.whereabouts(f.asNoncurrent().bucket)
-			h.Path, h.Wanted = "(version "+f.VersionID().String()+") "+above+"/"+f.asNoncurrent().key, top != Discarded
+			version := f.asNoncurrent()
+			bucketPath, bucketRoot := t.whereabouts(version.bucket)
+			h.Path = "(version " + f.VersionID().String() + ") " + bucketPath + "/" + version.key
+			h.Wanted = bucketRoot != Discarded
 		case root == Discarded && !f.Linked(): // deleted for good, but it may be open or in a snapshot
 			h.Wanted = t.Pinned(f.ID) != nil || kept
 		}
 		going = fn(h)
 		return going
 	}
-	if t.Scan(func(n *Inode) bool { return visit(former{n, present}) }); going {
+	t.Scan(func(n *Inode) bool { return visit(timedRecord{Inode: n, died: present}) })
+	if going {
 		t.history.past.Scan(visit)
 	}
 }
@@ -279,10 +312,11 @@ func (t *Tree) whereabouts(dir uint64) (label string, root uint64) {
 		return path, Root
 	}
 	for n, ok := t.DirectoryByID(dir); ok; n, ok = t.DirectoryByID(dir) {
-		if dir = n.Parent; dir == Trash {
+		dir = n.Parent
+		if dir == Trash {
 			return t.trash.label(n) + label, Trash
 		}
-		if !isHiddenRoot(dir) && len(label) < dfs.MaxPathLength {
+		if !isHiddenRoot(dir) && len(label) < dfs.MaxPathLength { // a name in a hidden root is only a number
 			label = "/" + n.Name + label
 		}
 	}

@@ -19,7 +19,8 @@ const (
 	typeSymlink   = "symlink"
 )
 
-// record is an inode as files.json stores it. The other fields hold what the Inode keeps in a compact form.
+// record is an inode as files.json stores it. Simple fields are coded straight from and into the Inode. The other
+// fields of record spell out what the Inode keeps in a compact form.
 type record struct {
 	*Inode
 	kind           string
@@ -28,7 +29,7 @@ type record struct {
 	attributes     dfs.Attributes
 	died           Epoch // of a record of the past, else 0
 	object         objectFields
-	rich           bool // the snapshot is of feature level 4 or above, and so has the further fields
+	fromLevel4     bool // the snapshot of the state is of feature level 4 or above, and so has more fields
 	content        contentRecord
 	ownReplication bool
 	page           uint32 // the number of the root page of a packed list; 0 for none
@@ -37,19 +38,22 @@ type record struct {
 
 // of fills r with an inode that is to be written, and returns r.
 func (r *record) of(n *Inode) *record {
-	r.Inode, r.ids, r.kind = n, nil, typeFile
+	r.Inode = n
 	r.content.of(n)
 	r.ownReplication = n.OwnReplication()
-	r.page = 0
+	r.page, r.ids = 0, nil
 	if root := n.rootPage(); root != nil {
 		r.page = r.pages.written[root.key]
 	} else if !n.Mapped() {
 		r.ids = n.Chunks()
 	}
-	if n.Directory {
+	switch {
+	case n.Directory:
 		r.kind = typeDirectory
-	} else if n.Symlink {
+	case n.Symlink:
 		r.kind = typeSymlink
+	default:
+		r.kind = typeFile
 	}
 	r.version, r.attributes = n.getRare().version, n.Attributes()
 	r.object = objectFieldsOf(n)
@@ -69,12 +73,12 @@ func (r *record) code(x *document.Coder) {
 		document.SomeNumber(x, "deep", &r.Below.Names, math.MaxUint16)
 		document.SomeNumber(x, "long", &r.Below.Bytes, math.MaxUint16)
 		document.IDs(x, "chunks", &r.ids)
-		if r.rich {
+		if r.fromLevel4 {
 			document.SomeNumber(x, "version", &r.version, math.MaxUint64)
 			document.SomeBool(x, "implicit", &r.Implicit)
 			document.SomeText(x, "attributes", &r.attributes)
 		}
-		if r.rich && x.More() {
+		if r.fromLevel4 && x.More() {
 			document.SomeNumber(x, "born", &r.born, maxEpoch)
 			document.SomeNumber(x, "died", &r.died, maxEpoch)
 			r.content.code(x)
@@ -85,12 +89,12 @@ func (r *record) code(x *document.Coder) {
 	}
 }
 
-// complete makes the inode what the record says.
+// complete validates a record that was read, and stores its spelled-out fields in the Inode.
 func (r *record) complete() error {
 	if !r.attributes.Valid() {
 		return errAttributes
 	}
-	if r.kind == "" || r.kind == typeSymlink && !r.rich {
+	if r.kind == "" || (r.kind == typeSymlink && !r.fromLevel4) {
 		return errors.New("its type is not known")
 	}
 	if err := dfs.CheckName(r.Name); err != nil {
@@ -101,10 +105,10 @@ func (r *record) complete() error {
 		chunks = slices.Clone(chunks) // the inode keeps this slice, and r.ids is reused
 	}
 	r.SetChunks(chunks)
-	more := r.getRare()
-	more.attributes = r.attributes
-	more.version = r.version
-	r.setRare(more)
+	rareFields := r.getRare()
+	rareFields.attributes = r.attributes
+	rareFields.version = r.version
+	r.setRare(rareFields)
 	r.SetOwnReplication(r.ownReplication)
 	r.Directory, r.Symlink = r.kind == typeDirectory, r.kind == typeSymlink
 	err := cmp.Or(r.content.complete(r.Inode), r.object.complete(r.Inode))
@@ -114,33 +118,36 @@ func (r *record) complete() error {
 	return r.pages.attach(r.Inode, r.page)
 }
 
-// Code writes the inodes into a snapshot, or reads them into a new tree. measured says
-// whether the directories of that snapshot know their extent.
+// Code writes the inodes and the tables that belong to them into a snapshot of the state, or reads them into a new
+// tree. measured says whether the directories of the snapshot that is read know their extent.
 func (t *Tree) Code(x *document.Coder, measured bool) {
 	if x.Reads() {
 		t.measured = measured
 	}
 	pages := t.pages.code(x)
-	rich := t.Reserved
-	r := &record{rich: rich, pages: pages} // reused for every record
-	document.Pipelined(x, "inodes", func() {
+	fromLevel4 := t.Reserved
+	written := &record{fromLevel4: fromLevel4, pages: pages} // reused for every record
+	write := func() {
 		t.Scan(func(n *Inode) bool {
-			r.of(n).code(x)
+			written.of(n).code(x)
 			return x.Good()
 		})
-	}, func(r *record) {
-		*r = record{Inode: new(Inode), ids: r.ids[:0], rich: rich, pages: pages}
+	}
+	parse := func(r *record) {
+		*r = record{Inode: new(Inode), ids: r.ids[:0], fromLevel4: fromLevel4, pages: pages}
 		r.code(x)
-	}, func(r *record) error {
+	}
+	take := func(r *record) error {
 		if err := r.complete(); err != nil {
 			return err
 		}
 		t.links.add(r.Inode)
 		t.pages.retain(r.Inode)
 		t.fragments.add(r.Inode)
-		return once(t.load(r.Inode))
-	})
-	if t.Reserved { // from level 4 on
+		return rejectDuplicate(t.load(r.Inode))
+	}
+	document.Pipelined(x, "inodes", write, parse, take)
+	if fromLevel4 {
 		t.history.code(x, &t.pages, pages)
 		t.accounts.code(x)
 		t.trash.code(x)
@@ -158,18 +165,19 @@ const maxEpoch = uint64(present - 1)
 
 var errAttributes = errors.New("its attributes are not valid")
 
-func once(twice bool) error {
+func rejectDuplicate(twice bool) error {
 	if twice {
 		return document.ErrTwice
 	}
 	return nil
 }
 
-// CodeHeader is the fields that files.json has in its header from level 4 on.
+// CodeHeader writes or reads the fields that files.json has in its header from level 4 on.
 func (t *Tree) CodeHeader(x *document.Coder) {
 	t.history.codeHeader(x)
 	attributes := t.root().Attributes()
-	if document.SomeText(x, "root_attributes", &attributes); !attributes.Valid() {
+	document.SomeText(x, "root_attributes", &attributes)
+	if !attributes.Valid() {
 		x.Fail(errAttributes)
 	} else if x.Reads() {
 		t.root().SetAttributes(attributes)
@@ -186,40 +194,42 @@ func (h *history) codeHeader(x *document.Coder) {
 }
 
 func (h *history) code(x *document.Coder, table *pageTable, pages *pageNumbers) {
-	r := &record{rich: true, pages: pages} // reused for every record
+	r := &record{fromLevel4: true, pages: pages} // reused for every record
 	x.Section("past", func() {
-		h.past.Scan(func(f former) bool {
+		h.past.Scan(func(f timedRecord) bool {
 			r.died = f.died
 			r.of(f.Inode).code(x)
 			return x.Good()
 		})
 	}, func() error {
-		*r = record{Inode: new(Inode), ids: r.ids[:0], rich: true, pages: pages}
+		*r = record{Inode: new(Inode), ids: r.ids[:0], fromLevel4: true, pages: pages}
 		r.code(x)
 		if err := r.complete(); err != nil {
 			return err
 		}
 		table.retain(r.Inode)
-		return once(h.addFormer(former{r.Inode, r.died}))
+		return rejectDuplicate(h.addPast(timedRecord{r.Inode, r.died}))
 	})
 	document.Records(x, "snapshots", func(yield func(*Snapshot) bool) {
 		h.snapshots.Scan(func(s Snapshot) bool { return yield(&s) })
-	}, (*Snapshot).code, func(s *Snapshot) error { return once(h.add(s)) })
+	}, (*Snapshot).code, func(s *Snapshot) error { return rejectDuplicate(h.add(s)) })
 }
 
 func (a *accounts) code(x *document.Coder) {
 	document.Records(x, "quotas", document.Values(a.quotas.Scan), (*quota).code, func(q *quota) error {
 		_, twice := a.quotas.Set(q.dir, q)
-		return once(twice)
+		return rejectDuplicate(twice)
 	})
 }
 
 func (b *trashBin) code(x *document.Coder) {
-	document.Records(x, "trash", document.Values(b.items.Scan), (*Trashed).code, func(item *Trashed) error { return once(b.add(item)) })
+	take := func(item *Trashed) error { return rejectDuplicate(b.add(item)) }
+	document.Records(x, "trash", document.Values(b.items.Scan), (*Trashed).code, take)
 }
 
 func (j copyJobs) code(x *document.Coder) {
-	document.Records(x, "copies", document.Values(j.byID.Scan), (*copying).code, func(c *copying) error { return once(j.set(c)) })
+	take := func(c *copyJob) error { return rejectDuplicate(j.set(c)) }
+	document.Records(x, "copies", document.Values(j.byID.Scan), (*copyJob).code, take)
 }
 
 func (s *Snapshot) code(x *document.Coder) {
@@ -255,7 +265,7 @@ func (item *Trashed) code(x *document.Coder) {
 	}
 }
 
-func (c *copying) code(x *document.Coder) {
+func (c *copyJob) code(x *document.Coder) {
 	for x.Fields() {
 		document.Number(x, "id", &c.id, math.MaxUint64)
 		document.Number(x, "source", &c.source, math.MaxUint64)

@@ -6,7 +6,7 @@ import (
 
 // Snapshots returns the snapshots of a directory, the oldest first. It leaves out the undo snapshots, which the
 // leader takes of the root and which are hidden (undo.go).
-func (t *Tree) Snapshots(dir uint64) []*Snapshot { return t.history.of(dir, false) }
+func (t *Tree) Snapshots(dir uint64) []*Snapshot { return t.history.of(dir, ordinarySnapshots) }
 
 // RecordSnapshots enters the path of each snapshot that shows a file into found, by the snapshot's ID.
 // The path is for people, like that of a Holding.
@@ -31,7 +31,8 @@ func (t *Tree) TakeSnapshot(path dfs.Path, name string, now int64) error {
 	return t.takeSnapshot(path, &Snapshot{Name: name, Taken: now}, func(string) bool { return true })
 }
 
-// TakeScheduledSnapshot is TakeSnapshot with a limit of its own, which other snapshots cannot use up.
+// TakeScheduledSnapshot is like TakeSnapshot, but only scheduled snapshots count toward MaxSnapshots, so that other
+// snapshots cannot block the schedule.
 func (t *Tree) TakeScheduledSnapshot(path dfs.Path, name string, now int64) error {
 	return t.takeSnapshot(path, &Snapshot{Name: name, Taken: now}, dfs.IsScheduledSnapshot)
 }
@@ -49,9 +50,9 @@ func (t *Tree) countSnapshots(dir uint64, undo bool, counts func(name string) bo
 func (t *Tree) takeSnapshot(path dfs.Path, s *Snapshot, counts func(name string) bool) error {
 	name := s.Name
 	dir, err := t.Directory(path)
-	switch bad := dfs.CheckName(name); {
-	case bad != nil:
-		return dfs.Errorf(dfs.Invalid, "%.80q cannot name a snapshot, which is called like a file: %w", name, bad)
+	switch nameErr := dfs.CheckName(name); {
+	case nameErr != nil:
+		return dfs.Errorf(dfs.Invalid, "%.80q cannot name a snapshot, which is called like a file: %w", name, nameErr)
 	case err != nil:
 		return err
 	case t.Child(dir.ID, dfs.SnapshotDir) != nil:
@@ -62,10 +63,13 @@ func (t *Tree) takeSnapshot(path dfs.Path, s *Snapshot, counts func(name string)
 		return dfs.Errorf(dfs.TooLarge, "%s has %d snapshots, which is as many as can be; remove one first", path, MaxSnapshots)
 	}
 	s.attributes = dir.Attributes()
-	if err = t.hold(Ref{Inode: dir, epoch: present}, s); err == nil && !s.Undo {
+	if err := t.addSnapshot(Present(dir), s); err != nil {
+		return err
+	}
+	if !s.Undo { // undo snapshots appear in no total
 		t.accounts.charge(&t.index, s.dir, dfs.Usage{Snapshots: 1})
 	}
-	return err
+	return nil
 }
 
 // DeleteSnapshot ends a snapshot at once. Purge releases what only it has held.
@@ -85,13 +89,14 @@ func (t *Tree) DeleteSnapshot(path dfs.Path, name string) error {
 	return nil
 }
 
-// NoSnapshot is the rejection for one that a directory lacks.
+// NoSnapshot returns the rejection for a snapshot that the directory at path does not have.
 func NoSnapshot(path dfs.Path, name string) error {
 	return dfs.Errorf(dfs.NotFound, "%s has no snapshot %.80q; 'dfs snapshot ls' lists them", path, name)
 }
 
-// hold makes s a snapshot of a directory as the reader of top sees it.
-func (t *Tree) hold(top Ref, s *Snapshot) error {
+// addSnapshot gives s an ID, and adds it to the history as a snapshot of the directory top. If top is itself in a
+// snapshot, s shows the same moment as that snapshot.
+func (t *Tree) addSnapshot(top Ref, s *Snapshot) error {
 	err := t.history.endEpoch(top, s)
 	if err == nil {
 		s.id = t.NewID()

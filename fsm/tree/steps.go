@@ -6,39 +6,37 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Commands change the namespace in two steps. Supersede changes which record has a name, and
+// Commands change the namespace through two functions. Supersede changes which record has a name, and
 // Modify changes an inode and leaves its names alone. A rule that must hold for every command,
 // such as what becomes of a replaced file, belongs into one of them.
 
 // Supersession is what Supersede needs to know besides the two records.
 type Supersession struct {
-	Now      int64          // clock
-	Implicit bool           // the parents that are made are implicit
-	TrashAs  dfs.Path       // unless zero, the old record goes into the trash, as deleted from this path
-	By       dfs.KeyID      // who has deleted it
-	Lock     dfs.ObjectLock // of the version that next becomes
-	exact    bool           // no version is made
+	Now        int64          // clock
+	Implicit   bool           // the parents that are made are implicit
+	TrashAs    dfs.Path       // unless zero, the old record goes into the trash, as deleted from this path
+	By         dfs.KeyID      // who has deleted the old record
+	Lock       dfs.ObjectLock // of the version that the new record becomes
+	noVersions bool           // make no versions and no delete markers, even in a versioned bucket
 }
 
-// Supersede takes the name of a place from the record that has it, if any, decides the fate of
-// that record, and gives the name to next, making missing parents. It cannot fail.
+// Supersede puts next at a place, and makes the missing parents. The record that was there, if any, is discarded,
+// goes into the trash, or is kept as a noncurrent version. Supersede cannot fail.
 //
-// A nil next leaves the name free. One with ID 0 is a new inode, whose chunks the caller has
-// retained. Any other is moved from where it is.
+// If next is nil, the name stays free. If next has the ID 0, it is a new inode, whose chunks the caller has
+// retained. Otherwise next is moved from where it is.
 func (t *Tree) Supersede(at Location, next *Inode, how Supersession) {
-	if !how.exact {
+	if !how.noVersions {
 		next = t.makeVersions(at, next, &how)
 	}
-	goesBack := next != nil && t.GoesBack(at.Old, next)
+	goesBack := next != nil && t.GoesBack(at.Old, next) // ask while at.Old is still in the tree
 	if at.Old != nil {
-		t.leaving(at.Old)
-	}
-	switch {
-	case at.Old == nil:
-	case how.TrashAs.IsZero():
-		t.Discard(at.Old)
-	default:
-		t.MoveToTrash(at.Old, how.TrashAs, how.By, how.Now)
+		t.beforeLosingName(at.Old)
+		if how.TrashAs.IsZero() {
+			t.Discard(at.Old)
+		} else {
+			t.MoveToTrash(at.Old, how.TrashAs, how.By, how.Now)
+		}
 	}
 	if next == nil {
 		return
@@ -46,17 +44,18 @@ func (t *Tree) Supersede(at Location, next *Inode, how Supersession) {
 	parent := t.MakeParents(at, how.Now, how.Implicit)
 	name := strings.Clone(at.name) // so that its path need not stay in memory
 	t.namesChanged(parent)
-	if next = t.arriving(next); next.ID == 0 {
+	next = t.beforeGettingName(next)
+	if next.ID == 0 {
 		next.Parent, next.Name = parent, name
 		t.Add(next)
-		if goesBack {
+		if goesBack { // Last-Modified must not go back to an earlier, imported time
 			t.showArrival(next)
 		}
 		return
 	}
 	t.move(next, parent, name)
 	t.widen(parent, next.Depth().Under(name))
-	if next.Parent == Trash {
+	if next.Parent == Trash { // next is still the record from before the move, so this was a restore
 		t.trash.forget(next.Name)
 		t.countLinks(next.ID)
 	}
@@ -68,7 +67,7 @@ func (t *Tree) Supersede(at Location, next *Inode, how Supersession) {
 func (t *Tree) Modify(old, changed *Inode) {
 	changed.ID, changed.Parent, changed.Name = old.ID, old.Parent, old.Name
 	t.stampChange(old, changed)
-	if old.Linked() { // and so in no versioned bucket
+	if old.Linked() { // a linked file is never in a versioned bucket, so it needs no version
 		t.updateAll(t.links.of(old.ID), changed)
 		return
 	}

@@ -11,9 +11,12 @@ import (
 
 // Change says that what a reader has cached of an inode is outdated.
 type Change struct {
-	Inode uint64 // 0 for everything: a directory that is not empty has left its name
-	Dir   uint64 // whose readers it concerns
+	Inode uint64 // 0 for all inodes, after a directory that is not empty was moved or deleted
+	Dir   uint64 // the directory whose readers are concerned
 }
+
+// allInodes is the Change.Inode that outdates everything.
+const allInodes = 0
 
 // Moment is the command that is being applied, from level 6 on. With the zero Moment a tree keeps
 // no times but Inode.MTime, and notes no changes.
@@ -26,16 +29,20 @@ type Moment struct {
 // At sets the Moment of the changes that follow.
 func (t *Tree) At(m Moment) { t.moment = m }
 
-// record adds a Change to the current Moment, unless dir is a hidden root.
-func (t *Tree) record(inode, dir uint64) {
+// outdateCaches adds a Change to the current Moment, unless dir is a hidden root.
+func (t *Tree) outdateCaches(inode, dir uint64) {
 	if changes := t.moment.Changes; changes != nil && !isHiddenRoot(dir) {
 		*changes = append(*changes, Change{inode, dir})
 	}
 }
 
-// A file has nothing below it, so the four bytes of Below hold how long after MTime it was changed
-// last: 30 bits that count units, and 2 bits that choose a unit of 1, 16, 256 or 4096 ms.
-const lagBits = 30
+// A file has nothing below it, so the four bytes of its Below field store its ctime, as the lag after its MTime.
+// The low lagBits bits count units. The top 2 bits are the scale, which makes a unit 1, 16, 256 or 4096 ms.
+const (
+	lagBits     = 30
+	maxLagUnits = 1<<lagBits - 1
+	maxLagScale = 3
+)
 
 // CTime returns the clock of the last change of a file, of any kind.
 func (n *Inode) CTime() int64 {
@@ -43,16 +50,17 @@ func (n *Inode) CTime() int64 {
 		return n.MTime
 	}
 	lag := uint32(n.Below.Names)<<16 | uint32(n.Below.Bytes)
-	return n.MTime + int64(lag&(1<<lagBits-1))<<(4*(lag>>lagBits)) // the units times 16 to the power of the top two bits
+	units, scale := int64(lag&maxLagUnits), lag>>lagBits
+	return n.MTime + units<<(4*scale)
 }
 
-// setCTime is for a file that is in no tree. It rounds up, so that no change seems older than it is.
+// setCTime sets the ctime of a file that is not in a tree. It rounds up, so that no change seems older than it is.
 func (n *Inode) setCTime(clock int64) {
 	units, scale := max(0, clock-n.MTime), uint32(0)
-	for ; units >= 1<<lagBits && scale < 3; scale++ {
+	for ; units > maxLagUnits && scale < maxLagScale; scale++ {
 		units = (units + 15) / 16 // the next larger unit, rounded up
 	}
-	lag := scale<<lagBits | uint32(min(units, 1<<lagBits-1))
+	lag := scale<<lagBits | uint32(min(units, maxLagUnits))
 	n.Below = Extent{uint16(lag >> 16), uint16(lag)}
 }
 
@@ -64,11 +72,11 @@ func (n *Inode) Depth() Extent {
 	return n.Below
 }
 
-// DirTimes are the clocks of a directory; 0 for what has not happened. They are kept beside its
-// record, whose MTime stays the time at which it was made: the ages of buckets and of multipart
-// uploads go by that, and a snapshot need not keep the record for each new name in it.
+// DirTimes are the clocks of a directory; 0 for what has not happened. They are kept outside the directory's record
+// for two reasons. The record's MTime must stay the time of creation, because the ages of buckets and of multipart
+// uploads go by it. And a record that changed with each new name would have to be kept for snapshots each time.
 type DirTimes struct {
-	Modified int64 // a name in it has changed, since dfs.AttrMTime was set
+	Modified int64 // the last change of a name in it; 0 if dfs.AttrMTime was set since
 	Changed  int64 // any change
 }
 
@@ -100,8 +108,8 @@ func (ix *index) countSubdirectory(n *Inode, by int) {
 // namesChanged stamps a directory in which a name has come, gone or changed its meaning.
 func (t *Tree) namesChanged(dir uint64) {
 	if now := t.moment.Clock; now != 0 && !isHiddenRoot(dir) {
-		t.times.Set(dir, DirTimes{now, now})
-		t.record(dir, dir)
+		t.times.Set(dir, DirTimes{Modified: now, Changed: now})
+		t.outdateCaches(dir, dir)
 	}
 }
 
@@ -118,8 +126,9 @@ func (t *Tree) stampChange(old, changed *Inode) {
 		if after, set := changed.Attributes().Get(dfs.AttrMTime); set && after != before {
 			times.Modified = 0 // the time that was set shows again
 		}
-		t.times.Set(old.ID, DirTimes{times.Modified, now})
-		t.record(old.ID, old.ID)
+		times.Changed = now
+		t.times.Set(old.ID, times)
+		t.outdateCaches(old.ID, old.ID)
 	}
 }
 
@@ -131,28 +140,30 @@ func (t *Tree) TimeWasSet(n *Inode) {
 	}
 	if t.moment.Clock != 0 && n.Directory {
 		t.times.Set(n.ID, DirTimes{Changed: t.moment.Clock})
-		t.record(n.ID, n.ID)
+		t.outdateCaches(n.ID, n.ID)
 	}
 }
 
-// leaving is called before a record loses its name. It stamps the parent, remembers the permissions of a
-// directory (see parents.go), and outdates everything that readers have cached if that directory is not empty.
-func (t *Tree) leaving(n *Inode) {
+// beforeLosingName is called before a record loses its name. It stamps the parent. For a directory, it remembers
+// the permissions (see parents.go) and, unless the directory is empty, outdates all that readers have cached.
+func (t *Tree) beforeLosingName(n *Inode) {
 	t.recordRemoved(n)
-	if t.namesChanged(n.Parent); t.moment.Changes != nil && n.Directory && t.firstChild(n.ID) != nil {
-		t.record(0, n.Parent) // 0 stands for all inodes
+	t.namesChanged(n.Parent)
+	if t.moment.Changes != nil && n.Directory && t.firstChild(n.ID) != nil {
+		t.outdateCaches(allInodes, n.Parent)
 	}
 }
 
-// arriving stamps what is about to get a name, and returns its record.
-func (t *Tree) arriving(n *Inode) *Inode {
+// beforeGettingName is called before an inode gets a new name. It stamps the inode and its old parent, resets its
+// arrival, and returns its updated record.
+func (t *Tree) beforeGettingName(n *Inode) *Inode {
 	if t.moment.Clock == 0 || n.ID == 0 { // no times are kept, or n is new and has no old name
 		return n
 	}
-	n = t.Child(n.Parent, n.Name) // what it replaces may have been another of its names
-	t.leaving(n)
+	n = t.Child(n.Parent, n.Name) // the record is stale if the caller has just removed another hard link to it
+	t.beforeLosingName(n)
 	changed := *n
-	t.Modify(n, &changed)
+	t.Modify(n, &changed) // changes only the ctime
 	t.resetArrival(n)
 	return t.Child(n.Parent, n.Name)
 }
@@ -182,6 +193,6 @@ func (t *Tree) CodeTimes(x *document.Coder) {
 			return errors.New("its directory is not there")
 		}
 		_, twice := t.times.Set(r.dir, r.DirTimes)
-		return once(twice)
+		return rejectDuplicate(twice)
 	})
 }

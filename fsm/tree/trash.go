@@ -16,7 +16,7 @@ type Trashed struct {
 	Path    dfs.Path
 	Key     dfs.KeyID // the access key that deleted it; "" for the operator
 	Deleted int64     // clock
-	payers  []uint64  // keep counting it: the root, and the directories above it that had a quota then
+	payers  []uint64  // the directories that keep counting it: the root, and those above it that had a quota then
 	origin  []uint64  // the IDs of the directories on Path; see Origin
 
 	Expendable bool // only earlier releases act on it; their log entries still set it
@@ -78,6 +78,7 @@ func (b *trashBin) forget(id string) {
 	}
 }
 
+// count counts an item into (by 1) or out of (by -1) bytes and origins.
 func (b *trashBin) count(item *Trashed, by int) {
 	b.bytes += int64(by) * item.bytes()
 	for _, dir := range item.origin {
@@ -115,13 +116,15 @@ func (b *trashBin) validate(live *index) error {
 // MoveToTrash takes n, which is at path, out of the namespace and keeps it. Move brings it back.
 func (t *Tree) MoveToTrash(n *Inode, path dfs.Path, key dfs.KeyID, now int64) {
 	item := &Trashed{ID: fmt.Sprintf("%016x", t.NewID()), Path: path, Key: key, Deleted: now}
-	switch v := n.asNoncurrent(); {
-	case v == nil: // not a noncurrent version
+	switch version := n.asNoncurrent(); {
+	case version == nil:
 		item.payers = t.accounts.trashPayers(&t.index, n.Parent)
-	case n.Size > 0: // no quota counts an empty version, and deleting it must not exceed one
-		item.payers = slices.Concat(v.payers, t.accounts.trashPayers(&t.index, v.bucket))
+	case n.Size > 0:
+		item.payers = slices.Concat(version.payers, t.accounts.trashPayers(&t.index, version.bucket))
+	default: // no quota counts an empty version, so it gets no payers: deleting it must not exceed a quota
 	}
-	if t.KeepsParents || t.KeepsOrigins && key != "" { // level 13 notes every origin, level 8 only for keys
+	// KeepsParents (level 13) needs every origin; KeepsOrigins (level 8) only that of what an access key deletes.
+	if t.KeepsParents || (t.KeepsOrigins && key != "") {
 		item.origin = t.directoriesOn(path.Parent())
 	}
 	t.trash.add(item)
@@ -129,8 +132,8 @@ func (t *Tree) MoveToTrash(n *Inode, path dfs.Path, key dfs.KeyID, now int64) {
 	t.countLinks(n.ID) // a name in the trash is not counted as a link
 }
 
-// MarkExpendable marks what went into the trash from path since NextID was first. An alias that
-// the same command has displaced has another path, and stays unmarked.
+// MarkExpendable sets Expendable in the items that a command has put into the trash from path. first is the value
+// of NextID before that command. An alias that the same command has displaced has another path, and stays unmarked.
 func (t *Tree) MarkExpendable(first uint64, path dfs.Path) {
 	t.TrashAfter(fmt.Sprintf("%016x", first-1), func(item *Trashed, _ *Inode) bool {
 		if item.Path != path {

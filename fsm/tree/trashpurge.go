@@ -7,9 +7,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// This file only replays entries of level 12, which a leader of 0.11.0 proposes for WebDAV and SFTP. At that
-// level the trash counts toward quotas, and such a change purges items of its key when a quota is full.
-// That takes two steps, both within the one command:
+// This file only replays log entries of level 12, which a leader of 0.11.0 proposes for WebDAV and SFTP. At that
+// level the trash counts toward quotas. If such a change meets a full quota, it makes room by purging trash items
+// that its own access key has deleted. That takes two steps, both within the one command:
 //
 //  1. A quota check that would refuse the change looks for the key's oldest items that count toward
 //     that quota. If they free enough space, it notes them and lets the change pass. It purges nothing.
@@ -19,7 +19,7 @@ import (
 // So nothing is purged for a change that another check refuses, or that adds nothing yet, like the
 // beginning of an upload.
 
-// maxPurge is how many items a quota check looks at: everybody waits meanwhile.
+// maxPurge is how many items a quota check looks at. All other commands wait meanwhile.
 const maxPurge = 16384
 
 // Purger says which items of the trash a change may purge. The zero Purger purges none.
@@ -48,8 +48,9 @@ func (t *Tree) Purging(by Purger, change func() error) error {
 	return err
 }
 
-// purgeable calls visit with the items that count toward a directory, the oldest first, and with what
-// each frees there, until it returns false. Items with snapshots never expire, and are left out.
+// purgeable calls visit with the items that the purger may purge and that count toward dir, the oldest first, until
+// visit returns false. visit also gets what the item would free in dir. Items with snapshots are left out, because
+// they never expire.
 func (a *accounts) purgeable(live *index, trash *trashBin, by Purger, dir uint64, visit func(id string, frees dfs.Usage) bool) {
 	if by.Key == "" {
 		return
@@ -73,7 +74,7 @@ func (a *accounts) shareOf(live *index, trash *trashBin, id string, dir uint64) 
 	n := live.Child(Trash, id)
 	a.payers(live, trash, n, func(_ totals, payer uint64) {
 		if payer == dir {
-			share = share.Plus(a.weigh(n))
+			share = share.Plus(a.totalUsage(n))
 		}
 	})
 	return share
@@ -85,7 +86,8 @@ func allows(q dfs.Quota, used, growth dfs.Usage) bool {
 	return unit == ""
 }
 
-// planPurge is step 1 for one quota. Its result does not depend on the order in which quotas are checked.
+// planPurge is step 1 for the quota of dir. It tells whether purging can make room for growth, and if so adds the
+// items to the plan. Its result does not depend on the order in which quotas are checked.
 func (a *accounts) planPurge(live *index, trash *trashBin, dir uint64, growth dfs.Usage) (fits bool) {
 	plan := a.plan
 	if plan == nil {
@@ -118,25 +120,28 @@ func (t *Tree) purge(plan *purgePlan) {
 	a := &t.accounts
 	ids := slices.Sorted(maps.Keys(plan.items))
 	growth := make(map[uint64]dfs.Usage)
-	rest := make(map[uint64]dfs.Usage) // the usage before the change, without the items that are to go
+	ifPurged := make(map[uint64]dfs.Usage) // the usage before the change, without the items that are to go
 	for dir, before := range plan.before {
 		growth[dir] = a.used(dir).Plus(before.Negated())
-		rest[dir] = before
+		ifPurged[dir] = before
 		for _, id := range ids {
-			rest[dir] = rest[dir].Plus(a.shareOf(&t.index, &t.trash, id, dir).Negated())
+			share := a.shareOf(&t.index, &t.trash, id, dir)
+			ifPurged[dir] = ifPurged[dir].Plus(share.Negated())
 		}
 	}
 	for _, id := range slices.Backward(ids) {
-		ifKept := make(map[uint64]dfs.Usage, len(rest))
-		needed := false
-		for dir := range rest {
-			ifKept[dir] = rest[dir].Plus(a.shareOf(&t.index, &t.trash, id, dir))
-			needed = needed || !allows(a.quotaOf(dir), ifKept[dir], growth[dir])
+		ifKept := make(map[uint64]dfs.Usage, len(ifPurged)) // the same, but with this item
+		mustPurge := false
+		for dir := range ifPurged {
+			ifKept[dir] = ifPurged[dir].Plus(a.shareOf(&t.index, &t.trash, id, dir))
+			if !allows(a.quotaOf(dir), ifKept[dir], growth[dir]) {
+				mustPurge = true
+			}
 		}
-		if needed {
+		if mustPurge {
 			t.DiscardTrashed(id)
 		} else {
-			rest = ifKept
+			ifPurged = ifKept
 		}
 	}
 }

@@ -21,10 +21,10 @@ const (
 	Versions  = Trash + 3 // noncurrent versions and delete markers of all buckets
 )
 
-func isHiddenRoot(id uint64) bool { return id == Discarded || id >= Trash && id <= Versions }
+func isHiddenRoot(id uint64) bool { return id == Discarded || (id >= Trash && id <= Versions) }
 
-// References counts who holds a chunk. Every inode of a tree, present or past, holds each of
-// its chunks once, or once for each extent; but see pageowners.go.
+// References counts the references to chunks. Every inode of a tree, present or past, has one reference for each
+// chunk of its plain list, or for each extent. If it has owning pages, those have the references (pageowners.go).
 type References interface {
 	Retain([]dfs.ChunkID)
 	Release([]dfs.ChunkID)
@@ -36,9 +36,9 @@ type References interface {
 type Tree struct {
 	NextID   uint64 // see NewID
 	Reserved bool   // the name dfs.SnapshotDir is reserved for snapshots; from level 4 on
-	// StripsCopies leaves dfs.AttrLifecycle out of copies of directories. IDs are counted
-	// up, so a rule could be written beforehand for the ID that a copy will get. It also leaves
-	// dfs.AttrACL out of all copies.
+	// StripsCopies leaves dfs.AttrACL out of all copies, and dfs.AttrLifecycle out of copies of directories. A
+	// lifecycle rule names the ID of its directory, and IDs are predictable, so somebody could write a rule
+	// beforehand that takes effect in a copy.
 	StripsCopies bool
 	KeepsCTime   bool // files may have a ctime; see times.go
 	// KeepsOrigins has the tree note when things arrive, and from which directories they go into the trash.
@@ -54,15 +54,15 @@ type Tree struct {
 	copies   copyJobs
 	pins     pinTable
 
-	links     linkTable
-	fragments fragmentTable
-	pages     pageTable
-	buckets   bucketTable
-	times     dirTimes
-	arrivals  ordered.Map[uint64, int64] // when things got their S3 keys, for lifecycle rules; see arrivals.go
-	removed   removedDirectories         // the permissions of directories that versioned buckets have lost
-	moment    Moment                     // the command that is being applied
-	reserved  uint64                     // the ID for the next new inode, or 0; see UseReservedID
+	links      linkTable
+	fragments  fragmentTable
+	pages      pageTable
+	buckets    bucketTable
+	times      dirTimes
+	arrivals   ordered.Map[uint64, int64] // when things got their S3 keys, for lifecycle rules; see arrivals.go
+	removed    removedDirectories         // the permissions of directories that versioned buckets have lost
+	moment     Moment                     // the command that is being applied
+	reservedID uint64                     // the ID for the next new inode, or 0; see UseReservedID
 }
 
 // New returns a tree with an empty root.
@@ -95,26 +95,28 @@ func (t *Tree) NewID() uint64 {
 	return t.NextID - 1
 }
 
-// UseReservedID gives the next new inode a number below NextID that nothing has had. 0 takes that back.
-func (t *Tree) UseReservedID(id uint64) { t.reserved = id }
+// UseReservedID makes the next new inode get id, which must be below NextID and never used. 0 cancels that.
+func (t *Tree) UseReservedID(id uint64) { t.reservedID = id }
 
 func (t *Tree) newInodeID() uint64 {
-	id := t.reserved
+	id := t.reservedID
 	if id == 0 {
 		return t.NewID()
 	}
-	t.reserved = 0
+	t.reservedID = 0
 	return id
 }
 
 // RareBytes estimates the memory that the tree takes beyond plain inodes and their names. An entry of
 // times, subdirs or arrivals counts as a quarter of a record.
 func (t *Tree) RareBytes() int64 {
-	return t.index.rareBytes + t.pages.bytes + t.history.bytes + t.trash.bytes + t.removed.bytes + t.accounts.bytes() + t.byKey.bytes() + int64(max(0, t.times.Len()-1)+t.subdirs.Len()+t.arrivals.Len())*recordBytes/4
+	bytes := t.index.rareBytes + t.pages.bytes + t.history.bytes + t.trash.bytes + t.removed.bytes
+	smallEntries := max(0, t.times.Len()-1) + t.subdirs.Len() + t.arrivals.Len() // the root's times are not counted
+	return bytes + t.accounts.bytes() + t.byKey.bytes() + int64(smallEntries)*recordBytes/4
 }
 
-// Lookup finds the inode at path, to change it. A file in the middle of the path is
-// not_directory, anything missing not_found.
+// Lookup finds the present inode at path. It does not lead into snapshots. Errors: dfs.NotDirectory or
+// dfs.IsSymlink for an obstacle in the middle of the path, dfs.Invalid for dfs.SnapshotDir, and dfs.NotFound.
 func (t *Tree) Lookup(path dfs.Path) (*Inode, error) {
 	current := t.root()
 	names := path.Names()
@@ -152,9 +154,9 @@ func (t *Tree) File(path dfs.Path) (*Inode, error) {
 	return n, n.CheckFile(path)
 }
 
-// missing checks that the directories of path that exist are directories, and
-// returns the deepest of them and the names below it that do not exist.
-func (t *Tree) missing(path dfs.Path) (*Inode, []string, error) {
+// deepestDirectory returns the deepest directory along path that exists, and the missing names below it. It fails
+// if a name of the path belongs to something other than a directory, or if a missing name is reserved.
+func (t *Tree) deepestDirectory(path dfs.Path) (*Inode, []string, error) {
 	current := t.root()
 	names := path.Names()
 	for i, name := range names {

@@ -15,7 +15,7 @@ func (t *Tree) TakeUndoSnapshot(name string, now int64) error {
 }
 
 // UndoSnapshots returns the undo snapshots, the oldest first.
-func (t *Tree) UndoSnapshots() []*Snapshot { return t.history.of(Root, true) }
+func (t *Tree) UndoSnapshots() []*Snapshot { return t.history.of(Root, undoSnapshots) }
 
 // DeleteUndoSnapshots is DeleteSnapshot for all undo snapshots.
 func (t *Tree) DeleteUndoSnapshots() {

@@ -39,8 +39,8 @@ type quota struct {
 	dfs.Quota
 }
 
-// own returns the usage of n alone, without what lies below it.
-func (n *Inode) own() dfs.Usage {
+// ownUsage returns the usage of n alone, without what lies below it.
+func (n *Inode) ownUsage() dfs.Usage {
 	if n.Directory {
 		return dfs.Usage{Directories: 1}
 	}
@@ -53,13 +53,13 @@ func (n *Inode) own() dfs.Usage {
 // accounts keeps the usage of each directory, and the quotas that bound it.
 type accounts struct {
 	below    totals // what lies in each directory
-	versions totals // the noncurrent versions that came from each directory with a quota inside a bucket
+	versions totals // for a directory with a quota inside a versioned bucket: the noncurrent versions from it
 	trashed  totals // what went into the trash from the root, and from each directory with a quota
 	folders  totals // the files in below that are S3 folder objects; only queries read it
 	holes    totals // the bytes in below that are holes; only queries read it
 	quotas   ordered.Map[uint64, *quota]
 
-	trashedBy  ordered.Map[dfs.KeyID, int64] // the bytes in the trash, unless 0; only queries read it
+	trashedBy  ordered.Map[dfs.KeyID, int64] // the bytes in the trash by who deleted them; only queries read it
 	freesTrash bool                          // the trash counts toward no quota
 	plan       *purgePlan                    // nil except in Tree.Purging
 }
@@ -84,30 +84,31 @@ func (a *accounts) bytes() int64 {
 
 // add counts n, and all below it, for the directories that pay for it.
 func (a *accounts) add(live *index, trash *trashBin, n *Inode) {
-	a.book(live, trash, n, a.weigh(n))
+	a.book(live, trash, n, a.totalUsage(n))
 	a.countFolders(live, n, 1)
 	a.countHoles(live, n, 1)
 }
 
 // remove undoes add.
 func (a *accounts) remove(live *index, trash *trashBin, n *Inode) {
-	a.book(live, trash, n, a.weigh(n).Negated())
+	a.book(live, trash, n, a.totalUsage(n).Negated())
 	a.countFolders(live, n, -1)
 	a.countHoles(live, n, -1)
 }
 
-// book adds by to the totals of each payer of n. For what is in the trash, it also updates trashedBy.
-func (a *accounts) book(live *index, trash *trashBin, n *Inode, by dfs.Usage) {
-	a.payers(live, trash, n, func(in totals, dir uint64) {
-		in.add(dir, by)
-		if dir != Root || in != a.trashed { // each item has the root as a payer once
+// book adds delta to the totals of each payer of n. For what is in the trash, it also updates trashedBy.
+func (a *accounts) book(live *index, trash *trashBin, n *Inode, delta dfs.Usage) {
+	a.payers(live, trash, n, func(table totals, dir uint64) {
+		table.add(dir, delta)
+		// The root pays for each trash item exactly once, so that visit is the one to update trashedBy in.
+		if dir != Root || table != a.trashed {
 			return
 		}
 		key := trash.itemWith(live, n).Key
-		if bytes, _ := a.trashedBy.Get(key); bytes+by.Bytes == 0 {
+		if bytes, _ := a.trashedBy.Get(key); bytes+delta.Bytes == 0 {
 			a.trashedBy.Delete(key)
 		} else {
-			a.trashedBy.Set(key, bytes+by.Bytes)
+			a.trashedBy.Set(key, bytes+delta.Bytes)
 		}
 	})
 }
@@ -143,8 +144,8 @@ func (a *accounts) holesOf(n *Inode) int64 {
 	return n.Holes()
 }
 
-// open sets the total of a new directory whose content the directories above it already count.
-func (a *accounts) open(dir uint64, inside dfs.Usage) { a.below.Set(dir, inside) }
+// initTotal sets the total of a new directory whose content the directories above it already count.
+func (a *accounts) initTotal(dir uint64, inside dfs.Usage) { a.below.Set(dir, inside) }
 
 // forget drops the total and the quota of a directory that is gone.
 func (a *accounts) forget(dir uint64) {
@@ -153,7 +154,8 @@ func (a *accounts) forget(dir uint64) {
 	a.quotas.Delete(dir)
 }
 
-// trashPayers returns the directories that keep the total of what is deleted from dir into the trash.
+// trashPayers returns the payers for what goes from dir into the trash: the root, and each directory with a quota
+// from dir up.
 func (a *accounts) trashPayers(live *index, dir uint64) (payers []uint64) {
 	live.climb(dir, func(dir uint64) {
 		if _, bounded := a.quotas.Get(dir); bounded || dir == Root {
@@ -165,7 +167,7 @@ func (a *accounts) trashPayers(live *index, dir uint64) (payers []uint64) {
 
 func (a *accounts) usage(n *Inode) (live, trash dfs.Usage) {
 	if !n.Directory {
-		return n.own(), dfs.Usage{}
+		return n.ownUsage(), dfs.Usage{}
 	}
 	return a.below.of(n.ID), a.trashed.of(n.ID)
 }
@@ -178,8 +180,9 @@ func (a *accounts) quotaOf(dir uint64) dfs.Quota {
 }
 
 func (a *accounts) setQuota(dir uint64, path dfs.Path, q dfs.Quota) error {
-	used := a.used(dir)
-	switch unit, limit, needed := q.Exceeded(dfs.Usage{}, used); {
+	// Exceeded checks only what grows, so pass the whole usage as the growth of an empty directory.
+	unit, limit, needed := q.Exceeded(dfs.Usage{}, a.used(dir))
+	switch {
 	case min(q.Bytes, q.Raw, q.Files) < 0:
 		return dfs.Errorf(dfs.Invalid, "a quota cannot be negative")
 	case unit != "": // the directory exceeds the new quota already
@@ -192,12 +195,12 @@ func (a *accounts) setQuota(dir uint64, path dfs.Path, q dfs.Quota) error {
 	return nil
 }
 
-// weigh returns the usage of n together with all that is below it.
-func (a *accounts) weigh(n *Inode) dfs.Usage {
+// totalUsage returns the usage of n together with all that is below it.
+func (a *accounts) totalUsage(n *Inode) dfs.Usage {
 	if n.Directory {
-		return n.own().Plus(a.below.of(n.ID))
+		return n.ownUsage().Plus(a.below.of(n.ID))
 	}
-	return n.own()
+	return n.ownUsage()
 }
 
 // charge adds by to the totals of dir and of every directory above it.
@@ -205,57 +208,59 @@ func (a *accounts) charge(live *index, dir uint64, by dfs.Usage) {
 	live.climb(dir, func(dir uint64) { a.below.add(dir, by) })
 }
 
-// payers calls visit with the directories for which n counts, and the totals that it is in.
-func (a *accounts) payers(live *index, trash *trashBin, n *Inode, visit func(in totals, dir uint64)) {
-	if v := n.asNoncurrent(); v != nil {
-		a.payersIn(live, trash, v.bucket, visit)
-		for _, dir := range v.payers {
+// payers calls visit with each payer of n, and with the table in which n counts for that payer: a.below,
+// a.versions or a.trashed.
+func (a *accounts) payers(live *index, trash *trashBin, n *Inode, visit func(table totals, dir uint64)) {
+	switch version := n.asNoncurrent(); {
+	case version != nil: // it counts like a file directly in its bucket, and for its stored payers
+		a.payersIn(live, trash, version.bucket, visit)
+		for _, dir := range version.payers {
 			visit(a.versions, dir)
 		}
-		return
-	}
-	if n.Parent != Trash {
+	case n.Parent == Trash:
+		for _, dir := range trash.get(n.Name).payers {
+			visit(a.trashed, dir)
+		}
+	default:
 		a.payersIn(live, trash, n.Parent, visit)
-		return
-	}
-	for _, dir := range trash.get(n.Name).payers {
-		visit(a.trashed, dir)
 	}
 }
 
-// payersIn is payers for what lies in a directory. Open and linked files change in the trash, too.
-func (a *accounts) payersIn(live *index, trash *trashBin, dir uint64, visit func(in totals, dir uint64)) {
+// payersIn calls visit with the payers of a record that lies in dir: dir itself, and all directories above it. If
+// those are in the trash, the payers of their trash item follow, because open and linked files still change there.
+func (a *accounts) payersIn(live *index, trash *trashBin, dir uint64, visit func(table totals, dir uint64)) {
 	for n, ok := live.dirs.Get(dir); ok; n, ok = live.dirs.Get(n.Parent) {
-		if visit(a.below, n.ID); n.Parent == Trash {
+		visit(a.below, n.ID)
+		if n.Parent == Trash {
 			a.payers(live, trash, n, visit)
 		}
 	}
 }
 
-// counts tells whether quotas count these totals.
-func (a *accounts) counts(in totals) bool { return !a.freesTrash || in != a.trashed }
+// quotasCount tells whether quotas count a table. They count every table but a.trashed with freesTrash.
+func (a *accounts) quotasCount(table totals) bool { return !a.freesTrash || table != a.trashed }
 
 // used returns what the quota of a directory counts.
 func (a *accounts) used(dir uint64) dfs.Usage {
 	used := a.below.of(dir).Plus(a.versions.of(dir))
-	if a.counts(a.trashed) {
+	if a.quotasCount(a.trashed) {
 		used = used.Plus(a.trashed.of(dir))
 	}
 	return used
 }
 
-// addShares adds by to the sum of each directory whose quota would count n.
-func (a *accounts) addShares(live *index, trash *trashBin, sums map[uint64]dfs.Usage, n *Inode, by dfs.Usage) {
-	a.payers(live, trash, n, func(in totals, dir uint64) {
-		if a.counts(in) {
-			sums[dir] = sums[dir].Plus(by)
+// addShares adds delta to sums[dir] for each directory whose quota would count n.
+func (a *accounts) addShares(live *index, trash *trashBin, sums map[uint64]dfs.Usage, n *Inode, delta dfs.Usage) {
+	a.payers(live, trash, n, func(table totals, dir uint64) {
+		if a.quotasCount(table) {
+			sums[dir] = sums[dir].Plus(delta)
 		}
 	})
 }
 
 func (a *accounts) checkSpace(live *index, trash *trashBin, at Location, n, freed *Inode) (rejection error) {
 	if a.quotas.Len() > 0 {
-		a.growths(live, trash, at, a.weigh(n), freed, func(dir uint64, growth dfs.Usage) {
+		a.growths(live, trash, at, a.totalUsage(n), freed, func(dir uint64, growth dfs.Usage) {
 			rejection = cmp.Or(rejection, a.checkQuota(live, trash, dir, growth))
 		})
 	}
@@ -268,17 +273,17 @@ func (a *accounts) growths(live *index, trash *trashBin, at Location, size dfs.U
 	credit := make(map[uint64]dfs.Usage)
 	for _, gone := range []*Inode{at.Old, freed} {
 		if gone != nil {
-			a.addShares(live, trash, credit, gone, a.weigh(gone).Negated())
+			a.addShares(live, trash, credit, gone, a.totalUsage(gone).Negated())
 		}
 	}
-	a.payersIn(live, trash, at.deepest, func(in totals, dir uint64) {
-		if a.counts(in) {
+	a.payersIn(live, trash, at.deepest, func(table totals, dir uint64) {
+		if a.quotasCount(table) {
 			visit(dir, size.Plus(credit[dir]))
 		}
 	})
 }
 
-// checkQuota tells whether the quota of a directory, if it has one, allows a growth.
+// checkQuota returns a dfs.OverQuota rejection if a directory has a quota that does not allow a growth.
 func (a *accounts) checkQuota(live *index, trash *trashBin, dir uint64, growth dfs.Usage) error {
 	q, bounded := a.quotas.Get(dir)
 	if !bounded {
@@ -288,8 +293,9 @@ func (a *accounts) checkQuota(live *index, trash *trashBin, dir uint64, growth d
 	if unit == "" || a.planPurge(live, trash, dir, growth) { // it fits, or will after a purge (trashpurge.go)
 		return nil
 	}
+	// The message is part of the state, as the result of its request, so below level 13 its text must not change.
 	reason, advice := dfs.Reason(""), "delete something"
-	switch { // the message is remembered with its request, so below level 13 it must stay as it is
+	switch {
 	case a.freesTrash: // any deletion frees space
 	case a.used(dir).Files > a.below.of(dir).Files: // the quota counts more than the live files
 		advice = "the trash counts, so try 'dfs trash empty'"
@@ -310,11 +316,15 @@ func (a *accounts) recount(live *index, trash *trashBin, past *history) {
 	a.below, a.versions, a.trashed = newTotals(), newTotals(), newTotals()
 	a.trashedBy = ordered.NewMap[dfs.KeyID, int64]()
 	a.holes = newTotals()
-	dirs := []*Inode{live.root(), {ID: Discarded}, {ID: Trash}, {ID: Staged}} // each behind its parent
+	// A breadth-first list, in which each directory comes after its parent. The hidden roots are stand-ins that
+	// are not marked as Directory, and get no totals.
+	dirs := []*Inode{live.root(), {ID: Discarded}, {ID: Trash}, {ID: Staged}}
 	for i := 0; i < len(dirs); i++ {
-		sum := dfs.Usage{Snapshots: int64(len(past.of(dirs[i].ID, false)))}
+		snapshots := past.of(dirs[i].ID, ordinarySnapshots)
+		sum := dfs.Usage{Snapshots: int64(len(snapshots))}
 		live.Children(dirs[i].ID, "", func(n *Inode) bool {
-			if sum = sum.Plus(n.own()); n.Directory {
+			sum = sum.Plus(n.ownUsage())
+			if n.Directory {
 				dirs = append(dirs, n)
 			} else {
 				a.countHoles(live, n, 1)
@@ -330,7 +340,8 @@ func (a *accounts) recount(live *index, trash *trashBin, past *history) {
 			a.below.add(dir.Parent, a.below.of(dir.ID))
 		}
 	}
-	for _, root := range []uint64{Trash, Versions} { // in this order, or the versions of a trashed bucket would count twice
+	// Trash comes first. Otherwise a trashed bucket would be booked with its versions, which would count twice.
+	for _, root := range []uint64{Trash, Versions} {
 		live.Children(root, "", func(n *Inode) bool {
 			a.add(live, trash, n)
 			return true
@@ -352,16 +363,20 @@ func (t *Tree) VersionsFrom(dir *Inode) dfs.Usage { return t.accounts.versions.o
 // Deleted tells whether a file is deleted for good under all its names.
 func (t *Tree) Deleted(file *Inode) bool { return t.isOnlyBelow(file, Unlinked, Discarded) }
 
-// Uncounted tells whether a file has left all its directories, and no quota of those counts it.
+// Uncounted tells whether no quota counts a file any more: under all its names it is deleted for good, or in a
+// trash that counts toward no quota.
 func (t *Tree) Uncounted(file *Inode) bool {
-	return t.Deleted(file) || t.accounts.freesTrash && t.isOnlyBelow(file, Unlinked, Discarded, Trash)
+	return t.Deleted(file) || (t.accounts.freesTrash && t.isOnlyBelow(file, Unlinked, Discarded, Trash))
 }
 
+// isOnlyBelow tells whether every record of a file lies below one of the hidden roots given.
 func (t *Tree) isOnlyBelow(file *Inode, roots ...uint64) bool {
-	return !slices.ContainsFunc(t.Records(file), func(n *Inode) bool {
-		_, root := t.whereabouts(n.Parent)
-		return !slices.Contains(roots, root)
-	})
+	for _, n := range t.Records(file) {
+		if _, root := t.whereabouts(n.Parent); !slices.Contains(roots, root) {
+			return false
+		}
+	}
+	return true
 }
 
 // Held returns what all files take, those in the trash included.
@@ -380,25 +395,26 @@ func (t *Tree) HasQuotaBelow(top *Inode) bool {
 	if known {
 		return found
 	}
-	for bounded := range t.accounts.quotas.Scan {
-		t.climb(bounded, func(dir uint64) { found = found || dir == top.ID && dir != bounded })
+	for dir := range t.accounts.quotas.Scan {
+		if dir != top.ID && t.isWithin(dir, top.ID) {
+			return true
+		}
 	}
 	return found
 }
 
-// QuotasWithin calls found with the quotas of top and below it. It looks at limit quotas, from the
-// directory with the ID from on, and returns where to go on: 0 at the end.
+// QuotasWithin calls found with the quotas of top and of the directories below it, one page at a time. A page
+// examines limit of all quotas, beginning at the directory ID from. It returns the next from, or 0 at the end.
 func (t *Tree) QuotasWithin(top *Inode, from uint64, limit int, found func(dir uint64, q dfs.Quota)) (next uint64) {
-	t.accounts.quotas.Ascend(from, func(bounded uint64, q *quota) bool {
-		if limit--; limit < 0 {
-			next = bounded
+	t.accounts.quotas.Ascend(from, func(dir uint64, q *quota) bool {
+		limit--
+		if limit < 0 {
+			next = dir
 			return false
 		}
-		t.climb(bounded, func(dir uint64) {
-			if dir == top.ID {
-				found(bounded, q.Quota)
-			}
-		})
+		if t.isWithin(dir, top.ID) {
+			found(dir, q.Quota)
+		}
 		return true
 	})
 	return next
@@ -414,31 +430,36 @@ func (t *Tree) SetQuota(path dfs.Path, q dfs.Quota) error {
 	return t.accounts.setQuota(dir.ID, path, q)
 }
 
-// CheckSpace tells whether all quotas hold when n is put at a place, while at.Old and freed are removed. Either
-// may be nil. A file that stays as a noncurrent version frees nothing. Errors: dfs.OverQuota.
+// CheckSpace checks that all quotas hold when n is put at a place, while at.Old and freed are removed. Either may be
+// nil. A move passes the same inode as n and freed. A file that stays as a noncurrent version frees nothing.
+// Errors: dfs.OverQuota.
 func (t *Tree) CheckSpace(at Location, n, freed *Inode) error {
-	if t.accounts.quotas.Len() > 0 && t.keeps(at.Old) {
+	if t.accounts.quotas.Len() > 0 && t.keepsAsVersion(at.Old) {
 		at.Old = nil
 	}
-	if t.accounts.quotas.Len() > 0 && t.keeps(freed) {
+	if t.accounts.quotas.Len() > 0 && t.keepsAsVersion(freed) {
 		freed = nil
 	}
 	return t.CheckSpaceExactly(at, n, freed)
 }
 
-// PlanGrowth is CheckSpace for a change that is only planned, at a path that need not be possible yet. pending
-// has the growth of the changes planned before, by directory, and gets this change's growth if it fits.
-// discards says that a file at the path would be deleted for good. moved, unless nil, would leave its present
-// place.
+// PlanGrowth checks that all quotas would hold if size were added at path, on top of changes that were planned
+// before. The parents of path may be missing.
+//
+//   - pending has the growth of the earlier changes, by directory. If this change fits, its growth is added.
+//   - discards says that a file which is at path now would be deleted for good.
+//   - moved, unless nil, is an inode that would leave its present place.
 func (t *Tree) PlanGrowth(pending map[uint64]dfs.Usage, path dfs.Path, size dfs.Usage, discards bool, moved *Inode) (rejection error) {
 	at := Location{deepest: Root}
 	if dirs := t.directoriesOn(path.Parent()); len(dirs) > 0 {
 		at.deepest = dirs[len(dirs)-1]
 	}
-	if old, err := t.Lookup(path); err == nil && discards && !old.Directory && !t.keeps(old) {
+	old, err := t.Lookup(path)
+	replacesFile := err == nil && !old.Directory
+	if replacesFile && discards && !t.keepsAsVersion(old) {
 		at.Old = old
 	}
-	if t.keeps(moved) {
+	if t.keepsAsVersion(moved) {
 		moved = nil
 	}
 	after := make(map[uint64]dfs.Usage)
@@ -463,8 +484,8 @@ func (t *Tree) FreeSpaceAt(path dfs.Path) dfs.FreeSpace {
 	return freeSpace
 }
 
-// SpaceAt returns what lies at a path without its holes, and what the quotas on the way leave free
-// for files with a replication.
+// SpaceAt returns the bytes that are stored at or below a path, without holes, and how many more bytes of files with
+// the given replication the quotas along the path allow.
 func (t *Tree) SpaceAt(path dfs.Path, replication int) dfs.Space {
 	space := dfs.Space{Free: dfs.Unbounded().QuotaBytes}
 	for _, dir := range append(t.directoriesOn(path), Root) {
@@ -481,7 +502,7 @@ func (t *Tree) SpaceAt(path dfs.Path, replication int) dfs.Space {
 
 // CheckSpaceExactly is CheckSpace for a change that leaves no noncurrent version behind.
 func (t *Tree) CheckSpaceExactly(at Location, n, freed *Inode) error {
-	if at.Old != nil && at.Old.Linked() && at.Old.ID == n.ID { // it changes under all its names
+	if at.Old != nil && at.Old.Linked() && at.Old.ID == n.ID { // n is new content for all names of a linked file
 		return t.CheckChange(at.Old, n)
 	}
 	return t.accounts.checkSpace(&t.index, &t.trash, at, n, freed)

@@ -9,8 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Validate makes sure that every way up ends at the root or a hidden one, that IDs are
-// unique, and that check accepts each inode.
+// Validate checks a tree that was read from a snapshot of the state. It makes sure that every way up ends at the
+// root or a hidden root, that IDs are unique, that the tables agree with the inodes, and that check accepts each
+// inode of the present and the past.
 func (t *Tree) Validate(check func(*Inode) error) error {
 	var fault error
 	ids := make([]uint64, 0, t.Len())
@@ -18,7 +19,8 @@ func (t *Tree) Validate(check func(*Inode) error) error {
 		if t.links.first(n) == n { // hard links share an ID, which counts once
 			ids = append(ids, n.ID)
 		}
-		if fault = t.validateInode(n); fault == nil {
+		fault = t.validateInode(n)
+		if fault == nil {
 			fault = check(n)
 		}
 		return fault == nil
@@ -30,7 +32,9 @@ func (t *Tree) Validate(check func(*Inode) error) error {
 	if len(slices.Compact(ids)) != len(ids) {
 		return errors.New("two inodes share an ID")
 	}
-	if err := cmp.Or(t.findCycle(), t.trash.validate(&t.index), t.history.validateSnapshots(&t.index), t.validateCopies(), t.links.validate()); err != nil {
+	err := cmp.Or(t.findCycle(), t.trash.validate(&t.index), t.history.validateSnapshots(&t.index),
+		t.validateCopies(), t.links.validate())
+	if err != nil {
 		return err
 	}
 	return t.history.validatePast(&t.index, check)
@@ -43,11 +47,14 @@ func (t *Tree) validateInode(n *Inode) error {
 	if n.Parent == Trash && t.trash.get(n.Name) == nil {
 		return fmt.Errorf("inode %d is in the trash, and nothing says where it came from", n.ID)
 	}
-	if n.born > t.history.epoch || max(n.Version(), n.Layout()) >= t.NextID || n.ID <= Discarded || n.ID >= t.NextID {
+	validID := n.ID > Discarded && n.ID < t.NextID
+	validVersion := max(n.Version(), n.Layout()) < t.NextID
+	if !validID || !validVersion || n.born > t.history.epoch {
 		return fmt.Errorf("inode %d is not within the counter", n.ID)
 	}
 	// Only a measured tree uses Below: in directories, and with KeepsCTime for the ctime of files.
-	if n.Below != (Extent{}) && (!n.Directory && !t.KeepsCTime || !t.measured) {
+	usesBelow := t.measured && (n.Directory || t.KeepsCTime)
+	if n.Below != (Extent{}) && !usesBelow {
 		return fmt.Errorf("inode %d has something below it that it cannot have", n.ID)
 	}
 	if n.Directory && len(n.Chunks()) > 0 {
@@ -59,12 +66,13 @@ func (t *Tree) validateInode(n *Inode) error {
 // validateCopies makes sure that each job finds its snapshot and the directories that it fills.
 func (t *Tree) validateCopies() error {
 	for id, c := range t.copies.byID.Scan {
-		_, good := t.history.snapshots.Get(*c.snapshot())
-		for _, level := range c.stack {
+		_, hasSnapshot := t.history.snapshots.Get(*c.snapshot())
+		fillsElsewhere := slices.ContainsFunc(c.stack, func(level copyLevel) bool {
 			_, root := t.whereabouts(level.to)
-			good = good && root == Staged
-		}
-		if top, _ := t.Staging(id); !good || top == nil {
+			return root != Staged
+		})
+		top, _ := t.Staging(id)
+		if !hasSnapshot || fillsElsewhere || top == nil {
 			return fmt.Errorf("copy %d has lost its source or its target", id)
 		}
 	}
@@ -100,17 +108,20 @@ func (ix *index) findCycle() error {
 
 func (h *history) validateSnapshots(live *index) error {
 	for s := range h.snapshots.Scan {
-		_, there := live.dirs.Get(s.dir)
-		// A snapshot is of an ended epoch. One with a name needs its directory, and an undo snapshot is of the root.
-		if s.epoch >= h.epoch || !s.attributes.Valid() || s.Name != "" && (!there || dfs.CheckName(s.Name) != nil) || s.Undo && (s.dir != Root || !dfs.IsUndoSnapshot(s.Name)) {
+		_, dirExists := live.dirs.Get(s.dir)
+		epochEnded := s.epoch < h.epoch
+		// The unnamed snapshot of a copy may outlive its directory.
+		validName := s.Name == "" || (dirExists && dfs.CheckName(s.Name) == nil)
+		validUndo := !s.Undo || (s.dir == Root && dfs.IsUndoSnapshot(s.Name))
+		if !epochEnded || !s.attributes.Valid() || !validName || !validUndo {
 			return fmt.Errorf("snapshot %d of directory %d cannot have been taken", s.id, s.dir)
 		}
 	}
 	return nil
 }
 
-// validatePast also makes sure that no directory of the past lies in itself, which would keep
-// shown from ending.
+// validatePast makes sure that each record of the past has a possible lifetime, and that check accepts it. It also
+// makes sure that no directory was in two places at once, or in itself: history.shown would never end on a cycle.
 func (h *history) validatePast(live *index, check func(*Inode) error) error {
 	for f := range h.past.Scan {
 		if f.born >= f.died || f.died > h.epoch {
@@ -123,24 +134,27 @@ func (h *history) validatePast(live *index, check func(*Inode) error) error {
 	if h.pastDirs.Len() == 0 {
 		return nil
 	}
-	// ends tells whether the way up from n ends, in the epoch in which n was born. Checking the births is
+	// reachesTop tells whether the way up from n ends, in the epoch in which n was born. Checking the births is
 	// enough, because a cycle is complete in the epoch in which its youngest member was born.
-	ends := func(n *Inode) bool {
+	reachesTop := func(n *Inode) bool {
 		born := n.born
 		for steps := live.dirs.Len() + h.pastDirs.Len(); n != nil && steps >= 0; steps-- {
 			n = h.directoryIn(live, n.Parent, born)
 		}
 		return n == nil
 	}
-	last := former{Inode: new(Inode)}
-	for f := range h.pastDirs.Scan {
-		if now, there := live.dirs.Get(f.ID); there && now.born < f.died || last.ID == f.ID && f.born < last.died || !ends(f.Inode) {
+	previous := timedRecord{Inode: new(Inode)}
+	for f := range h.pastDirs.Scan { // by ID and death
+		now, exists := live.dirs.Get(f.ID)
+		overlapsPresent := exists && now.born < f.died
+		overlapsPrevious := previous.ID == f.ID && f.born < previous.died
+		if overlapsPresent || overlapsPrevious || !reachesTop(f.Inode) {
 			return fmt.Errorf("directory %d was in two places at once, or in itself", f.ID)
 		}
-		last = f
+		previous = f
 	}
 	for id, dir := range live.dirs.Scan {
-		if !ends(dir) {
+		if !reachesTop(dir) {
 			return fmt.Errorf("directory %d was in itself", id)
 		}
 	}
@@ -152,7 +166,8 @@ func (h *history) directoryIn(live *index, id uint64, e Epoch) (dir *Inode) {
 	if now, there := live.dirs.Get(id); there && now.born <= e {
 		return now
 	}
-	h.pastDirs.Ascend(former{&Inode{ID: id}, e + 1}, func(f former) bool {
+	// Only the first record of the directory that died after e can have lived in e.
+	h.pastDirs.Ascend(timedRecord{Inode: &Inode{ID: id}, died: e + 1}, func(f timedRecord) bool {
 		if f.ID == id && f.livedIn(e) {
 			dir = f.Inode
 		}

@@ -18,24 +18,25 @@ import (
 // The null version is the one written before versioning was enabled, or while it was suspended, as in S3.
 // alias.go explains aliases, rests and slots.
 
-// keeps tells whether n, which may be nil, becomes a noncurrent version when it is superseded.
-func (t *Tree) keeps(n *Inode) bool {
+// keepsAsVersion tells whether n, which may be nil, becomes a noncurrent version when it is superseded.
+func (t *Tree) keepsAsVersion(n *Inode) bool {
 	if !n.isObject() {
 		return false
 	}
 	b := t.bucketAt(n.Location())
-	return b != nil && b.keeps(n)
+	return b != nil && b.keepsAsVersion(n)
 }
 
 // KeptVersion returns the ID of the noncurrent version that an edit of a current file would leave, or 0.
 func (t *Tree) KeptVersion(n *Inode) dfs.VersionID {
-	if !t.keeps(n) {
+	if !t.keepsAsVersion(n) {
 		return 0
 	}
 	return n.VersionID()
 }
 
-func (b *bucket) keeps(n *Inode) bool {
+// keepsAsVersion is false only for the null version while versioning is suspended, which S3 overwrites.
+func (b *bucket) keepsAsVersion(n *Inode) bool {
 	return b.Versioning == dfs.VersioningEnabled || n.VersionID() != dfs.NullVersion
 }
 
@@ -44,10 +45,11 @@ func (b *bucket) keeps(n *Inode) bool {
 // new version. It also displaces an alias that has the key which next gets. It leaves at.Old and next at their
 // places, and returns the updated record of next.
 func (t *Tree) makeVersions(at Location, next *Inode, how *Supersession) *Inode {
-	b, old := t.bucketAt(at), at.Old
+	b := t.bucketAt(at)
+	old := at.Old
 	if b != nil && old.isObject() {
-		if t.archive(b, old, how.Now) {
-			how.TrashAs = dfs.Path{} // it is kept as a version, and so needs no place in the trash
+		if kept := t.archive(b, old, how.Now); kept {
+			how.TrashAs = dfs.Path{} // the version takes the place of an item in the trash
 		}
 		if !next.isObject() {
 			t.addMarker(b, t.KeyOf(b.dir, old), how.Now)
@@ -56,47 +58,53 @@ func (t *Tree) makeVersions(at Location, next *Inode, how *Supersession) *Inode 
 	if !next.isObject() {
 		return next
 	}
-	if from := t.bucketAt(next.Location()); from != nil && next.ID != 0 { // next is moved, and so leaves its old key
-		t.archive(from, next, how.Now)
-		t.addMarker(from, t.KeyOf(from.dir, next), how.Now)
+	if source := t.bucketAt(next.Location()); source != nil && next.ID != 0 { // next is moved, and leaves its old key
+		t.archive(source, next, how.Now)
+		t.addMarker(source, t.KeyOf(source.dir, next), how.Now)
 	}
-	o, rest := object{rest: t.restAt(at, next)}, at.name
-	if o.rest != "" {
-		rest = o.rest[1:]
-	} else if twin := t.fileIn(at, rest); twin != nil && twin != old && twin != next { // an alias has this key
-		t.displace(b, twin, how.Now)
-		if twin.ID == next.ID { // a hard link, whose count may have changed
+	o := object{slashRest: t.slashRestAt(at, next)} // the S3 fields that next gets
+	rest := at.name
+	if o.slashRest != "" { // at.name is an alias
+		rest = o.slashRest[1:]
+	} else if alias := t.fileIn(at, rest); alias != nil && alias != old && alias != next { // a third file has the key
+		t.displace(b, alias, how.Now)
+		if alias.ID == next.ID { // they are hard links, so displace may have replaced the record of next
 			next = t.Child(next.Parent, next.Name)
 		}
 	}
 	if b != nil {
-		t.stamp(b, t.keyAt(b, at.deepest, at.Missing, rest), &o, how.Lock, how.Now)
+		key := t.keyAt(b, at.deepest, at.Missing, rest)
+		t.assignVersion(b, key, &o, how.Lock, how.Now)
 	}
-	return t.withObject(next, func(changed *object) { *changed = o })
+	return t.changeObject(next, func(changed *object) { *changed = o })
 }
 
-// Displaced returns what a file would replace although its place is free, or nil. That is an alias with the
-// same key or, while versioning is suspended, the noncurrent null version. The result rest is the key as seen
+// Displaced returns the record that a file would replace although its place is free, or nil. That is an alias with
+// the same key or, while versioning is suspended, the noncurrent null version. The result rest is the key as seen
 // from the directory.
 func (t *Tree) Displaced(at Location, file *Inode) (n *Inode, rest string) {
 	if at.Old != nil || at.name == "" || !file.isObject() {
 		return nil, ""
 	}
 	rest = at.name
-	if own := t.restAt(at, file); own != "" {
-		rest = own[1:]
-	} else if twin := t.fileIn(at, rest); twin != nil {
-		return twin, rest
+	if slashRest := t.slashRestAt(at, file); slashRest != "" { // at.name is an alias
+		rest = slashRest[1:]
+	} else if alias := t.fileIn(at, rest); alias != nil {
+		return alias, rest
 	}
-	if b := t.bucketAt(at); b != nil && b.Versioning == dfs.VersioningSuspended {
-		if null := t.byKey.nulls.first(b.dir, t.keyAt(b, at.deepest, at.Missing, rest), math.MaxUint64); null != nil && !null.IsDeleteMarker() {
-			return null, rest
-		}
+	b := t.bucketAt(at)
+	if b == nil || b.Versioning != dfs.VersioningSuspended {
+		return nil, ""
+	}
+	key := t.keyAt(b, at.deepest, at.Missing, rest)
+	if null := t.byKey.nulls.first(b.dir, key, math.MaxUint64); null != nil && !null.IsDeleteMarker() {
+		return null, rest
 	}
 	return nil, ""
 }
 
-// fileIn is fileOf for the directory of a place.
+// fileIn returns the file that stores a rest in the directory of a place, or nil. Its callers look only for
+// aliases, so it returns nil at once if the tree has none.
 func (t *Tree) fileIn(at Location, rest string) *Inode {
 	if len(at.Missing) > 0 || t.byKey.prefixed.Len() == 0 {
 		return nil
@@ -104,38 +112,36 @@ func (t *Tree) fileIn(at Location, rest string) *Inode {
 	return t.fileOf(at.deepest, rest)
 }
 
-// restAt returns the object.rest that a file gets at a place. A file that replaces an alias takes
-// over its key, and one that comes back under its alias has its own again.
-func (t *Tree) restAt(at Location, file *Inode) string {
-	switch own := file.restUnder(at.name); {
+// slashRestAt returns the object.slashRest that a file gets at a place; "" if the name of the place is to be its key.
+func (t *Tree) slashRestAt(at Location, file *Inode) string {
+	switch own := file.slashRestUnder(at.name); {
 	case at.byKey: // Claim has chosen it
-		return at.rest
-	case at.Old.isObject():
-		return at.Old.restUnder(at.name)
-	case own != "" && t.fileIn(at, own[1:]) == nil:
+		return at.slashRest
+	case at.Old.isObject(): // a file that replaces an alias takes over its key
+		return at.Old.slashRestUnder(at.name)
+	case own != "" && t.fileIn(at, own[1:]) == nil: // the file comes back under its own alias, and the key is free
 		return own
 	}
 	return ""
 }
 
-// displace removes an alias whose key is taken over by a file with the plain name. In a versioned bucket b, the
-// alias becomes a noncurrent version. If b is nil, it goes into the admins' trash. Without KeepsOrigins it
-// becomes an ordinary file instead, which a policy that denies its former key no longer covers.
+// displace removes an alias whose key is taken over by a file with the plain name. b is the versioned bucket that
+// the alias is in, or nil.
 func (t *Tree) displace(b *bucket, alias *Inode, now int64) {
 	switch path := t.PathTo(alias); {
-	case b != nil:
+	case b != nil: // the alias becomes a noncurrent version
 		t.archive(b, alias, now)
 		t.Discard(alias)
-	case t.KeepsOrigins && !path.IsZero():
+	case t.KeepsOrigins && !path.IsZero(): // it goes into the trash, as if the operator had deleted it
 		t.MoveToTrash(alias, path, "", now)
-	default:
-		t.withObject(alias, func(o *object) { o.rest = "" })
+	default: // it becomes an ordinary file, which a policy that denies its former key no longer covers
+		t.changeObject(alias, func(o *object) { o.slashRest = "" })
 	}
 }
 
-// SetWriter says who edits a file, which is in no tree, in place. The writer is a random number that
-// only one open file knows; 0 is nobody. Its edits replace the version that it made last, unless
-// that is locked, so a file that is synced a thousand times leaves one version.
+// SetWriter notes in file, the edited copy of an inode, who has made the edit. The writer is a random number that
+// identifies one open file; 0 is nobody. A writer's edits overwrite the version that the same writer made last,
+// unless that version is locked. So a file that is synced a thousand times leaves one version.
 func (t *Tree) SetWriter(file *Inode, writer uint64) {
 	if o := file.getObject(); writer != 0 && t.Versioned(file.Parent) {
 		o.nextWriter = writer
@@ -150,20 +156,29 @@ func (t *Tree) SetWriter(file *Inode, writer uint64) {
 //   - old is empty and did not come through S3. File systems create a file before they write to it, and that
 //     empty file is no version of its own.
 func amends(old, changed *Inode) bool {
-	_, put := old.Attributes().Get(dfs.AttrETag)
+	_, putThroughS3 := old.Attributes().Get(dfs.AttrETag)
 	o := old.getObject()
-	return o.lock == dfs.ObjectLock{} && (old.Size == 0 && !put || o.writer != 0 && o.writer == changed.getObject().nextWriter)
+	unlocked := o.lock == dfs.ObjectLock{}
+	sameWriter := o.writer != 0 && o.writer == changed.getObject().nextWriter
+	placeholder := old.Size == 0 && !putThroughS3
+	return unlocked && (sameWriter || placeholder)
+}
+
+// leavesVersion tells whether old stays as a noncurrent version when it gets the content of changed.
+func (t *Tree) leavesVersion(old, changed *Inode) bool {
+	return t.keepsAsVersion(old) && !amends(old, changed)
 }
 
 // CheckRewrite is CheckChange for new content, which may leave the old behind as a version.
 func (t *Tree) CheckRewrite(old, changed *Inode) error {
-	if t.accounts.quotas.Len() > 0 && t.keeps(old) && !amends(old, changed) {
+	if t.accounts.quotas.Len() > 0 && t.leavesVersion(old, changed) {
 		return t.CheckSpace(old.Location(), changed, nil)
 	}
 	return t.CheckChange(old, changed)
 }
 
-// versionContent is the part of Modify for new content.
+// versionContent is the part of Modify for new content. In a versioned bucket it archives old, unless the edit
+// amends it, and makes changed a new version.
 func (t *Tree) versionContent(old, changed *Inode) {
 	b := t.bucketAt(old.Location())
 	if b == nil || !old.isObject() {
@@ -172,15 +187,17 @@ func (t *Tree) versionContent(old, changed *Inode) {
 	if !amends(old, changed) {
 		t.archive(b, old, changed.MTime)
 	}
-	o := object{rest: old.getObject().rest, writer: changed.getObject().nextWriter}
-	t.stamp(b, t.KeyOf(b.dir, old), &o, dfs.ObjectLock{}, changed.MTime)
+	o := object{slashRest: old.getObject().slashRest, writer: changed.getObject().nextWriter}
+	t.assignVersion(b, t.KeyOf(b.dir, old), &o, dfs.ObjectLock{}, changed.MTime)
 	changed.setObject(o)
 }
 
-// stamp makes o the newest version of a key. It gives o a new serial, and the lock or else the bucket's default
-// retention. While versioning is suspended, it also discards the old null version.
-func (t *Tree) stamp(b *bucket, key string, o *object, lock dfs.ObjectLock, now int64) {
-	o.serial, o.suspended, o.lock = t.NewID(), b.Versioning == dfs.VersioningSuspended, lock
+// assignVersion makes o the newest version of a key. It gives o a new serial and the given lock, with the bucket's
+// default retention if the lock has none. While versioning is suspended, it also discards the old null version.
+func (t *Tree) assignVersion(b *bucket, key string, o *object, lock dfs.ObjectLock, now int64) {
+	o.serial = t.NewID()
+	o.suspended = b.Versioning == dfs.VersioningSuspended
+	o.lock = lock
 	if lock.Mode == "" {
 		o.lock.Retention = b.Default.From(now)
 	}
@@ -194,26 +211,30 @@ func (t *Tree) stamp(b *bucket, key string, o *object, lock dfs.ObjectLock, now 
 // archive adds a copy of a current version to the noncurrent ones, if the bucket keeps it. The copy
 // is another inode, so nobody who has the file open can write to it.
 func (t *Tree) archive(b *bucket, n *Inode, now int64) (kept bool) {
-	if !b.keeps(n) {
+	if !b.keepsAsVersion(n) {
 		return false
 	}
-	version, o := &Inode{MTime: n.MTime, Replication: dfs.DefaultReplication, ChunkSize: dfs.DefaultChunkSize}, n.getObject()
-	if n.Directory { // that stands for a key
+	o := n.getObject()
+	var version *Inode
+	if n.Directory { // a directory that stands for a key is archived as an empty file
+		version = &Inode{MTime: n.MTime, Replication: dfs.DefaultReplication, ChunkSize: dfs.DefaultChunkSize}
 		version.SetAttributes(n.Attributes())
 		version.SetVersion(n.Version())
 	} else {
 		version = t.duplicateVersion(n)
 	}
 	o.writer = 0
-	o.noncurrent = &noncurrent{bucket: b.dir, key: t.KeyOf(b.dir, n), since: now, payers: t.quotasWithin(b.dir, n.Parent)}
+	payers := t.quotaDirsBetween(b.dir, n.Parent)
+	o.noncurrent = &noncurrent{bucket: b.dir, key: t.KeyOf(b.dir, n), since: now, payers: payers}
 	t.addNoncurrent(version, o)
 	return true
 }
 
-// duplicateVersion is duplicate that keeps the numbers of the content: the ETag may follow from them.
+// duplicateVersion is like duplicate, but keeps the Version and the Layout, because the ETag may be derived from them.
 func (t *Tree) duplicateVersion(n *Inode) *Inode {
 	c := t.duplicate(n)
-	if c.SetVersion(n.Version()); n.Layout() != n.Version() {
+	c.SetVersion(n.Version())
+	if n.Layout() != n.Version() {
 		c.SetLayout(n.Layout())
 	}
 	return c
@@ -221,7 +242,7 @@ func (t *Tree) duplicateVersion(n *Inode) *Inode {
 
 func (t *Tree) addMarker(b *bucket, key string, now int64) *Inode {
 	o := object{noncurrent: &noncurrent{bucket: b.dir, key: key, since: now, marker: true}}
-	t.stamp(b, key, &o, dfs.ObjectLock{}, now)
+	t.assignVersion(b, key, &o, dfs.ObjectLock{}, now)
 	o.lock = dfs.ObjectLock{} // a delete marker gets no default retention
 	return t.addNoncurrent(&Inode{MTime: now}, o)
 }
@@ -232,9 +253,12 @@ func (t *Tree) addNoncurrent(n *Inode, o object) *Inode {
 	return t.Link(n)
 }
 
-// quotasWithin returns the directories from dir up to, and without, top that have a quota.
-func (t *Tree) quotasWithin(top, dir uint64) (bounded []uint64) {
-	for n, ok := t.dirs.Get(dir); ok && n.ID != top && t.accounts.quotas.Len() > 0; n, ok = t.dirs.Get(n.Parent) {
+// quotaDirsBetween returns the directories that have a quota, from dir up to top but without top.
+func (t *Tree) quotaDirsBetween(top, dir uint64) (bounded []uint64) {
+	if t.accounts.quotas.Len() == 0 {
+		return nil
+	}
+	for n, ok := t.dirs.Get(dir); ok && n.ID != top; n, ok = t.dirs.Get(n.Parent) {
 		if t.QuotaOf(n) != (dfs.Quota{}) {
 			bounded = append(bounded, n.ID)
 		}
@@ -242,11 +266,12 @@ func (t *Tree) quotasWithin(top, dir uint64) (bounded []uint64) {
 	return bounded
 }
 
-// CheckSpaceWithin tells whether the quotas between the top of a slot and its key allow a growth.
-// The growth is only asked for when there are any.
+// CheckSpaceWithin checks that the quotas between the Top of a slot and its key allow a growth by multipart
+// uploads. It calls growth only if there are such quotas.
 func (t *Tree) CheckSpaceWithin(s *Slot, growth func() dfs.Usage) error {
-	for _, dir := range t.quotasWithin(s.Top, s.deepest) {
-		if unit, limit, needed := t.accounts.quotaOf(dir).Exceeded(t.accounts.used(dir), growth()); unit != "" {
+	for _, dir := range t.quotaDirsBetween(s.Top, s.deepest) {
+		unit, limit, needed := t.accounts.quotaOf(dir).Exceeded(t.accounts.used(dir), growth())
+		if unit != "" {
 			path, _ := t.PathOf(dir)
 			excess := dfs.QuotaExcess{Dir: path, Unit: unit, Limit: limit, Needed: needed}
 			return excess.Errorf(dfs.UploadsCount, "the quota of %s is %d %s, and with the multipart uploads to it this needs %d; abort an upload, delete something, or ask for more", path, limit, unit, needed)
@@ -288,16 +313,16 @@ func (t *Tree) Predecessor(s *Slot, n *Inode) *Inode {
 	return t.byKey.versions.first(s.bucket.dir, s.key, serial-1)
 }
 
-// Noncurrent returns the noncurrent version with an inode, and its bucket and key; nil if there is
-// none that a path leads to.
+// Noncurrent returns the noncurrent version with an inode ID, the path of its bucket, and its key. It returns nil
+// if there is no such version, if it is a delete marker, or if its bucket has no path any more.
 func (t *Tree) Noncurrent(inode uint64) (_ *Inode, bucket dfs.Path, key string) {
 	if n := t.Child(Versions, hiddenName(inode)); n != nil && !n.IsDeleteMarker() {
 		text, _ := t.PathOf(n.asNoncurrent().bucket)
-		if bucket, err := dfs.ParsePath(text); err == nil {
-			return n, bucket, n.asNoncurrent().key
+		if path, err := dfs.ParsePath(text); err == nil {
+			return n, path, n.asNoncurrent().key
 		}
 	}
-	return nil, bucket, ""
+	return nil, dfs.Path{}, ""
 }
 
 // ReleaseKey ends the S3 object that a directory stands for, where that directory is the Current of a slot. The
@@ -311,12 +336,12 @@ func (t *Tree) ReleaseKey(s *Slot, keepVersion bool, now int64) {
 	s.Current = nil
 }
 
-// MarkDeleted adds a delete marker to a versioned slot whose Current is a file or nil.
+// MarkDeleted adds a delete marker to a versioned slot whose Current is a file or nil, and returns the marker.
 func (t *Tree) MarkDeleted(s *Slot, how Supersession) *Inode {
 	if s.Current == nil {
 		return t.addMarker(s.bucket, s.key, how.Now)
 	}
-	t.Supersede(s.Current.Location(), nil, how)
+	t.Supersede(s.Current.Location(), nil, how) // archives the file, and adds the marker
 	s.Current = nil
 	return t.Latest(s)
 }
@@ -324,7 +349,7 @@ func (t *Tree) MarkDeleted(s *Slot, how Supersession) *Inode {
 // DestroyVersion ends a file or a delete marker without making a version. The caller has checked
 // its lock, and promotes its predecessor.
 func (t *Tree) DestroyVersion(n *Inode, how Supersession) {
-	how.exact = true
+	how.noVersions = true
 	t.Supersede(n.Location(), nil, how)
 	if v := n.asNoncurrent(); v != nil {
 		t.forgetRemoved(v)
@@ -335,28 +360,33 @@ func (t *Tree) DestroyVersion(n *Inode, how Supersession) {
 // noncurrent does not count the version yet.
 func (t *Tree) CheckPromotion(at Location, n *Inode) error {
 	current := *n
-	current.Parent = 0 // so that it weighs as a current file, not as a noncurrent version
+	current.Parent = 0 // no longer Versions, so that it counts as a current file
 	return t.CheckSpaceExactly(at, &current, n)
 }
 
 // Promote makes a noncurrent version the current one, at the place that was claimed for its key.
-// What stood there has been destroyed. It returns the new record.
+// The caller has destroyed whatever was at that place. Promote returns the new record.
 func (t *Tree) Promote(n *Inode, at Location, now int64) *Inode {
-	current, o := t.duplicateVersion(n), n.getObject()
-	o.rest, o.noncurrent, at.Old = at.rest, nil, nil
+	current := t.duplicateVersion(n)
+	o := n.getObject()
+	o.slashRest = at.slashRest
+	o.noncurrent = nil
 	current.setObject(o)
-	t.retainPages(current)
+	t.retainPages(current) // so that discarding n does not release the pages that they share
 	defer t.releasePages(current)
 	t.Discard(n)
-	t.Supersede(t.ParentsOfVersion(at, current), current, Supersession{Now: now, Implicit: true, exact: true})
+	at.Old = nil // destroyed by the caller
+	at = t.ParentsOfVersion(at, current)
+	t.Supersede(at, current, Supersession{Now: now, Implicit: true, noVersions: true})
 	return current
 }
 
-// Likeness returns a record with the content of a version, which counts as a new file and holds no chunks.
+// Likeness returns a copy of n with its content and attributes, but without its ID, name, links and S3 fields.
+// Quota checks count the copy as a new file. It has no references to its chunks.
 func (n *Inode) Likeness() Inode {
 	c := *n
 	c.ID, c.Parent, c.Name = 0, 0, ""
-	c.setLinks(false, 0)
+	c.clearLinks()
 	c.setObject(object{})
 	return c
 }
@@ -365,10 +395,10 @@ func (n *Inode) Likeness() Inode {
 // version.
 func (t *Tree) Revive(at Location, version *Inode, how Supersession) *Inode {
 	file := t.duplicate(version)
-	t.retainPages(file) // the version may be the one that it replaces
+	t.retainPages(file) // Supersede may discard the old version, which would release the pages that they share
 	defer t.releasePages(file)
 	t.Supersede(at, file, how)
-	if _, imported := importedTime(file); imported {
+	if _, imported := importedTime(file); imported { // the key has new content now, so Last-Modified must say so
 		t.showArrival(file)
 	}
 	return file
@@ -377,11 +407,11 @@ func (t *Tree) Revive(at Location, version *Inode, how Supersession) *Inode {
 // TrashPath returns the path to which a version in a slot can be restored from the trash.
 func (s *Slot) TrashPath(n *Inode) dfs.Path {
 	name := s.Rest
-	if n.getObject().rest != "" || !s.plain {
+	if n.getObject().slashRest != "" || !s.restIsName {
 		name = aliasOf(s.Rest)
 	}
 	if path, err := s.Dir.Join(name); err == nil {
 		return path
 	}
-	return s.Dir
+	return s.Dir // the whole path would be too long
 }
