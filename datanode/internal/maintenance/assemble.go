@@ -28,20 +28,31 @@ func CheckAssembly(r *protocol.AssembleRequest) error {
 	}
 	end := int64(0) // of the previous range, in the new chunk
 	for i, c := range r.Ranges {
-		e := c.Extent
-		// A range is not empty, lies within its source chunk, follows the previous range, and fits the new chunk.
-		if e == nil || c.Size > dfs.MaxChunkSize || e.Length < 1 || e.Length > c.Size || e.Skip < 0 || e.Skip > c.Size-e.Length || e.Offset < end || e.Offset > r.Size-e.Length {
+		if !isValidRange(c, end, r.Size) {
 			return dfs.Errorf(dfs.Invalid, "range %d is out of order, or does not lie within chunk %s and the new one", i, c.ID)
 		}
-		end = e.Offset + e.Length
+		end = c.Extent.Offset + c.Extent.Length
 	}
 	return nil
 }
 
+// isValidRange tells whether a range is not empty, lies within its source chunk, and lies within the bytes from
+// previousEnd to newSize of the new chunk.
+func isValidRange(source protocol.LocatedChunk, previousEnd, newSize int64) bool {
+	e := source.Extent
+	if e == nil || source.Size > dfs.MaxChunkSize {
+		return false
+	}
+	lengthFits := e.Length >= 1 && e.Length <= source.Size
+	withinSource := e.Skip >= 0 && e.Skip <= source.Size-e.Length
+	withinNew := e.Offset >= previousEnd && e.Offset <= newSize-e.Length
+	return lengthFits && withinSource && withinNew
+}
+
 // Assemble stores a new chunk that is made of ranges of other chunks. The request must have passed CheckAssembly.
 // Each range is verified against the checksum in the request.
-func (u *Worker) Assemble(ctx context.Context, r *protocol.AssembleRequest) (chunkstore.Info, error) {
-	writer, err := u.store.Create(r.ID, r.Size) // first, so that a full disk costs no transfer
+func (w *Worker) Assemble(ctx context.Context, r *protocol.AssembleRequest) (chunkstore.Info, error) {
+	writer, err := w.store.Create(r.ID, r.Size) // first, so that a full disk costs no transfer
 	if err != nil {
 		return chunkstore.Info{}, err
 	}
@@ -50,15 +61,15 @@ func (u *Worker) Assemble(ctx context.Context, r *protocol.AssembleRequest) (chu
 	fetches, ctx := errgroup.WithContext(ctx)
 	fetches.SetLimit(rangesAtATime)
 	for _, s := range spansOf(r.Ranges) {
-		fetches.Go(func() error { return u.commands.fetcher.fetchSpan(ctx, s, data) })
+		fetches.Go(func() error { return w.commands.fetcher.fetchSpan(ctx, s, data) })
 	}
 	if err := fetches.Wait(); err != nil {
 		return chunkstore.Info{}, err
 	}
 	if r.Compress {
 		if smaller := compressed.Compress(data); smaller != nil {
-			writer.Abort()
-			return u.storeCompressed(r.ID, smaller, data)
+			writer.Abort() // it was created for the uncompressed size
+			return w.storeCompressed(r.ID, smaller, data)
 		}
 	}
 	if _, err := writer.Write(data); err != nil {
@@ -69,7 +80,7 @@ func (u *Worker) Assemble(ctx context.Context, r *protocol.AssembleRequest) (chu
 
 // storeCompressed stores a compressed chunk, after comparing the checksum in its frame table with that of the
 // uncompressed content. The leader has the frames themselves checked later.
-func (u *Worker) storeCompressed(id dfs.ChunkID, chunk, content []byte) (chunkstore.Info, error) {
+func (w *Worker) storeCompressed(id dfs.ChunkID, chunk, content []byte) (chunkstore.Info, error) {
 	frames, err := compressed.NewReader(bytes.NewReader(chunk), int64(len(chunk)))
 	if err != nil {
 		return chunkstore.Info{}, err
@@ -77,7 +88,7 @@ func (u *Worker) storeCompressed(id dfs.ChunkID, chunk, content []byte) (chunkst
 	if frames.Checksum != dfs.ChecksumOf(content) {
 		return chunkstore.Info{}, dfs.Errorf(dfs.Internal, "chunk %s was compressed wrongly", id)
 	}
-	return u.store.Put(id, chunk, dfs.ChecksumOf(chunk))
+	return w.store.Put(id, chunk, dfs.ChecksumOf(chunk))
 }
 
 // spansOf joins ranges of one chunk that lie within two blocks of each other into a span, which takes one request.
@@ -90,7 +101,8 @@ func spansOf(ranges []protocol.LocatedChunk) []byterange.Span {
 	return byterange.Join(pieces, 2*dfs.BlockSize)
 }
 
-// fetchSpan puts the ranges of a span into the new chunk, from the first replica that is good.
+// fetchSpan reads a span from the first replica that is good, and copies each of its ranges to its place in into,
+// the content of the new chunk.
 func (f *fetcher) fetchSpan(ctx context.Context, s byterange.Span, into []byte) error {
 	data := make([]byte, s.Length())
 	err := dfs.Errorf(dfs.Unavailable, "no DataNode is known to hold it")
@@ -103,13 +115,14 @@ func (f *fetcher) fetchSpan(ctx context.Context, s byterange.Span, into []byte) 
 	return dfs.Errorf(dfs.Unavailable, "chunk %s cannot be read: %w", s.ID, err)
 }
 
-func (f *fetcher) fetchRange(ctx context.Context, source protocol.Target, p byterange.Range, data []byte) error {
+// fetchRange reads a range of a chunk from one source into data, and verifies it.
+func (f *fetcher) fetchRange(ctx context.Context, source protocol.Target, part byterange.Range, data []byte) error {
 	header := make(http.Header)
-	p.Ask(header)
-	download, err := f.remote().Get(ctx, source, p.ID, header)
+	part.Ask(header) // sets the headers that request the range
+	download, err := f.remote().Get(ctx, source, part.ID, header)
 	if err != nil {
 		return err
 	}
 	defer download.Close()
-	return p.Read(download.Response, download.Fill, data)
+	return part.Read(download.Response, download.Fill, data)
 }

@@ -20,13 +20,13 @@ import (
 const (
 	// commandQueue is how many commands may wait in a lane. What does not fit is answered with busy.
 	commandQueue = protocol.MaxQueuedCommands
-	deleteQueue  = 256 // each names up to protocol.MaxCommandChunks
+	deleteQueue  = 256 // shorter, because each delete names up to protocol.MaxCommandChunks chunks
 
 	maxCopiesAtATime = 32 // however many disks there are
 	deletesAtATime   = 1  // the disk does one after the other anyway
 	trimsAtATime     = 2
-	// trimsInBatch is how many chunks retained replicas are asked to read within one trimBound: on a
-	// spinning disk each may cost a seek.
+	// trimsInBatch is how many trims a batch has at most. The retaining nodes must read all its chunks within
+	// trimBound, and on a spinning disk each chunk may cost a seek.
 	trimsInBatch = 64
 )
 
@@ -42,61 +42,72 @@ type commands struct {
 	metrics *metrics
 	log     hclog.Logger
 
-	copies, deletes, trims, conversions *lane[task, command]
-	urgent                              *lane[task, command] // copies and reconstructions of chunks without redundancy, which are never paced
-	clients                             clientLoad
-	largeRest                           float64 // replaces restFactor (pace.go) for copies and reconstructions of large chunks
+	copies      *lane[task, command] // copies, reconstructions and verifications
+	urgent      *lane[task, command] // copies and reconstructions of chunks without redundancy; never paced
+	deletes     *lane[task, command]
+	trims       *lane[task, command]
+	conversions *lane[task, command] // encodings, audits and salvages
 
-	taken uint64 // commands so far; take alone uses it, and heartbeats come one at a time
+	clients   clientLoad
+	largeRest float64 // replaces restFactor (pace.go) for copies and reconstructions of large chunks
+
+	taken uint64 // how many commands were taken; needs no lock, because heartbeats come one at a time
 }
 
 // command is a protocol.Command with what is known of where it came from.
 type command struct {
 	protocol.Command
 	era      chunkstore.Era // the generation and the Raft term of the leader that gave it
-	received time.Time      // with a monotonic reading: no clock that is set changes its age
-	number   uint64         // counts the commands that this node has taken
+	received time.Time      // has a monotonic reading, so setting the clock does not change the command's age
+	number   uint64         // its serial number on this node
 }
 
 // task is the key by which a lane recognizes a command that is already queued or running.
 type task struct {
-	kind   string
-	chunk  dfs.ChunkID
-	number uint64 // of a delete: its chunks are too many to compare, and to delete them twice does no harm
+	kind  string
+	chunk dfs.ChunkID
+	// number is set only for a delete, so that no delete counts as a duplicate. Its chunks are too many to compare,
+	// and deleting them twice does no harm.
+	number uint64
 }
 
-func (o command) task() task {
-	if o.Kind == protocol.CommandDelete {
-		return task{kind: o.Kind, number: o.number}
+func (cmd command) task() task {
+	if cmd.Kind == protocol.CommandDelete {
+		return task{kind: cmd.Kind, number: cmd.number}
 	}
-	return task{kind: o.Kind, chunk: o.Chunk}
+	return task{kind: cmd.Kind, chunk: cmd.Chunk}
 }
 
 // cost returns how much of a batch the command fills; a full batch costs dfs.BatchCost. Only copies and trims
 // share a batch with other commands.
-func (o command) cost() int {
-	switch o.Kind {
+func (cmd command) cost() int {
+	switch cmd.Kind {
 	case protocol.CommandCopy:
-		return dfs.CostOf(o.Size)
+		return dfs.CostOf(cmd.Size)
 	case protocol.CommandTrim:
-		return max(dfs.CostOf(o.Size), dfs.BatchCost/trimsInBatch)
+		return max(dfs.CostOf(cmd.Size), dfs.BatchCost/trimsInBatch)
 	}
 	return dfs.BatchCost
 }
 
-func (o command) repairsLargeChunk() bool {
-	switch o.Kind {
+func (cmd command) repairsLargeChunk() bool {
+	switch cmd.Kind {
 	case protocol.CommandCopy:
-		return o.Size >= disk.SmallChunk
+		return cmd.Size >= disk.SmallChunk
 	case protocol.CommandReconstruct:
-		return o.Stripe.Shards[stripe.Index(o.Stripe, o.Chunk)].Size >= disk.SmallChunk
+		shard := cmd.Stripe.Shards[stripe.Index(cmd.Stripe, cmd.Chunk)]
+		return shard.Size >= disk.SmallChunk
 	}
 	return false
 }
 
 // perishable tells whether the command is void after protocol.CommandLifetime.
-func (o command) perishable() bool {
-	return o.Kind == protocol.CommandDelete || o.Kind == protocol.CommandTrim || o.Kind == protocol.CommandTrimShards
+func (cmd command) perishable() bool {
+	switch cmd.Kind {
+	case protocol.CommandDelete, protocol.CommandTrim, protocol.CommandTrimShards: // those that remove data
+		return true
+	}
+	return false
 }
 
 // Results of commands, as /metrics shows them.
@@ -117,7 +128,10 @@ type voidError struct {
 func (e *voidError) Error() string { return e.reason }
 
 func newCommands(config Config, store *chunkstore.Store, fetcher *fetcher, trimmer *trimmer, metrics *metrics, log hclog.Logger) *commands {
-	copiesAtATime := func() int { return max(1, config.Copies, min(config.Copies*writableDisks(store), maxCopiesAtATime)) }
+	copiesAtATime := func() int {
+		forAllDisks := min(config.Copies*writableDisks(store), maxCopiesAtATime)
+		return max(1, config.Copies, forAllDisks) // the cap never lowers the configured number
+	}
 	return &commands{
 		store: store, fetcher: fetcher, trimmer: trimmer, metrics: metrics, log: log.Named("orders"),
 		largeRest:   restFactorOf(config.RepairShare),
@@ -141,56 +155,57 @@ func writableDisks(store *chunkstore.Store) int {
 }
 
 // lane returns the lane in which a command waits.
-func (o *commands) lane(item protocol.Command) *lane[task, command] {
+func (c *commands) lane(item protocol.Command) *lane[task, command] {
 	switch item.Kind {
 	case protocol.CommandDelete:
-		return o.deletes
+		return c.deletes
 	case protocol.CommandTrim, protocol.CommandTrimShards:
-		return o.trims
+		return c.trims
 	case protocol.CommandEncode, protocol.CommandAudit, protocol.CommandSalvage:
-		return o.conversions
+		return c.conversions
 	}
 	if item.Urgent {
-		return o.urgent
+		return c.urgent
 	}
-	return o.copies
+	return c.copies
 }
 
-// take puts the commands of a response into their lanes. It does not wait.
-func (o *commands) take(era chunkstore.Era, list []protocol.Command) {
+// take puts the commands of a response into their lanes, without waiting. It answers an invalid command with failed.
+// It answers with busy if the lane is full or has the same command already.
+func (c *commands) take(era chunkstore.Era, list []protocol.Command) {
 	received := time.Now()
 	dropped := 0
 	for _, item := range list {
-		if err := checkCommand(item, o.trimmer.self); err != nil {
-			o.count(item.Kind, commandRefused)
-			o.reject(&item, protocol.ResultFailed, err)
-			o.log.Warn("a command from the leader is refused", "kind", item.Kind, "chunk", item.Chunk, "error", err)
+		if err := checkCommand(item, c.trimmer.self); err != nil {
+			c.count(item.Kind, commandRefused)
+			c.reject(&item, protocol.ResultFailed, err)
+			c.log.Warn("a command from the leader is refused", "kind", item.Kind, "chunk", item.Chunk, "error", err)
 			continue
 		}
-		o.taken++
-		next := command{Command: item, era: era, received: received, number: o.taken}
-		err := o.lane(item).enter(next.task(), next)
+		c.taken++
+		next := command{Command: item, era: era, received: received, number: c.taken}
+		err := c.lane(item).enter(next.task(), next)
 		if err != nil {
-			o.reject(&item, protocol.ResultBusy, err)
+			c.reject(&item, protocol.ResultBusy, err)
 		}
 		if errors.Is(err, errLaneFull) {
 			dropped++
-			o.count(item.Kind, commandDropped)
+			c.count(item.Kind, commandDropped)
 		}
 	}
 	if dropped > 0 {
-		o.log.Warn("too many commands at once; some are left to the leader to send again", "dropped", dropped)
+		c.log.Warn("too many commands at once; some are left to the leader to send again", "dropped", dropped)
 	}
 }
 
 // run carries out commands until ctx ends, and waits for what is under way.
-func (o *commands) run(ctx context.Context) {
+func (c *commands) run(ctx context.Context) {
 	var lanes sync.WaitGroup
-	for _, l := range []*lane[task, command]{o.urgent, o.copies, o.deletes, o.trims, o.conversions} {
-		pace := &pacer{clients: &o.clients}
+	for _, l := range []*lane[task, command]{c.urgent, c.copies, c.deletes, c.trims, c.conversions} {
+		pace := &pacer{clients: &c.clients}
 		lanes.Go(func() {
 			l.runBatches(ctx, command.cost, func(batch []command) {
-				pace.do(ctx, o.restFactor(l, batch), func() { o.carryOut(ctx, batch...) })
+				pace.do(ctx, c.restFactor(l, batch), func() { c.carryOut(ctx, batch...) })
 			})
 		})
 	}
@@ -199,58 +214,59 @@ func (o *commands) run(ctx context.Context) {
 
 // restFactor returns the length of the pause that a busy node makes after a batch, as a multiple of the batch's
 // duration.
-func (o *commands) restFactor(from *lane[task, command], batch []command) float64 {
+func (c *commands) restFactor(from *lane[task, command], batch []command) float64 {
 	switch {
-	case from == o.urgent:
+	case from == c.urgent:
 		return 0 // no pause
-	case from == o.copies && slices.ContainsFunc(batch, command.repairsLargeChunk):
-		return o.largeRest
+	case from == c.copies && slices.ContainsFunc(batch, command.repairsLargeChunk):
+		return c.largeRest
 	}
 	return restFactor
 }
 
 // carryOut carries out a batch, and counts and keeps the result of each command.
-func (o *commands) carryOut(ctx context.Context, batch ...command) {
+func (c *commands) carryOut(ctx context.Context, batch ...command) {
 	if ctx.Err() != nil {
 		return // the node is being closed
 	}
 	failed := 0
 	results := make([]protocol.CommandResult, len(batch))
-	for i, err := range o.execute(ctx, batch, results) {
+	for i, err := range c.execute(ctx, batch, results) {
 		next, result := &batch[i], &results[i]
 		void, isVoid := errors.AsType[*voidError](err)
 		switch {
 		case err == nil:
-			o.count(next.Kind, commandDone)
+			c.count(next.Kind, commandDone)
 			result.Status = protocol.ResultDone
 		case isVoid: // not a failure: the leader may give the command again
 			result.Status = protocol.ResultBusy
-			o.count(next.Kind, void.result)
-			o.log.Debug("an order has become void", "kind", next.Kind, "chunk", next.Chunk, "reason", void)
+			c.count(next.Kind, void.result)
+			c.log.Debug("an order has become void", "kind", next.Kind, "chunk", next.Chunk, "reason", void)
 		case ctx.Err() != nil: // the node is being closed, so no result is reported
 			continue
 		default:
 			result.Status = protocol.ResultFailed
-			o.count(next.Kind, commandFailed)
-			if failed++; failed == 1 {
-				o.log.Warn("a command from the leader failed", "kind", next.Kind, "chunk", next.Chunk, "error", err)
+			c.count(next.Kind, commandFailed)
+			failed++
+			if failed == 1 { // the other failures of the batch share one log line below
+				c.log.Warn("a command from the leader failed", "kind", next.Kind, "chunk", next.Chunk, "error", err)
 			}
 		}
-		o.results.add(&next.Command, *result, err)
-		if isAboutStripe(next.Kind) { // the stripe's next step waits for it
-			o.store.Hurry() // report it in an early heartbeat
+		c.results.add(&next.Command, *result, err)
+		if isAboutStripe(next.Kind) {
+			c.store.Hurry() // send an early heartbeat: the leader's next step for the stripe waits for this result
 		}
 	}
 	if failed > 1 {
-		o.log.Warn("other commands of the same batch also failed", "count", failed-1)
+		c.log.Warn("other commands of the same batch also failed", "count", failed-1)
 	}
 }
 
 // fence fails with a voidError when a command must not be carried out any more: its leader was replaced, or it has
 // expired. A step that cannot be undone calls fence again right before it acts, and not only when the command
 // leaves its lane.
-func (o *commands) fence(next command) error {
-	identity := o.store.Identity()
+func (c *commands) fence(next command) error {
+	identity := c.store.Identity()
 	if now := identity.Era(); next.era.Before(now) {
 		return &voidError{commandRefused, fmt.Sprintf("it is from %s, which %s has replaced", next.era, now)}
 	}
@@ -260,16 +276,17 @@ func (o *commands) fence(next command) error {
 	return nil
 }
 
-// execute runs a batch. It returns the error of each command, and puts what audits find into results.
-func (o *commands) execute(ctx context.Context, batch []command, results []protocol.CommandResult) []error {
+// execute runs a batch. It returns the error of each command, and puts what audits find into results. The copies
+// are collected and run together at the end, and so are the trims; other commands run one by one.
+func (c *commands) execute(ctx context.Context, batch []command, results []protocol.CommandResult) []error {
 	errs := make([]error, len(batch))
 	var copies []protocol.Command
 	var trims []*trim
-	var copiesAt, trimsAt []int // in batch
+	var copiesAt, trimsAt []int // the index in batch of each copy and each trim
 	for i, next := range batch {
-		fence := func() error { return o.fence(next) }
+		fence := func() error { return c.fence(next) }
 		if isAboutStripe(next.Kind) {
-			errs[i] = o.coder.execute(ctx, next.Command, fence, &results[i])
+			errs[i] = c.coder.execute(ctx, next.Command, fence, &results[i])
 			continue
 		}
 		if errs[i] = fence(); errs[i] != nil {
@@ -277,26 +294,28 @@ func (o *commands) execute(ctx context.Context, batch []command, results []proto
 		}
 		switch next.Kind {
 		case protocol.CommandCopy:
-			copies, copiesAt = append(copies, next.Command), append(copiesAt, i)
+			copies = append(copies, next.Command)
+			copiesAt = append(copiesAt, i)
 		case protocol.CommandTrim:
-			trims, trimsAt = append(trims, &trim{Command: next.Command, fence: fence}), append(trimsAt, i)
+			trims = append(trims, &trim{Command: next.Command, fence: fence})
+			trimsAt = append(trimsAt, i)
 		case protocol.CommandVerify:
-			errs[i] = o.verify(next.Command, fence)
+			errs[i] = c.verify(next.Command, fence)
 		case protocol.CommandSalvage:
-			errs[i] = o.salvage(ctx, next.Command)
+			errs[i] = c.salvage(ctx, next.Command)
 		case protocol.CommandDelete:
-			errs[i] = o.delete(ctx, next.Chunks, fence)
+			errs[i] = c.delete(ctx, next.Chunks, fence)
 		default:
 			errs[i] = dfs.Errorf(dfs.Internal, "a command of the unknown kind %.40q was accepted", next.Kind)
 		}
 	}
 	if len(copies) > 0 {
-		for i, err := range o.fetcher.copyAll(ctx, copies) {
+		for i, err := range c.fetcher.copyAll(ctx, copies) {
 			errs[copiesAt[i]] = err
 		}
 	}
 	if len(trims) > 0 {
-		for i, err := range o.trimmer.trim(ctx, trims...) {
+		for i, err := range c.trimmer.trim(ctx, trims...) {
 			errs[trimsAt[i]] = err
 		}
 	}
@@ -308,24 +327,27 @@ func (o *commands) execute(ctx context.Context, batch []command, results []proto
 //
 // A replica can also be intact and yet differ from the size and checksum that the namespace has. The leader's word
 // is enough to take such a replica out of service, because nothing is lost: the file is kept in quarantine.
-func (o *commands) verify(wanted protocol.Command, fence func() error) error {
-	err := o.store.Verify(wanted.Chunk)
+func (c *commands) verify(cmd protocol.Command, fence func() error) error {
+	err := c.store.Verify(cmd.Chunk)
 	switch {
 	case dfs.CodeOf(err) == dfs.Corrupt:
 		return nil
-	case err != nil || wanted.Size == 0: // size 0: the leader has sent no size and checksum
+	case err != nil:
 		return err
+	case cmd.Size == 0: // the leader has sent no size and checksum to compare with
+		return nil
 	}
-	want := infoOf(wanted)
-	held, ok := o.store.Stat(wanted.Chunk)
+	want := infoOf(cmd)
+	held, ok := c.store.Stat(cmd.Chunk)
 	if !ok || held == want {
 		return nil // removed meanwhile, or good
 	}
 	if err := fence(); err != nil {
 		return err
 	}
-	err = o.store.Quarantine(wanted.Chunk, fmt.Sprintf("it is not the chunk that the namespace knows (%d bytes, CRC-32C %s; %d, %s are wanted)",
-		held.Size, held.CRC32C, want.Size, want.CRC32C))
+	reason := fmt.Sprintf("it is not the chunk that the namespace knows (%d bytes, CRC-32C %s; %d, %s are wanted)",
+		held.Size, held.CRC32C, want.Size, want.CRC32C)
+	err = c.store.Quarantine(cmd.Chunk, reason)
 	if dfs.CodeOf(err) == dfs.NotFound {
 		return nil // removed meanwhile
 	}
@@ -333,11 +355,12 @@ func (o *commands) verify(wanted protocol.Command, fence func() error) error {
 }
 
 // infoOf is the chunk of a command as the namespace knows it.
-func infoOf(o protocol.Command) chunkstore.Info {
-	return chunkstore.Info{ID: o.Chunk, Size: o.Size, CRC32C: o.CRC32C}
+func infoOf(cmd protocol.Command) chunkstore.Info {
+	return chunkstore.Info{ID: cmd.Chunk, Size: cmd.Size, CRC32C: cmd.CRC32C}
 }
 
-func (o *commands) count(kind, result string) {
+// count adds a command to the metrics.
+func (c *commands) count(kind, result string) {
 	switch kind {
 	// The known kinds keep their names.
 	case protocol.CommandCopy, protocol.CommandVerify, protocol.CommandDelete, protocol.CommandTrim, protocol.CommandSalvage:
@@ -345,40 +368,44 @@ func (o *commands) count(kind, result string) {
 	default:
 		kind = "unknown" // so that the sender cannot create metric labels
 	}
-	o.metrics.commands.WithLabelValues(kind, result).Inc()
+	c.metrics.commands.WithLabelValues(kind, result).Inc()
 }
 
-// checkCommand finds out whether a command to the node self makes sense.
-func checkCommand(o protocol.Command, self dfs.NodeID) error {
-	switch o.Kind {
+// checkCommand validates a command. Self is the ID of this node.
+func checkCommand(cmd protocol.Command, self dfs.NodeID) error {
+	switch cmd.Kind {
 	case protocol.CommandDelete:
-		return checkDelete(o)
+		return checkDelete(cmd)
 	case protocol.CommandEncode, protocol.CommandAudit, protocol.CommandReconstruct, protocol.CommandTrimShards:
-		return checkStripeCommand(o, self)
-	// About one chunk: checked below.
+		return checkStripeCommand(cmd, self)
 	case protocol.CommandCopy, protocol.CommandVerify, protocol.CommandTrim, protocol.CommandSalvage:
-	default:
-		return dfs.Errorf(dfs.Invalid, "commands of the kind %.40q are not known here; this DataNode may be older than the NameNode", o.Kind)
+		return checkChunkCommand(cmd, self)
 	}
-	unsized := o.Kind == protocol.CommandVerify && o.Size == 0 // a verification needs no size and checksum
+	return dfs.Errorf(dfs.Invalid, "commands of the kind %.40q are not known here; this DataNode may be older than the NameNode", cmd.Kind)
+}
+
+// checkChunkCommand is checkCommand for a command about a single chunk.
+func checkChunkCommand(cmd protocol.Command, self dfs.NodeID) error {
+	unsized := cmd.Kind == protocol.CommandVerify && cmd.Size == 0 // a verification needs no size and checksum
+	sizePossible := cmd.Size >= 1 && cmd.Size <= dfs.MaxChunkSize
 	switch {
-	case o.Chunk == 0:
+	case cmd.Chunk == 0:
 		return dfs.Errorf(dfs.Invalid, "the command names no chunk")
-	case !unsized && (o.Size < 1 || o.Size > dfs.MaxChunkSize):
-		return dfs.Errorf(dfs.Invalid, "a chunk of %d bytes is not possible", o.Size)
-	case o.Kind == protocol.CommandCopy:
-		return checkSources(o)
-	case o.Kind == protocol.CommandSalvage:
-		return checkSalvage(o)
-	case o.Kind == protocol.CommandTrim:
-		return checkRetained(o, self)
+	case !unsized && !sizePossible:
+		return dfs.Errorf(dfs.Invalid, "a chunk of %d bytes is not possible", cmd.Size)
+	case cmd.Kind == protocol.CommandCopy:
+		return checkSources(cmd)
+	case cmd.Kind == protocol.CommandSalvage:
+		return checkSalvage(cmd)
+	case cmd.Kind == protocol.CommandTrim:
+		return checkRetained(cmd, self)
 	}
 	return nil
 }
 
-func checkSources(o protocol.Command) error {
-	if len(o.Sources) == 0 || len(o.Sources) > dfs.MaxReplication {
-		return dfs.Errorf(dfs.Invalid, "a copy from %d sources is not possible: 1 to %d are", len(o.Sources), dfs.MaxReplication)
+func checkSources(cmd protocol.Command) error {
+	if len(cmd.Sources) == 0 || len(cmd.Sources) > dfs.MaxReplication {
+		return dfs.Errorf(dfs.Invalid, "a copy from %d sources is not possible: 1 to %d are", len(cmd.Sources), dfs.MaxReplication)
 	}
 	return nil
 }

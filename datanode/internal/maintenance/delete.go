@@ -19,16 +19,16 @@ const deletedTogether = 256
 //
 // Unlike a trim, a delete asks no other node, and ignores the promises of keep.go: a chunk that is garbage once is
 // garbage for ever. The fence guards against a leader that is wrong.
-func (o *commands) delete(ctx context.Context, chunks []dfs.ChunkID, fence func() error) error {
+func (c *commands) delete(ctx context.Context, chunks []dfs.ChunkID, fence func() error) error {
 	var failure error
 	failed, deleted := 0, 0
 	defer func() {
 		if deleted > 0 {
-			o.metrics.deleted.Add(float64(deleted))
-			o.store.Hurry()
+			c.metrics.deleted.Add(float64(deleted))
+			c.store.Hurry() // report the removals in an early heartbeat
 		}
 	}()
-	note := func(err error) {
+	record := func(err error) {
 		switch {
 		case err == nil:
 			deleted++
@@ -39,29 +39,29 @@ func (o *commands) delete(ctx context.Context, chunks []dfs.ChunkID, fence func(
 			}
 		}
 	}
-	allowed := func() error {
+	mayGoOn := func() error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		return fence()
 	}
-	for some := range slices.Chunk(chunks, deletedTogether) {
-		if err := allowed(); err != nil {
+	for group := range slices.Chunk(chunks, deletedTogether) {
+		if err := mayGoOn(); err != nil {
 			return err
 		}
-		var alone []dfs.ChunkID
-		for i, err := range o.store.RemoveTogether(some) {
+		var alone []dfs.ChunkID // the chunks that the store can only remove one by one
+		for i, err := range c.store.RemoveTogether(group) {
 			if errors.Is(err, chunkstore.ErrAlone) {
-				alone = append(alone, some[i])
+				alone = append(alone, group[i])
 			} else {
-				note(err)
+				record(err)
 			}
 		}
 		for _, id := range alone {
-			if err := allowed(); err != nil {
+			if err := mayGoOn(); err != nil {
 				return err
 			}
-			note(o.store.Remove(id))
+			record(c.store.Remove(id))
 		}
 	}
 	if failure != nil {
@@ -70,11 +70,11 @@ func (o *commands) delete(ctx context.Context, chunks []dfs.ChunkID, fence func(
 	return nil
 }
 
-func checkDelete(o protocol.Command) error {
+func checkDelete(cmd protocol.Command) error {
 	switch {
-	case len(o.Chunks) == 0 || len(o.Chunks) > protocol.MaxCommandChunks:
-		return dfs.Errorf(dfs.Invalid, "a delete command names %d chunks; 1 to %d are allowed", len(o.Chunks), protocol.MaxCommandChunks)
-	case slices.Contains(o.Chunks, 0):
+	case len(cmd.Chunks) == 0 || len(cmd.Chunks) > protocol.MaxCommandChunks:
+		return dfs.Errorf(dfs.Invalid, "a delete command names %d chunks; 1 to %d are allowed", len(cmd.Chunks), protocol.MaxCommandChunks)
+	case slices.Contains(cmd.Chunks, 0):
 		return dfs.Errorf(dfs.Invalid, "the command names a chunk without an ID")
 	}
 	return nil

@@ -22,7 +22,7 @@ type fetcher struct {
 	self    dfs.NodeID
 	store   *chunkstore.Store
 	peers   *peer.Client
-	limit   time.Duration                   // for the next pieceSize bytes
+	timeout time.Duration                   // how long a source may take to send the next pieceSize bytes
 	allowed func(bytes int64) time.Duration // see Config.Allowed
 	metrics *metrics
 	log     hclog.Logger
@@ -33,18 +33,18 @@ type fetcher struct {
 
 func newFetcher(config Config, store *chunkstore.Store, peers *peer.Client, metrics *metrics, log hclog.Logger) *fetcher {
 	return &fetcher{
-		self: config.Self, store: store, peers: peers, limit: config.Timeout, allowed: config.Allowed, metrics: metrics, log: log.Named("fetch"),
+		self: config.Self, store: store, peers: peers, timeout: config.Timeout, allowed: config.Allowed,
+		metrics: metrics, log: log.Named("fetch"),
 		cache: config.CacheCopies, buffers: sync.Pool{New: func() any { return new([pieceSize]byte) }},
 	}
 }
 
-// copy gets a chunk from the first source that has it whole, and lets it be
-// reported at once. A chunk that is held already is a success. It fails with
-// Conflict when other content is held under the ID, and otherwise like the last
-// source.
-func (f *fetcher) copy(ctx context.Context, wanted protocol.Command) error {
-	want := chunkstore.Info{ID: wanted.Chunk, Size: wanted.Size, CRC32C: wanted.CRC32C}
-	if held, ok := f.store.Stat(wanted.Chunk); ok {
+// copy fetches a chunk from the first source that has it intact. It succeeds at once if this node holds the chunk
+// already, and fails with Conflict if this node holds other content under the ID. If all sources fail, it returns
+// the error of the last source.
+func (f *fetcher) copy(ctx context.Context, cmd protocol.Command) error {
+	want := infoOf(cmd)
+	if held, ok := f.store.Stat(want.ID); ok {
 		if held != want {
 			return dfs.Errorf(dfs.Conflict, "chunk %s is held already with other content (%d bytes, CRC-32C %s; %d, %s are wanted)",
 				want.ID, held.Size, held.CRC32C, want.Size, want.CRC32C)
@@ -52,7 +52,7 @@ func (f *fetcher) copy(ctx context.Context, wanted protocol.Command) error {
 		return nil
 	}
 	err := dfs.Errorf(dfs.Invalid, "no other DataNode is named as source of chunk %s", want.ID)
-	for _, source := range f.sources(wanted) {
+	for _, source := range f.sources(cmd) {
 		if err = f.copyFrom(ctx, source, want); err == nil {
 			f.store.Hurry() // report the new replica in an early heartbeat
 			f.log.Debug("a chunk has been copied", "chunk", want.ID, "from", source.ID, "bytes", want.Size)
@@ -77,16 +77,20 @@ func (f *fetcher) copyFrom(ctx context.Context, source protocol.Target, want chu
 	if err := f.receive(ctx, source, want, writer); err != nil {
 		return err
 	}
-	if _, err = writer.Commit(want.CRC32C); err == nil && want.Size >= dfs.LargeChunk && !f.cache {
-		writer.Uncache()
+	if _, err := writer.Commit(want.CRC32C); err != nil {
+		return err
 	}
-	return err
+	if want.Size >= dfs.LargeChunk && !f.cache {
+		writer.Uncache() // no reader has asked for the chunk
+	}
+	return nil
 }
 
 func (f *fetcher) remote() peer.ChunkClient {
-	return peer.ChunkClient{Peers: f.peers, Timeout: f.limit, Allowed: f.allowed}
+	return peer.ChunkClient{Peers: f.peers, Timeout: f.timeout, Allowed: f.allowed}
 }
 
+// receive downloads a chunk from a source into writer.
 func (f *fetcher) receive(ctx context.Context, source protocol.Target, want chunkstore.Info, writer *chunkstore.Writer) error {
 	download, err := f.remote().Get(ctx, source, want.ID, nil)
 	if err != nil {
@@ -107,7 +111,8 @@ func (f *fetcher) receive(ctx context.Context, source protocol.Target, want chun
 		}
 		f.metrics.copied.Add(float64(len(data)))
 	}
-	f.buffers.Put(buffer) // after a failure a disk that hangs may still use it
+	// The buffer is reused only after a success: after a failed write, a disk that hangs may still read from it.
+	f.buffers.Put(buffer)
 	return nil
 }
 

@@ -19,30 +19,31 @@ import (
 )
 
 const (
-	// requestsAtATime is how many requests one batch of copies has open. Chunks that need a
-	// request each still share the fsyncs of their segment or directory then.
+	// requestsAtATime is how many requests one batch of copies runs in parallel. So even chunks that are fetched
+	// one by one can share the fsyncs of their segment or directory.
 	requestsAtATime = 16
 	// avoidFor is how long a source that did not respond is tried last: otherwise each of
 	// thousands of queued copies would wait for its timeout.
 	avoidFor = 30 * time.Second
 )
 
-// copyAll is copy for a batch. Small chunks are read with few requests and stored with one
-// fsync; whatever fails that way is tried again by itself.
-func (f *fetcher) copyAll(ctx context.Context, wanted []protocol.Command) []error {
-	small := f.readSmall(ctx, wanted)
-	errs := f.store.PutTogether(small)
+// copyAll is copy for a batch, and returns an error or nil for each command. Small chunks are read with few requests
+// and stored with one fsync. All other chunks, and the small chunks that fail this way, are copied one by one.
+func (f *fetcher) copyAll(ctx context.Context, cmds []protocol.Command) []error {
+	small := f.readSmall(ctx, cmds)
+	errs := f.store.PutTogether(small) // fails for each zero entry: a chunk that readSmall has not fetched
 	var singles errgroup.Group
 	singles.SetLimit(requestsAtATime)
-	for i := range wanted {
+	for i := range cmds {
 		if errs[i] == nil {
-			f.metrics.copied.Add(float64(wanted[i].Size))
+			f.metrics.copied.Add(float64(cmds[i].Size))
 			f.store.Hurry() // report the new replica in an early heartbeat
 			continue
 		}
 		singles.Go(func() error {
-			if errs[i] = ctx.Err(); errs[i] == nil {
-				errs[i] = f.copy(ctx, wanted[i])
+			errs[i] = ctx.Err()
+			if errs[i] == nil {
+				errs[i] = f.copy(ctx, cmds[i])
 			}
 			return nil
 		})
@@ -51,56 +52,70 @@ func (f *fetcher) copyAll(ctx context.Context, wanted []protocol.Command) []erro
 	return errs
 }
 
-// readSmall returns, for each command, its chunk if a batch request has brought it, or else the
-// zero value. The checksum is that of the command: the store compares the data with it.
-func (f *fetcher) readSmall(ctx context.Context, wanted []protocol.Command) []chunkstore.Small {
-	type read struct {
-		at     int // in wanted
-		source protocol.Target
-	}
-	bySource := make(map[protocol.Target][]read)
-	for i, o := range wanted {
-		if _, held := f.store.Stat(o.Chunk); held || o.Size > frame.MaxChunk {
-			continue
-		}
-		if sources := f.sources(o); len(sources) > 0 {
-			// Without the access token, which differs for each chunk.
-			node := protocol.Target{ID: sources[0].ID, URL: sources[0].URL}
-			bySource[node] = append(bySource[node], read{i, sources[0]})
-		}
-	}
-	small := make([]chunkstore.Small, len(wanted))
+// smallRead is a small chunk that is to be fetched in a batch request.
+type smallRead struct {
+	index  int             // of its command in the batch
+	source protocol.Target // with the access token for this chunk
+}
+
+// readSmall fetches the small chunks of a batch with batch requests. It returns one entry for each command: the
+// chunk, or the zero value if it was not fetched. An entry has the checksum from its command, so that the store
+// verifies the data against what the namespace knows.
+func (f *fetcher) readSmall(ctx context.Context, cmds []protocol.Command) []chunkstore.Small {
+	small := make([]chunkstore.Small, len(cmds))
 	var requests errgroup.Group
 	requests.SetLimit(requestsAtATime)
-	for _, all := range bySource {
-		for reads := range slices.Chunk(all, frame.MaxItems) {
+	for _, nodeReads := range f.smallReadsByNode(cmds) {
+		for reads := range slices.Chunk(nodeReads, frame.MaxItems) {
 			requests.Go(func() error {
 				items := make([]frame.Wanted, len(reads))
 				for i, r := range reads {
-					items[i] = frame.Wanted{ID: wanted[r.at].Chunk, Proof: accesstoken.Prove(r.source.Ticket, "")}
+					proof := accesstoken.Prove(r.source.Ticket, "") // a read has no digest
+					items[i] = frame.Wanted{ID: cmds[r.index].Chunk, Proof: proof}
 				}
-				results, err := f.readBatch(ctx, reads[0].source, items)
+				source := reads[0].source // all reads go to the same node
+				results, err := f.readBatch(ctx, source, items)
 				if err != nil {
-					f.failed(reads[0].source, items[0].ID, err)
+					f.failed(source, items[0].ID, err)
 				}
 				for i, result := range results {
-					if o := wanted[reads[i].at]; result.Err == nil && int64(len(result.Response)) == o.Size {
-						small[reads[i].at] = chunkstore.Small{ID: o.Chunk, Data: result.Response, CRC32C: o.CRC32C}
+					index := reads[i].index
+					o := cmds[index]
+					if result.Err == nil && int64(len(result.Response)) == o.Size {
+						small[index] = chunkstore.Small{ID: o.Chunk, Data: result.Response, CRC32C: o.CRC32C}
 					}
 				}
 				return nil
 			})
 		}
 	}
-	_ = requests.Wait() // what is missing in small has failed
+	_ = requests.Wait() // a failure leaves zero entries in small
 	return small
 }
 
-// readBatch makes one request. The source has the access token of the first item.
+// smallReadsByNode groups the small chunks that this node does not hold yet by their first source.
+func (f *fetcher) smallReadsByNode(cmds []protocol.Command) map[protocol.Target][]smallRead {
+	byNode := make(map[protocol.Target][]smallRead)
+	for i, cmd := range cmds {
+		if _, held := f.store.Stat(cmd.Chunk); held || cmd.Size > frame.MaxChunk {
+			continue
+		}
+		if sources := f.sources(cmd); len(sources) > 0 {
+			// The key leaves out the access token, which differs for each chunk.
+			node := protocol.Target{ID: sources[0].ID, URL: sources[0].URL}
+			byNode[node] = append(byNode[node], smallRead{index: i, source: sources[0]})
+		}
+	}
+	return byNode
+}
+
+// readBatch fetches several small chunks from one node with one request. The request is addressed to the chunk of
+// the first item, so source must carry the access token for that chunk.
 func (f *fetcher) readBatch(ctx context.Context, source protocol.Target, items []frame.Wanted) ([]frame.Result[[]byte], error) {
-	ctx, cancel := context.WithTimeout(ctx, f.limit)
+	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
-	x, err := f.peers.Begin(ctx, peer.Request{Route: protocol.BatchRead, To: source, Target: protocol.BatchRead.Path(items[0].ID.String())})
+	path := protocol.BatchRead.Path(items[0].ID.String())
+	x, err := f.peers.Begin(ctx, peer.Request{Route: protocol.BatchRead, To: source, Target: path})
 	if err != nil {
 		return nil, err
 	}
@@ -111,9 +126,9 @@ func (f *fetcher) readBatch(ctx context.Context, source protocol.Target, items [
 	if err != nil {
 		return nil, x.Failure(err)
 	}
-	defer response.Body.Close() // a response that was not read wholly costs the connection, nothing else
+	defer response.Body.Close() // an unread rest only prevents the reuse of the connection
 	if response.StatusCode != http.StatusOK {
-		return nil, protocol.ReadError(response) // also from a version without batches
+		return nil, protocol.ReadError(response) // an older DataNode, without batch reads, also ends here
 	}
 	results, err := frame.Read.ReadResults(response.Body, response.ContentLength, len(items))
 	if err != nil {
@@ -123,9 +138,9 @@ func (f *fetcher) readBatch(ctx context.Context, source protocol.Target, items [
 }
 
 // sources returns the other nodes that a command names. Nodes that have failed within avoidFor come last.
-func (f *fetcher) sources(o protocol.Command) []protocol.Target {
+func (f *fetcher) sources(cmd protocol.Command) []protocol.Target {
 	var good, avoided []protocol.Target
-	for _, source := range o.Sources {
+	for _, source := range cmd.Sources {
 		switch {
 		case source.ID == f.self: // left out
 		case f.avoided.has(source.URL):

@@ -13,8 +13,8 @@ const (
 	// long as the asking node may act on the confirmation.
 	promiseLifetime = 3 * trimBound
 
-	// maxPromises bounds what is promised at a time. Beyond it nothing is
-	// confirmed, which costs a trim, and no data. It allows 17,000 trims a second.
+	// maxPromises is how many replicas may be promised at a time; it allows 17,000 trims a second. At the limit the
+	// node refuses to confirm further replicas, so their trims fail, but no data is lost.
 	maxPromises = 1 << 18
 	// sweepInterval is how often promises that are over are forgotten.
 	sweepInterval = time.Second
@@ -27,12 +27,12 @@ const (
 // retain theirs, and unmarks its replica when it has removed it or decided to keep it. A node that is asked looks
 // for its own mark first, and only then reads its replica.
 //
-// That order alone makes trimming safe, however slow messages and nodes are. Among all nodes that ever trim a
-// chunk and get their confirmations, take the node that marked last. It asked each retaining node after that
-// moment. A retaining node that also trims would have marked earlier. So when it was asked, it was either still
-// marked, and refused, or had removed its replica, and found nothing to confirm (a replica that a disk is still
-// removing is not held any more, either). Hence no confirming node trims, and as many replicas as the command
-// wants are read, found good, and stay.
+// That order alone makes trimming safe, however slow messages and nodes are. Among all nodes that ever get their
+// confirmations and trim a chunk, let L be the node that marked last. L asked each retaining node after marking. If
+// a retaining node R is among the trimming nodes too, R marked before L did. So when L asked, R was either still
+// marked, and refused, or had removed its replica, and found nothing to confirm. (A replica counts as not held from
+// the moment that its removal begins.) Hence no node that confirmed to L trims, and as many good replicas stay as
+// L's command requires.
 //
 // The promise is a second safeguard: a node that has confirmed a replica does not even begin to trim it while the
 // asker may rely on it. This depends on clocks, but each node only measures durations on its own clock: the asker
@@ -48,8 +48,8 @@ type keeps struct {
 	swept    time.Time                // when expired promises were last forgotten; guarded by mu
 }
 
-// promise is made before the replica is read, and ends with the lifetime after
-// that, or at once if the replica was not good.
+// promise is this node's promise to keep one replica. It holds while the replica is being read for a confirmation,
+// and for promiseLifetime after a confirmation that found the replica good.
 type promise struct {
 	reading int       // confirmations that are still reading the replica
 	until   time.Time // when the promise ends; zero until the replica was found good
@@ -62,8 +62,8 @@ func newKeeps() *keeps {
 	return &keeps{going: make(map[dfs.ChunkID]struct{}), promised: make(map[dfs.ChunkID]promise)}
 }
 
-// mark notes that a replica is about to be given up. It fails with Conflict when
-// that is so already, or when it has been promised. Who marks must unmark.
+// mark notes that a replica is about to be removed. It fails with Conflict if the replica is marked already, or is
+// promised. After a success the caller must call unmark.
 func (k *keeps) mark(id dfs.ChunkID) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -83,8 +83,8 @@ func (k *keeps) unmark(id dfs.ChunkID) {
 	delete(k.going, id)
 }
 
-// promise promises to keep a replica, unless it is about to be given up. The
-// caller reads the replica then, and says whether it is good.
+// promise begins a promise to keep a replica. Ok is false if the replica is marked for removal, or maxPromises is
+// reached. Otherwise the caller reads the replica next, and must tell settle whether it is good.
 func (k *keeps) promise(id dfs.ChunkID) (settle func(good bool), ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -110,7 +110,8 @@ func (k *keeps) settle(id dfs.ChunkID, good bool) {
 	if good {
 		p.until = now.Add(promiseLifetime)
 	}
-	if k.promised[id] = p; !p.holds(now) {
+	k.promised[id] = p
+	if !p.holds(now) {
 		delete(k.promised, id)
 	}
 }

@@ -30,17 +30,17 @@ func newGrowingLane[K comparable, W any](capacity int, limit func() int) *lane[K
 }
 
 var (
-	errLaneFull = errors.New("too many commands are waiting")
-	errLaneHas  = errors.New("the same command is under way")
+	errLaneFull  = errors.New("too many commands are waiting")
+	errDuplicate = errors.New("the same command is under way")
 )
 
-// enter queues an item without waiting. It fails with errLaneFull, or with errLaneHas if an item with the same key
+// enter queues an item without waiting. It fails with errLaneFull, or with errDuplicate if an item with the same key
 // is queued or running.
 func (l *lane[K, W]) enter(key K, work W) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, known := l.open[key]; known {
-		return errLaneHas
+		return errDuplicate
 	}
 	select {
 	case l.queue <- key:
@@ -65,7 +65,8 @@ func (l *lane[K, W]) work(key K) W {
 
 // run calls do with each item until ctx ends, and then waits for the calls that are running.
 func (l *lane[K, W]) run(ctx context.Context, do func(context.Context, W)) {
-	l.runBatches(ctx, func(W) int { return dfs.BatchCost }, func(batch []W) { do(ctx, batch[0]) })
+	fillsBatch := func(W) int { return dfs.BatchCost } // so each batch has one item
+	l.runBatches(ctx, fillsBatch, func(batch []W) { do(ctx, batch[0]) })
 }
 
 // runBatches is run for batches. When a worker is free, it takes the waiting items until their costs add up to
@@ -79,7 +80,9 @@ func (l *lane[K, W]) runBatches(ctx context.Context, cost func(W) int, do func([
 			running--
 			continue
 		}
-		keys, batch := l.take(ctx, cost) // neighbors in the queue are neighbors on the disk: they go to one worker
+		// Only this goroutine forms batches, so that neighbors in the queue, which are neighbors on the disk, go to
+		// the same worker.
+		keys, batch := l.take(ctx, cost)
 		if len(batch) == 0 {
 			break
 		}
@@ -97,14 +100,21 @@ func (l *lane[K, W]) runBatches(ctx context.Context, cost func(W) int, do func([
 	}
 }
 
-// take waits for a batch. It returns none when ctx has ended.
+// take returns the next batch. It waits for the first item, and then adds only items that are queued already. The
+// batch is empty if ctx ends before the first item.
 func (l *lane[K, W]) take(ctx context.Context, cost func(W) int) (keys []K, batch []W) {
-	for total := 0; ctx.Err() == nil && total < dfs.BatchCost && (len(batch) == 0 || len(l.queue) > 0); {
+	total := 0
+	for ctx.Err() == nil && total < dfs.BatchCost {
+		if len(batch) > 0 && len(l.queue) == 0 {
+			break
+		}
 		select {
 		case <-ctx.Done():
 		case key := <-l.queue:
 			work := l.work(key)
-			keys, batch, total = append(keys, key), append(batch, work), total+cost(work)
+			keys = append(keys, key)
+			batch = append(batch, work)
+			total += cost(work)
 		}
 	}
 	return keys, batch

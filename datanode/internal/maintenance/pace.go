@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// restFactor is how long commands pause on a busy node, as a multiple of the time that they have worked,
-	// however fast its disks are. So they get a sixth of the node's time; the copies of other nodes take about as
-	// much again by reading from it. Copies of large chunks use Config.RepairShare instead.
+	// restFactor is how long commands pause on a busy node, as a multiple of the time that they have worked. So they
+	// get a sixth of the node's time, however fast its disks are. Other nodes that copy chunks from this node take
+	// about another sixth. Copies of large chunks use Config.RepairShare instead.
 	restFactor = 5
 	// maxRest bounds the pause after one batch, which may have spent its time waiting for a
 	// node that hangs.
@@ -24,8 +24,8 @@ const (
 // last second.
 type clientLoad struct {
 	mu      sync.Mutex
-	seconds float64 // of requests, decaying exponentially
-	at      time.Time
+	seconds float64   // the sum of the requests' durations; it decays by a factor of e each second
+	at      time.Time // when seconds was last updated
 }
 
 // add counts a request that has just ended, and returns the load.
@@ -33,7 +33,8 @@ func (l *clientLoad) add(took time.Duration) float64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
-	l.seconds = l.seconds*math.Exp(-now.Sub(l.at).Seconds()) + took.Seconds()
+	decay := math.Exp(-now.Sub(l.at).Seconds())
+	l.seconds = l.seconds*decay + took.Seconds()
 	l.at = now
 	return l.seconds
 }
@@ -44,7 +45,7 @@ type pacer struct {
 
 	mu      sync.Mutex
 	charged time.Time // work up to this moment has earned its pause, so overlapping work counts once
-	resume  time.Time
+	resume  time.Time // when the current pause ends
 }
 
 // restFactorOf returns the rest factor with which work gets share percent of the time: 25 gives 3. A share of 0
@@ -71,11 +72,14 @@ func (p *pacer) do(ctx context.Context, factor float64, work func()) {
 	}
 	began := time.Now()
 	work()
-	busy := min(1, p.clients.add(0)/busyLoad)
+	load := p.clients.add(0)      // adding no time only reads the load
+	busy := min(1, load/busyLoad) // from 0 on an idle node to 1 on a busy node
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
 	worked := min(now.Sub(began), now.Sub(p.charged))
-	rest := max(0, p.resume.Sub(now)) + time.Duration(busy*factor*float64(worked))
-	p.charged, p.resume = now, now.Add(min(rest, maxRest))
+	earned := time.Duration(busy * factor * float64(worked))
+	pending := max(0, p.resume.Sub(now)) // what is left of the pause that other workers have earned
+	p.charged = now
+	p.resume = now.Add(min(pending+earned, maxRest))
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// maxScrubs is how many scrubs may be under way, and how many that are done are remembered.
-// The list of one takes half a megabyte at most.
+// maxScrubs is how many scrubs may be under way, and how many finished scrubs are remembered. The chunk list of one
+// scrub takes half a megabyte at most.
 const maxScrubs = 64
 
 // Scrubs runs the scrubs that operators have requested. Unlike the background scrubber, they read at the pace of a
@@ -47,21 +47,25 @@ func newScrubs(store *chunkstore.Store, metrics *metrics, log hclog.Logger) *Scr
 	return &Scrubs{store: store, metrics: metrics, log: log.Named("scrub"), wake: make(chan struct{}, 1)}
 }
 
-// Begin begins a scrub unless there is one of its name, and says how far it has come. Errors:
-// dfs.Invalid, dfs.OverLimit, and those of Store.Ready.
+// Begin starts a scrub and returns its progress. If a scrub with that name is known already, Begin only returns the
+// progress of that scrub. Errors: dfs.Invalid, dfs.OverLimit, and those of Store.Ready.
 func (s *Scrubs) Begin(request protocol.ScrubRequest) (state protocol.ScrubReply, err error) {
 	if _, err := dfs.ParseRequestID(string(request.Name)); err != nil {
 		return state, dfs.Errorf(dfs.Invalid, "a scrub name must be a valid request ID: %w", err)
 	}
-	if request.All == (len(request.Chunks) > 0) {
+	hasList := len(request.Chunks) > 0
+	if request.All == hasList { // both, or neither
 		return state, dfs.Errorf(dfs.Invalid, "a scrub needs either all or chunks")
 	}
 	if err := s.store.Ready(); err != nil {
 		return state, err
 	}
 	job := &scrub{name: request.Name, volumes: inService(s.store), all: request.All, chunks: request.Chunks, uncached: make(map[string]struct{})}
-	if job.state.Total = int64(len(job.chunks)); job.all {
-		job.state.Total, job.last = s.store.Totals().Count, highest(s.store)
+	if job.all {
+		job.state.Total = s.store.Totals().Count
+		job.last = highestChunkID(s.store)
+	} else {
+		job.state.Total = int64(len(job.chunks))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -79,6 +83,7 @@ func (s *Scrubs) Begin(request protocol.ScrubRequest) (state protocol.ScrubReply
 	return job.copyState(), nil
 }
 
+// inService counts the data directories that are in service.
 func inService(store *chunkstore.Store) (volumes int) {
 	for _, v := range store.Volumes() {
 		if !v.Gone {
@@ -88,12 +93,13 @@ func inService(store *chunkstore.Store) (volumes int) {
 	return volumes
 }
 
-// highest finds the highest chunk ID that a store holds. The store only lists the IDs after a given one, so this is a
-// binary search: each bit, from the top, is kept if some ID is at least the result.
-func highest(store *chunkstore.Store) (id dfs.ChunkID) {
+// highestChunkID finds the highest chunk ID that a store holds. The store only lists the IDs after a given ID, so
+// this is a binary search that decides one bit at a time, from the top.
+func highestChunkID(store *chunkstore.Store) (id dfs.ChunkID) {
 	for bit := dfs.ChunkID(1) << 63; bit > 0; bit >>= 1 {
-		if len(store.List((id|bit)-1, 1)) > 0 {
-			id |= bit
+		candidate := id | bit
+		if len(store.List(candidate-1, 1)) > 0 { // some ID is at least candidate
+			id = candidate
 		}
 	}
 	return id
@@ -121,7 +127,7 @@ func (s *Scrubs) Stop() int {
 	return count
 }
 
-// find is called with mu held.
+// find returns the running or finished scrub with a name, or nil. The caller holds mu.
 func (s *Scrubs) find(name dfs.RequestID) *scrub {
 	for _, job := range slices.Concat(s.running, s.done) {
 		if job.name == name {
@@ -142,7 +148,8 @@ func (s *Scrubs) endFirst() {
 	job := s.running[0]
 	s.running = slices.Delete(s.running, 0, 1)
 	job.state.Done = true
-	if s.done = append(s.done, &scrub{name: job.name, state: job.state}); len(s.done) > maxScrubs {
+	s.done = append(s.done, &scrub{name: job.name, state: job.state})
+	if len(s.done) > maxScrubs {
 		s.done = slices.Delete(s.done, 0, 1)
 	}
 	state := &job.state
@@ -172,7 +179,8 @@ func (s *Scrubs) first() *scrub {
 	return s.running[0]
 }
 
-// turn reads one chunk of the first scrub, and puts it at the end of the line.
+// turn reads one chunk for job, which is the first in running, and moves job to the end of running. If no chunk is
+// left, it ends the scrub.
 func (s *Scrubs) turn(job *scrub) {
 	var size int64
 	var err error
@@ -189,9 +197,13 @@ func (s *Scrubs) turn(job *scrub) {
 		s.count(&job.state, id, size, err)
 		s.running = append(slices.Delete(s.running, 0, 1), job)
 	default: // no chunk is left
-		if state := &job.state; diskLost { // its chunks were not deleted, they are lost
+		if diskLost {
+			// The chunks that the scrub did not find may be lost with the disk, and not deleted. So every chunk that
+			// was not read counts as unreadable, and none as gone.
+			state := &job.state
 			state.Problem = "a data directory has gone out of service, with all its chunks; 'dfs status' says which"
-			state.Unreadable, state.Gone = max(state.Unreadable, state.Total-state.Good-state.Damaged), 0
+			state.Unreadable = max(state.Unreadable, state.Total-state.Good-state.Damaged)
+			state.Gone = 0
 		}
 		s.endFirst()
 	}
@@ -214,25 +226,25 @@ func (j *scrub) next(store *chunkstore.Store) (id dfs.ChunkID, more bool) {
 	return id, true
 }
 
-// reread verifies a chunk as the disk has it, and fails like Store.Verify. A segment is dropped
-// from the cache once in each scrub: what is cached of it later has come from the disk since, and
-// reading ahead spares a seek for each small chunk.
+// reread drops a chunk from the page cache and verifies it, so that the bytes come from the disk. It fails like
+// Store.Verify. A segment file, which many small chunks share, is dropped only once in each scrub: whatever is cached
+// of it later was read from the disk since, and the kernel's read-ahead spares a seek for each small chunk.
 func (s *Scrubs) reread(job *scrub, id dfs.ChunkID) (size int64, err error) {
-	at, err := s.store.Locate(id)
+	location, err := s.store.Locate(id)
 	if err != nil {
 		return 0, err
 	}
-	if _, done := job.uncached[at.File]; !done {
-		switch err := at.Uncache(); {
-		case dfs.CodeOf(err) == dfs.Unavailable:
+	if _, dropped := job.uncached[location.File]; !dropped {
+		switch err := location.Uncache(); {
+		case dfs.CodeOf(err) == dfs.Unavailable: // the disk does not respond
 			return 0, err
 		case err != nil: // when the file is gone or cannot be opened, Verify says what that means
 			s.log.Debug("a chunk stays in the page cache", "chunk", id, "error", err)
-		case at.Packed: // it shares a segment file with other small chunks
-			job.uncached[at.File] = struct{}{}
+		case location.Packed: // the file is a segment
+			job.uncached[location.File] = struct{}{}
 		}
 	}
-	return at.Size, s.store.Verify(id)
+	return location.Size, s.store.Verify(id)
 }
 
 // count adds the result of reading one chunk to the state of a scrub and to the metrics.
@@ -248,7 +260,7 @@ func (s *Scrubs) count(state *protocol.ScrubReply, id dfs.ChunkID, size int64, e
 		state.Damaged++
 		s.metrics.scrubDamaged.Inc()
 	default:
-		size = 0
+		size = 0 // only chunks that were read count their bytes
 		state.Unreadable++
 		s.metrics.scrubUnreadable.Inc()
 	}

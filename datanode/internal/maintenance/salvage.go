@@ -12,40 +12,42 @@ import (
 )
 
 // checkSalvage validates the fields that only a salvage command has. checkCommand validates the others.
-func checkSalvage(o protocol.Command) error {
+func checkSalvage(cmd protocol.Command) error {
 	switch {
-	case len(o.Sources) > dfs.MaxReplication:
-		return checkSources(o)
-	case o.Twin != nil && (o.Twin.Size < o.Size || o.Twin.Size > dfs.MaxChunkSize):
-		return dfs.Errorf(dfs.Invalid, "a chunk of %d bytes cannot be made from one of %d", o.Size, o.Twin.Size)
-	case o.Stripe == nil:
+	case len(cmd.Sources) > dfs.MaxReplication: // unlike a copy, a salvage may have no sources
+		return checkSources(cmd) // for its error
+	case cmd.Twin != nil && (cmd.Twin.Size < cmd.Size || cmd.Twin.Size > dfs.MaxChunkSize):
+		return dfs.Errorf(dfs.Invalid, "a chunk of %d bytes cannot be made from one of %d", cmd.Size, cmd.Twin.Size)
+	case cmd.Stripe == nil:
 		return nil
 	}
-	if err := stripe.Check(o.Stripe); err != nil {
+	if err := stripe.Check(cmd.Stripe); err != nil {
 		return err
 	}
-	if at := stripe.Index(o.Stripe, o.Chunk); at < 0 || at >= o.Stripe.Data {
-		return dfs.Errorf(dfs.Invalid, "chunk %s is no data shard of the command's stripe", o.Chunk)
+	if at := stripe.Index(cmd.Stripe, cmd.Chunk); at < 0 || at >= cmd.Stripe.Data {
+		return dfs.Errorf(dfs.Invalid, "chunk %s is no data shard of the command's stripe", cmd.Chunk)
 	}
 	return nil
 }
 
-// salvage rebuilds a chunk that has no good replica. It is kept only with the size and the checksum
+// salvage rebuilds a chunk that has no good replica: from its twin if the command names one, and else from the good
+// blocks of its damaged replicas and of its stripe. The result is stored only if it has the size and the checksum
 // that the namespace knows.
-func (o *commands) salvage(ctx context.Context, command protocol.Command) error {
-	want := infoOf(command)
-	if held, ok := o.store.Stat(want.ID); ok && held == want {
+func (c *commands) salvage(ctx context.Context, cmd protocol.Command) error {
+	want := infoOf(cmd)
+	if held, ok := c.store.Stat(want.ID); ok && held == want {
 		return nil
 	}
-	writer, err := o.store.CreateInReserve(want.ID, want.Size)
+	writer, err := c.store.CreateInReserve(want.ID, want.Size)
 	if err != nil {
 		return err
 	}
 	defer writer.Abort()
-	if command.Twin != nil {
-		err = o.fetcher.copyTwin(ctx, command, writer)
+	if cmd.Twin != nil {
+		err = c.fetcher.copyTwin(ctx, cmd, writer)
 	} else {
-		err = o.coder.node.Salvage(ctx, protocol.Shard{ChunkInfo: protocol.ChunkInfo(want), Holders: command.Sources}, command.Stripe, writer)
+		damaged := protocol.Shard{ChunkInfo: protocol.ChunkInfo(want), Holders: cmd.Sources}
+		err = c.coder.node.Salvage(ctx, damaged, cmd.Stripe, writer)
 	}
 	if err != nil {
 		return err
@@ -53,22 +55,25 @@ func (o *commands) salvage(ctx context.Context, command protocol.Command) error 
 	if _, err := writer.Commit(want.CRC32C); err != nil {
 		return err
 	}
-	o.log.Info("a chunk without a good replica has been rebuilt", "chunk", want.ID)
-	o.store.SweepChunk(want.ID, true) // the command names no partner
-	o.store.Hurry()
+	c.log.Info("a chunk without a good replica has been rebuilt", "chunk", want.ID)
+	// The chunk may now share a disk with another shard of its stripe (pairs.go), because the command names no
+	// partner to avoid. Have the store check that, and report its pairs as unchecked until then.
+	const doubtful = true
+	c.store.SweepChunk(want.ID, doubtful)
+	c.store.Hurry() // report the new replica in an early heartbeat
 	return nil
 }
 
 // copyTwin rebuilds a lost chunk from its twin, another chunk with the same content. It compresses the content if
 // the lost chunk was compressed.
-func (f *fetcher) copyTwin(ctx context.Context, command protocol.Command, to io.Writer) error {
-	twin := protocol.LocatedChunk{ID: command.Twin.ID, Size: command.Twin.Size, CRC32C: command.Twin.CRC32C, Locations: command.Sources}
+func (f *fetcher) copyTwin(ctx context.Context, cmd protocol.Command, to io.Writer) error {
+	twin := protocol.LocatedChunk{ID: cmd.Twin.ID, Size: cmd.Twin.Size, CRC32C: cmd.Twin.CRC32C, Locations: cmd.Sources}
 	data := make([]byte, twin.Size)
 	whole := byterange.New(twin, 0, twin.Size)
 	if err := f.fetchSpan(ctx, byterange.Span{Range: whole, Parts: []byterange.Range{whole}}, data); err != nil {
 		return err
 	}
-	if command.Size < twin.Size {
+	if cmd.Size < twin.Size {
 		data = compressed.Compress(data)
 	}
 	_, err := to.Write(data)

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// scrubSaveInterval is how often the position is saved at most. What a crash
-	// loses is read twice, which harms nothing.
+	// scrubSaveInterval is how often the position is saved at most. After a crash, the chunks since the last save
+	// are read twice, which harms nothing.
 	scrubSaveInterval = time.Minute
 
 	// scrubRetry is how long a disk that does not respond is left alone.
@@ -46,7 +46,7 @@ type scrubber struct {
 
 	mu     sync.Mutex      // guards what follows
 	disks  []*diskScrubber // in the order of ScrubDirs; only appended to
-	passes int64           // that all disks have completed
+	passes int64           // how many passes every disk in service has completed
 }
 
 func newScrubber(config Config, store *chunkstore.Store, metrics *metrics, log hclog.Logger) *scrubber {
@@ -54,7 +54,7 @@ func newScrubber(config Config, store *chunkstore.Store, metrics *metrics, log h
 		config.Now = time.Now
 	}
 	s := &scrubber{config: config, store: store, shared: &fixedPace{rate: config.ScrubRate}, metrics: metrics, log: log.Named("scrub")}
-	s.current()
+	s.current() // creates the scrubbers of the disks
 	return s
 }
 
@@ -71,17 +71,19 @@ func (s *scrubber) current() []*diskScrubber {
 			d.pace = &intervalPace{requests: dir.Requests}
 		}
 		d.shown.Store(new(chunkstore.ScrubState))
-		d.passes.Store(s.passes)
+		d.passes.Store(s.passes) // so that a new disk does not hold back the node's count
 		s.disks = append(s.disks, d)
 	}
 	return s.disks
 }
 
-// run scrubs until ctx ends, pass after pass, from where the last run stopped.
+// run scrubs until ctx ends, pass after pass, from the saved positions. It starts a goroutine for each data
+// directory, also for those that are added later.
 func (s *scrubber) run(ctx context.Context) {
 	var work sync.WaitGroup
 	defer work.Wait()
-	for started := 0; ; {
+	started := 0
+	for {
 		for _, d := range s.current()[started:] {
 			work.Go(func() { d.run(ctx, s.countPasses) })
 			started++
@@ -92,7 +94,7 @@ func (s *scrubber) run(ctx context.Context) {
 	}
 }
 
-// progressIn is the zero state for a directory that is not in service.
+// progressIn returns the progress of one data directory, or the zero state if it is not in service.
 func (s *scrubber) progressIn(dir string) chunkstore.ScrubState {
 	for _, d := range s.current() {
 		if d.dir.Path() == dir && d.dir.Serves() {
@@ -118,7 +120,8 @@ func (s *scrubber) countPasses() {
 	}
 }
 
-// progress sums up the disks in service. The pass began when the earliest of theirs did.
+// progress sums up the progress of the disks in service. The node's pass began with the earliest pass of a disk, and
+// is done when the passes of all disks are.
 func (s *scrubber) progress() chunkstore.ScrubState {
 	sum := chunkstore.ScrubState{Done: true}
 	for _, d := range s.current() {
@@ -127,23 +130,33 @@ func (s *scrubber) progress() chunkstore.ScrubState {
 		}
 		state := d.shown.Load()
 		// Take the earliest start, and the lowest position of an unfinished pass. Zero means none so far.
-		if sum.Started.IsZero() || !state.Started.IsZero() && state.Started.Before(sum.Started) {
+		startedEarlier := !state.Started.IsZero() && state.Started.Before(sum.Started)
+		if sum.Started.IsZero() || startedEarlier {
 			sum.Started = state.Started
 		}
-		if sum.After == 0 || !state.Done && state.After < sum.After {
+		isBehind := !state.Done && state.After < sum.After
+		if sum.After == 0 || isBehind {
 			sum.After = state.After
 		}
-		sum.Done = sum.Done && state.Done
-		sum.Chunks, sum.Bytes, sum.Damaged = sum.Chunks+state.Chunks, sum.Bytes+state.Bytes, sum.Damaged+state.Damaged
+		if !state.Done {
+			sum.Done = false
+		}
+		sum.Chunks += state.Chunks
+		sum.Bytes += state.Bytes
+		sum.Damaged += state.Damaged
 	}
-	sum.Done = sum.Done && !sum.Started.IsZero()
+	if sum.Started.IsZero() { // no pass has begun, or no disk is in service
+		sum.Done = false
+	}
 	return sum
 }
 
 // overdue returns by how much the pass of the slowest disk has exceeded its interval; 0 if none has.
 func (s *scrubber) overdue() (longest time.Duration) {
 	for _, d := range s.current() {
-		if state := d.shown.Load(); d.dir.Serves() && !state.Done && !state.Started.IsZero() {
+		state := d.shown.Load()
+		inPass := !state.Started.IsZero() && !state.Done
+		if d.dir.Serves() && inPass {
 			longest = max(longest, d.now().Sub(state.Started)-d.interval())
 		}
 	}
@@ -162,7 +175,7 @@ type diskScrubber struct {
 	log           hclog.Logger
 
 	shown  atomic.Pointer[chunkstore.ScrubState] // a copy of state, for other goroutines
-	passes atomic.Int64                          // completed since the start
+	passes atomic.Int64                          // how many passes were completed since the node started
 
 	state chunkstore.ScrubState
 	saved time.Time // when state was last written to the disk
@@ -200,12 +213,15 @@ func (s *diskScrubber) run(ctx context.Context, passEnded func()) {
 			return
 		}
 		s.passes.Add(1)
-		s.store.SweepPairs(false) // check again that no disk has two shards of one stripe
+		// Check again that no disk has two shards of one stripe. This is routine: the pairs are not in doubt.
+		const doubtful = false
+		s.store.SweepPairs(doubtful)
 		passEnded()
 	}
 }
 
-// afterStart returns the moment that lies d after the start of the pass, as a deadline for timers.
+// afterStart returns the moment that lies d after the start of the pass. The start is a saved wall-clock time; the
+// result is on the monotonic clock, for timers.
 func (s *diskScrubber) afterStart(d time.Duration) time.Time {
 	age := max(0, s.now().Sub(s.state.Started)) // the clock may have been set back since
 	return time.Now().Add(d - age)
@@ -221,63 +237,78 @@ func (s *diskScrubber) resume() {
 	if now := s.now(); s.state.Started.After(now) { // the clock was wrong then or is now
 		s.state.Started = now
 	}
-	s.shown.Store(new(s.state))
+	s.publish()
 }
 
-// pass reads what is left of a pass, and tells whether it came to the end. Chunks that are
-// newer than the pass wait for the next, or a busy disk would never finish one.
+// publish makes a copy of the state visible to other goroutines.
+func (s *diskScrubber) publish() { s.shown.Store(new(s.state)) }
+
+// pass begins or continues a pass over the disk. It returns false if ctx ends, or the directory goes out of service,
+// before the pass is complete.
 func (s *diskScrubber) pass(ctx context.Context) bool {
 	if s.state.Started.IsZero() {
 		s.state.Started = s.now()
 	}
-	s.shown.Store(new(s.state))
-	deadline := s.afterStart(s.interval() - s.interval()/10) // aim at 90% of the interval, to leave time for delays
-	left, last := s.costLeft(math.MaxUint64)                 // the cost of all remaining chunks, and the newest of them
-	counted := time.Now()
-	first := true
-	var read time.Duration // how long the previous chunk took to read
-	for chunk := range s.dir.Chunks(s.state.After) {
-		if chunk.ID > last {
-			break
-		}
-		if time.Since(counted) >= max(scrubSaveInterval, s.interval()/countsPerInterval) {
-			left, _ = s.costLeft(last)
-			counted = time.Now()
-		}
-		if !sleepUntil(ctx, s.pace.next(scrubStep{size: chunk.Size, left: left, deadline: deadline, lastRead: read, first: first})) {
-			return false
-		}
-		began := time.Now()
-		for !s.check(chunk) {
-			if !sleepUntil(ctx, time.Now().Add(scrubRetry)) {
-				return false
-			}
-			began = time.Now()
-		}
-		first, read, left = false, time.Since(began), left-scrubCost(chunk.Size)
-		s.shown.Store(new(s.state))
-		if time.Since(s.saved) >= scrubSaveInterval {
-			s.save()
-		}
-	}
-	if !s.dir.Serves() {
+	s.publish()
+	if !s.readRemaining(ctx) || !s.dir.Serves() {
 		return false
 	}
 	s.condemnUnreadable()
 	s.state.Done = true
-	s.shown.Store(new(s.state))
+	s.publish()
 	s.log.Info("all chunks have been read again", "chunks", s.state.Chunks, "bytes", s.state.Bytes, "damaged", s.state.Damaged, "since", s.state.Started)
 	s.save()
 	return true
 }
 
-// costLeft sums up the scrubCost of the chunks from the position up to an ID, and returns the last of them.
+// readRemaining checks the chunks after the position, each when the pace allows it. It returns false if ctx ends
+// first. Chunks that arrive meanwhile with higher IDs wait for the next pass, or a busy disk would never finish one.
+func (s *diskScrubber) readRemaining(ctx context.Context) bool {
+	step := scrubStep{first: true}
+	step.deadline = s.afterStart(s.interval() - s.interval()/10) // 90% of the interval, to leave time for delays
+	var newest dfs.ChunkID
+	step.left, newest = s.costLeft(math.MaxUint64) // all remaining chunks
+	countedAt := time.Now()
+	for chunk := range s.dir.Chunks(s.state.After) {
+		if chunk.ID > newest {
+			break
+		}
+		recountInterval := max(scrubSaveInterval, s.interval()/countsPerInterval)
+		if time.Since(countedAt) >= recountInterval {
+			step.left, _ = s.costLeft(newest)
+			countedAt = time.Now()
+		}
+		step.size = chunk.Size
+		if !sleepUntil(ctx, s.pace.next(step)) {
+			return false
+		}
+		began := time.Now()
+		for !s.check(chunk) { // the disk does not respond
+			if !sleepUntil(ctx, time.Now().Add(scrubRetry)) {
+				return false
+			}
+			began = time.Now()
+		}
+		step.first = false
+		step.lastRead = time.Since(began)
+		step.left -= scrubCost(chunk.Size)
+		s.publish()
+		if time.Since(s.saved) >= scrubSaveInterval {
+			s.save()
+		}
+	}
+	return true
+}
+
+// costLeft sums up the scrubCost of the chunks after the position whose IDs are at most through. It also returns the
+// highest ID among these chunks.
 func (s *diskScrubber) costLeft(through dfs.ChunkID) (cost int64, last dfs.ChunkID) {
 	for chunk := range s.dir.Chunks(s.state.After) {
 		if chunk.ID > through {
 			break
 		}
-		cost, last = cost+scrubCost(chunk.Size), chunk.ID
+		cost += scrubCost(chunk.Size)
+		last = chunk.ID
 	}
 	return cost, last
 }
@@ -311,21 +342,24 @@ func (s *diskScrubber) check(chunk chunkstore.Info) bool {
 }
 
 // condemnUnreadable quarantines the chunks that the disk failed to read in two passes in a row, provided that it
-// read other chunks. Then their sectors are bad, and not a cable or the whole disk, which may recover.
+// read other chunks. Then their sectors are bad, and not a cable or the whole disk, which may recover. It is called
+// at the end of a pass, and remembers the unreadable chunks of that pass for the next.
 func (s *diskScrubber) condemnUnreadable() {
+	othersWereRead := s.state.Chunks > int64(len(s.unreadable))
 	for id := range s.unreadable {
 		_, twice := s.unreadableBefore[id]
-		if !twice || int64(len(s.unreadable)) >= s.state.Chunks {
+		if !twice || !othersWereRead {
 			continue
 		}
 		err := s.store.Quarantine(id, "the disk could not read it in two passes of the scrubber")
-		if err != nil && dfs.CodeOf(err) != dfs.NotFound { // removed meanwhile
+		if err != nil && dfs.CodeOf(err) != dfs.NotFound { // NotFound: the chunk was removed meanwhile
 			s.log.Error("an unreadable chunk could not be put into quarantine", "chunk", id, "error", err)
 		}
 		s.state.Damaged++
 		s.metrics.scrubDamaged.Inc()
 	}
-	s.unreadable, s.unreadableBefore = make(map[dfs.ChunkID]struct{}), s.unreadable
+	s.unreadableBefore = s.unreadable
+	s.unreadable = make(map[dfs.ChunkID]struct{})
 }
 
 func (s *diskScrubber) save() {
@@ -335,8 +369,7 @@ func (s *diskScrubber) save() {
 	}
 }
 
-// sleepUntil waits for a moment, and tells whether it has come before the end
-// of ctx.
+// sleepUntil sleeps until the given time. It returns false if ctx ends first.
 func sleepUntil(ctx context.Context, moment time.Time) bool {
 	if ctx.Err() != nil {
 		return false

@@ -19,8 +19,8 @@ type scrubStep struct {
 	first    bool          // no chunk was read since the pass began or resumed
 }
 
-// scrubCost weighs a chunk in bytes. A seek costs a spinning disk as much as reading a
-// megabyte, and an SSD next to nothing; this is in between.
+// scrubCost returns the cost of reading a chunk, in bytes: its size, plus 256 KiB for the seek. That is a compromise,
+// because a seek costs a spinning disk as much as reading a megabyte, and an SSD next to nothing.
 func scrubCost(size int64) int64 { return size + 256<<10 }
 
 func timeFor(bytes, rate int64) time.Duration {
@@ -61,7 +61,7 @@ const (
 // Clients come first, even if the pass becomes overdue.
 type intervalPace struct {
 	requests func() uint64 // counts the requests of clients on the disk
-	seen     uint64
+	seen     uint64        // the count at the previous step
 }
 
 func (p *intervalPace) next(step scrubStep) time.Time {
@@ -72,9 +72,14 @@ func (p *intervalPace) next(step scrubStep) time.Time {
 		return now
 	}
 	cost := scrubCost(step.size)
-	period := time.Duration(float64(step.deadline.Sub(now)) * float64(cost) / float64(max(cost, step.left)))
+	// The period is this chunk's share of the time that is left. It includes the time of a read, so the pause is
+	// shorter by step.lastRead.
+	timeLeft, costLeft := step.deadline.Sub(now), max(cost, step.left)
+	period := time.Duration(float64(timeLeft) * float64(cost) / float64(costLeft))
 	if busy {
-		return now.Add(max(period-step.lastRead, busyScrubPause*step.lastRead))
+		pause := max(period-step.lastRead, busyScrubPause*step.lastRead)
+		return now.Add(pause)
 	}
-	return now.Add(min(period, timeFor(step.size, idleScrubRate)) - step.lastRead)
+	idlePeriod := min(period, timeFor(step.size, idleScrubRate))
+	return now.Add(idlePeriod - step.lastRead)
 }

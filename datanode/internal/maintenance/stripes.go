@@ -21,11 +21,15 @@ const conversionsAtATime = 2
 
 // isAboutStripe tells whether commands of a kind are carried out by a coder.
 func isAboutStripe(kind string) bool {
-	return kind == protocol.CommandEncode || kind == protocol.CommandAudit || kind == protocol.CommandReconstruct || kind == protocol.CommandTrimShards
+	switch kind {
+	case protocol.CommandEncode, protocol.CommandAudit, protocol.CommandReconstruct, protocol.CommandTrimShards:
+		return true
+	}
+	return false
 }
 
 // hasPairsToAudit tells whether an audit must also check pairs: two shards of the stripe that one node holds, and
-// that must lie on different disks (pairs.go).
+// that must lie on different disks (pairs.go). In an audit, Retained lists the nodes that hold a pair.
 func hasPairsToAudit(o protocol.Command) bool {
 	return o.Kind == protocol.CommandAudit && len(o.Retained) > 0
 }
@@ -39,15 +43,22 @@ type coder struct {
 
 // execute carries a command out unless its fence forbids it. An audit puts what it has found into result.
 func (c *coder) execute(ctx context.Context, o protocol.Command, fence func() error, result *protocol.CommandResult) error {
-	err := fence()
-	if err == nil {
-		result.Parity, err = c.carryOut(ctx, o, fence)
+	if err := fence(); err != nil {
+		return err
 	}
-	if err == nil && hasPairsToAudit(o) {
+	parity, err := c.carryOut(ctx, o, fence)
+	if err != nil {
+		return err
+	}
+	result.Parity = parity
+	if hasPairsToAudit(o) {
 		err = c.separatePairs(ctx, o)
-		result.Apart = err == nil
+		if err != nil {
+			return err
+		}
+		result.Apart = true
 	}
-	return err
+	return nil
 }
 
 // carryOut runs a command. Only an audit returns checksums: those of the parity chunks that it has found right.
@@ -70,10 +81,11 @@ func (c *coder) carryOut(ctx context.Context, o protocol.Command, fence func() e
 	return nil, session.Reconstruct(ctx, stripe.Index(o.Stripe, o.Chunk)) // CommandReconstruct
 }
 
-// trim gives up this node's excess replicas of shards, once the holder of every shard of the stripe has confirmed
-// its own. The safety argument of keep.go holds for a stripe as for a chunk: among all nodes that trim in the
-// stripe, the one that marked its replica last got confirmations for a full set of shards, on distinct disks, and
-// none of those shards is given up.
+// trim removes this node's excess replicas of the shards in o.Chunks. First it marks these replicas, and has the
+// holder of every shard of the stripe promise to keep its shard.
+//
+// The safety argument of keep.go holds for a stripe as for a chunk. Among all nodes that trim in the stripe, the node
+// that marked last got confirmations for a full set of shards on distinct disks, and none of those shards is removed.
 func (c *coder) trim(ctx context.Context, o protocol.Command, fence func() error) error {
 	var trims []*trim
 	defer func() {
@@ -85,7 +97,8 @@ func (c *coder) trim(ctx context.Context, o protocol.Command, fence func() error
 		if err := c.trimmer.keeps.mark(id); err != nil {
 			return err
 		}
-		trims = append(trims, &trim{Chunk: id, Size: o.Stripe.Shards[stripe.Index(o.Stripe, id)].Size, fence: fence})
+		shard := o.Stripe.Shards[stripe.Index(o.Stripe, id)]
+		trims = append(trims, &trim{Chunk: id, Size: shard.Size, fence: fence})
 	}
 	requestedAt := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, c.trimmer.bound)
@@ -97,7 +110,7 @@ func (c *coder) trim(ctx context.Context, o protocol.Command, fence func() error
 	if err := asking.Wait(); err != nil {
 		return dfs.Errorf(dfs.Conflict, "the replicas of stripe %s stay here: %w", o.Stripe.ID(), err)
 	}
-	c.trimmer.remove(slices.Clone(trims), requestedAt)
+	c.trimmer.remove(slices.Clone(trims), requestedAt) // a clone, because remove filters its argument in place
 	for _, one := range trims {
 		if one.err != nil {
 			return one.err
@@ -110,15 +123,9 @@ func (c *coder) trim(ctx context.Context, o protocol.Command, fence func() error
 // holder, or 0 for none; the holder must then also confirm that the two are on different disks.
 func (c *coder) confirmShard(ctx context.Context, shard protocol.Shard, partner dfs.ChunkID) error {
 	holder := shard.Holders[0] // the node whose replica is to remain
-	var reply protocol.StatChunksReply
-	if holder.ID != c.node.Self {
-		request := peer.Request{Route: protocol.StatChunks, To: holder, MaxResponse: maxConfirmation}
-		if err := c.node.Peers.Ask(ctx, request, protocol.StatChunksRequest{IDs: []dfs.ChunkID{shard.ID}, Verify: true, Lately: true, Partner: partner}, &reply); err != nil {
-			return dfs.Errorf(dfs.Conflict, "%s: %w", holder.ID, err)
-		}
-	} else if info, ok := c.confirm(shard.ID, true); ok {
-		reply.Chunks = append(reply.Chunks, info)
-		reply.Apart = partner != 0 && c.node.Store.ConfirmApart(shard.ID, partner)
+	reply, err := c.askHolder(ctx, holder, shard.ID, partner)
+	if err != nil {
+		return dfs.Errorf(dfs.Conflict, "%s: %w", holder.ID, err)
 	}
 	if !slices.Contains(reply.Chunks, shard.ChunkInfo) {
 		return dfs.Errorf(dfs.Conflict, "%s does not confirm shard %s, which is missing, damaged, different or about to go", holder.ID, shard.ID)
@@ -127,6 +134,24 @@ func (c *coder) confirmShard(ctx context.Context, shard protocol.Shard, partner 
 		return notApart(holder.ID, shard.ID, partner)
 	}
 	return nil
+}
+
+// askHolder requests the confirmation of a shard from its holder. If the holder is this node, it makes the reply
+// itself.
+func (c *coder) askHolder(ctx context.Context, holder protocol.Target, id, partner dfs.ChunkID) (protocol.StatChunksReply, error) {
+	const lately = true // a recent read suffices, so that one read serves all nodes that trim in the stripe
+	var reply protocol.StatChunksReply
+	if holder.ID == c.node.Self {
+		if info, ok := c.confirm(id, lately); ok {
+			reply.Chunks = append(reply.Chunks, info)
+			reply.Apart = partner != 0 && c.node.Store.ConfirmApart(id, partner)
+		}
+		return reply, nil
+	}
+	request := peer.Request{Route: protocol.StatChunks, To: holder, MaxResponse: maxConfirmation}
+	body := protocol.StatChunksRequest{IDs: []dfs.ChunkID{id}, Verify: true, Lately: lately, Partner: partner}
+	err := c.node.Peers.Ask(ctx, request, body, &reply)
+	return reply, err
 }
 
 // checkStripeCommand is checkCommand for a command about a stripe.
@@ -138,7 +163,8 @@ func checkStripeCommand(o protocol.Command, self dfs.NodeID) error {
 		return dfs.Errorf(dfs.Invalid, "chunk %s is no shard of the command's stripe", o.Chunk)
 	}
 	// Only a trim and an audit of pairs ask the holders for confirmations, so only they need the checks below.
-	if o.Kind != protocol.CommandTrimShards && !hasPairsToAudit(o) {
+	asksHolders := o.Kind == protocol.CommandTrimShards || hasPairsToAudit(o)
+	if !asksHolders {
 		return nil
 	}
 	if err := checkHolders(o.Stripe); err != nil {

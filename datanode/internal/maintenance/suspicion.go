@@ -13,8 +13,7 @@ import (
 )
 
 const (
-	// suspicionQueue is how many chunks may wait that readers suspect. What does
-	// not fit is left to the scrubber.
+	// suspicionQueue is how many suspected chunks may wait. Further chunks are left to the scrubber.
 	suspicionQueue = 64
 
 	// suspicionRest is how long a verified chunk is not verified again, and suspicionRate is how many chunks are
@@ -49,7 +48,12 @@ func (s *suspicions) run(ctx context.Context) { s.lane.run(ctx, s.verify) }
 
 // raise notes that a chunk should be verified. It does not wait.
 func (s *suspicions) raise(id dfs.ChunkID) {
-	if !s.mayVerify(id) || errors.Is(s.lane.enter(id, id), errLaneFull) {
+	if !s.mayVerify(id) {
+		s.count("dropped")
+		return
+	}
+	err := s.lane.enter(id, id) // the ID is both the key and the work item
+	if errors.Is(err, errLaneFull) {
 		s.count("dropped")
 	}
 }
@@ -72,7 +76,7 @@ func (s *suspicions) verify(ctx context.Context, id dfs.ChunkID) {
 	if ctx.Err() != nil {
 		return // the node is being closed
 	}
-	if !s.mayVerify(id) { // others were before it in the queue
+	if !s.mayVerify(id) { // the chunks before it in the queue may have used up suspicionRate
 		s.count("dropped")
 		return
 	}

@@ -31,7 +31,7 @@ type trimmer struct {
 	store   *chunkstore.Store
 	keeps   *keeps
 	peers   *peer.Client
-	bound   time.Duration // from asking the retained replicas to giving the replica up
+	bound   time.Duration // trimBound
 	metrics *metrics
 	log     hclog.Logger
 }
@@ -48,13 +48,14 @@ type trim struct {
 	fence func() error // fails when the command is void: its leader was replaced, or it has expired
 
 	confirmed  int      // retaining nodes that have confirmed; Command.Keep are needed
-	rejections []string // one reason for each retaining node that has not
+	rejections []string // one reason for each retaining node that has refused or failed
 	err        error    // the result
 }
 
-// decided tells whether enough retained replicas have confirmed, or too many have not.
+// decided tells whether the trim has enough confirmations, or so many rejections that it can no longer get enough.
 func (t *trim) decided() bool {
-	return t.confirmed >= t.Keep || len(t.Retained)-len(t.rejections) < t.Keep
+	possible := len(t.Retained) - len(t.rejections)
+	return t.confirmed >= t.Keep || possible < t.Keep
 }
 
 // trim removes this node's replicas of different chunks, and returns an error or nil for each. A chunk that the
@@ -71,7 +72,8 @@ func (t *trimmer) trim(ctx context.Context, trims ...*trim) []error {
 			one.err = dfs.Errorf(dfs.Conflict, "chunk %s is held with other content (%d bytes, CRC-32C %s; %d, %s were to be removed)",
 				want.ID, held.Size, held.CRC32C, want.Size, want.CRC32C)
 		default:
-			if one.err = t.keeps.mark(want.ID); one.err == nil {
+			one.err = t.keeps.mark(want.ID)
+			if one.err == nil {
 				marked = append(marked, one)
 			}
 		}
@@ -79,7 +81,7 @@ func (t *trimmer) trim(ctx context.Context, trims ...*trim) []error {
 	requestedAt := time.Now()
 	t.confirm(ctx, marked, func(confirmed []*trim) { t.remove(confirmed, requestedAt) })
 	for _, one := range marked {
-		t.keeps.unmark(one.Chunk) // not before it is given up
+		t.keeps.unmark(one.Chunk) // only now: a replica must stay marked as long as it may be removed
 	}
 	errs := make([]error, len(trims))
 	for i, one := range trims {
@@ -89,20 +91,17 @@ func (t *trimmer) trim(ctx context.Context, trims ...*trim) []error {
 }
 
 // remove deletes the replicas of trims that have enough confirmations, which were requested at requestedAt. It
-// skips a trim whose fence fails or whose confirmations are too old, and sets its error.
+// skips a trim that recheck refuses. It sets the error of each trim, and filters the slice trims in place.
 func (t *trimmer) remove(trims []*trim, requestedAt time.Time) {
-	allowed := func(one *trim) bool {
-		one.err = one.fence()
-		if took := time.Since(requestedAt); one.err == nil && took >= t.bound {
-			one.err = dfs.Errorf(dfs.Timeout, "the remaining replicas of chunk %s were confirmed %s ago, and a confirmation is valid for %s", one.Chunk, took, t.bound)
-		}
-		return one.err == nil
-	}
-	trims = slices.DeleteFunc(trims, func(one *trim) bool { return !allowed(one) })
+	trims = slices.DeleteFunc(trims, func(one *trim) bool {
+		t.recheck(one, requestedAt)
+		return one.err != nil
+	})
 	for i, err := range t.store.RemoveTogether(chunksOf(trims)) {
 		one := trims[i]
 		if errors.Is(err, chunkstore.ErrAlone) { // the batch has left this chunk out, so remove it singly
-			if !allowed(one) {
+			t.recheck(one, requestedAt) // the earlier removals have taken time
+			if one.err != nil {
 				continue
 			}
 			err = t.store.Remove(one.Chunk)
@@ -112,9 +111,22 @@ func (t *trimmer) remove(trims []*trim, requestedAt time.Time) {
 			t.store.Hurry() // report the removal in an early heartbeat
 			t.metrics.trimmed.Inc()
 			t.log.Debug("a replica has been given up", "chunk", one.Chunk, "bytes", one.Size)
-		case dfs.CodeOf(err) != dfs.NotFound: // else it was deleted or quarantined meanwhile
+		case dfs.CodeOf(err) == dfs.NotFound: // deleted or quarantined meanwhile, which counts as done
+		default:
 			one.err = err
 		}
+	}
+}
+
+// recheck is the last check before a removal. It sets the error of the trim if the fence fails, or if the
+// confirmations are too old.
+func (t *trimmer) recheck(one *trim, requestedAt time.Time) {
+	one.err = one.fence()
+	if one.err != nil {
+		return
+	}
+	if age := time.Since(requestedAt); age >= t.bound {
+		one.err = dfs.Errorf(dfs.Timeout, "the remaining replicas of chunk %s were confirmed %s ago, and a confirmation is valid for %s", one.Chunk, age, t.bound)
 	}
 }
 
@@ -130,30 +142,32 @@ func chunksOf(trims []*trim) []dfs.ChunkID {
 type verdict struct {
 	retainedNode dfs.NodeID
 	trims        []*trim
-	held         []protocol.ChunkInfo
+	held         []protocol.ChunkInfo // the replicas that the node has found good, and promises to keep
 	err          error
 }
 
 // confirm asks all retaining nodes at once, and passes each trim to remove as soon as it has enough confirmations.
 // So a node that hangs delays only the trims that need it. A trim with too few confirmations gets an error.
 func (t *trimmer) confirm(ctx context.Context, trims []*trim, remove func([]*trim)) {
-	byRetainedNode, queries := make(map[protocol.Target][]*trim), 0
+	byRetainedNode := make(map[protocol.Target][]*trim)
+	maxVerdicts := 0
 	for _, one := range trims {
 		for _, retainedNode := range one.Retained {
 			byRetainedNode[retainedNode] = append(byRetainedNode[retainedNode], one)
-			queries++
+			maxVerdicts++
 		}
 	}
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ctx, cancel := context.WithTimeout(ctx, t.bound)
-	defer cancel() // before the wait
-	verdicts := make(chan verdict, queries)
-	for retainedNode, all := range byRetainedNode {
+	defer cancel() // runs before asking.Wait, and ends the requests that no trim needs any more
+
+	verdicts := make(chan verdict, maxVerdicts) // so that no sender blocks after the loop below has ended
+	for retainedNode, nodeTrims := range byRetainedNode {
 		asking.Go(func() {
-			for some := range slices.Chunk(all, protocol.MaxVerifiedChunks) {
-				held, err := t.ask(ctx, retainedNode, chunksOf(some))
-				verdicts <- verdict{retainedNode.ID, some, held, err}
+			for group := range slices.Chunk(nodeTrims, protocol.MaxVerifiedChunks) {
+				held, err := t.ask(ctx, retainedNode, chunksOf(group))
+				verdicts <- verdict{retainedNode.ID, group, held, err}
 			}
 		})
 	}
@@ -162,10 +176,11 @@ func (t *trimmer) confirm(ctx context.Context, trims []*trim, remove func([]*tri
 		var confirmed []*trim
 		for _, one := range v.trims {
 			if one.decided() {
-				continue
+				continue // earlier verdicts have decided it
 			}
-			if one.record(&v); !one.decided() {
-				continue
+			one.record(&v)
+			if !one.decided() {
+				continue // it needs more verdicts
 			}
 			undecided--
 			if one.confirmed >= one.Keep {
@@ -205,23 +220,23 @@ func (t *trimmer) ask(ctx context.Context, retainedNode protocol.Target, ids []d
 	return reply.Chunks, nil
 }
 
-// checkRetained finds out whether a command to trim can be confirmed at all: by
-// different nodes, none of them the one that is to give its replica up.
-func checkRetained(o protocol.Command, self dfs.NodeID) error {
-	if len(o.Retained) == 0 || len(o.Retained) > dfs.MaxReplication {
-		return dfs.Errorf(dfs.Invalid, "the command names %d remaining replicas; 1 to %d are allowed", len(o.Retained), dfs.MaxReplication)
+// checkRetained validates the retaining nodes of a command to trim. They must be distinct, be enough for the
+// confirmations that the command requires, and not include this node, self.
+func checkRetained(cmd protocol.Command, self dfs.NodeID) error {
+	if len(cmd.Retained) == 0 || len(cmd.Retained) > dfs.MaxReplication {
+		return dfs.Errorf(dfs.Invalid, "the command names %d remaining replicas; 1 to %d are allowed", len(cmd.Retained), dfs.MaxReplication)
 	}
-	if o.Keep < 1 || o.Keep > len(o.Retained) {
-		return dfs.Errorf(dfs.Invalid, "the command requires %d confirmations from %d remaining replicas; 1 to %d are allowed", o.Keep, len(o.Retained), len(o.Retained))
+	if cmd.Keep < 1 || cmd.Keep > len(cmd.Retained) {
+		return dfs.Errorf(dfs.Invalid, "the command requires %d confirmations from %d remaining replicas; 1 to %d are allowed", cmd.Keep, len(cmd.Retained), len(cmd.Retained))
 	}
-	for i, retainedNode := range o.Retained {
+	for i, retainedNode := range cmd.Retained {
 		if _, err := dfs.ParseNodeID(string(retainedNode.ID)); err != nil {
 			return err
 		}
 		if retainedNode.ID == self {
 			return dfs.Errorf(dfs.Invalid, "the replica to remove is also listed as a remaining replica")
 		}
-		if slices.ContainsFunc(o.Retained[:i], func(t protocol.Target) bool { return t.ID == retainedNode.ID }) {
+		if slices.ContainsFunc(cmd.Retained[:i], func(t protocol.Target) bool { return t.ID == retainedNode.ID }) {
 			return dfs.Errorf(dfs.Invalid, "%s is listed twice as a remaining replica", retainedNode.ID)
 		}
 	}
