@@ -19,9 +19,13 @@ const maxCandidates = 8
 // chunk's last bytes. A user's file can end in the same bytes, so only ComputeParity proves that the chunk is
 // parity.
 func Described(chunk protocol.ChunkInfo, tail []byte) *protocol.Stripe {
+	// The length of the description is unknown, and its own bytes may contain the magic by chance. So try each
+	// occurrence of the magic, from the last one backwards.
+	marker := append([]byte(magic), format)
 	start := len(tail)
 	for range maxCandidates {
-		if start = bytes.LastIndex(tail[:start], append([]byte(magic), format)); start < 0 {
+		start = bytes.LastIndex(tail[:start], marker)
+		if start < 0 {
 			break
 		}
 		if s := readDescription(chunk, tail[start:]); s != nil {
@@ -31,38 +35,44 @@ func Described(chunk protocol.ChunkInfo, tail []byte) *protocol.Stripe {
 	return nil
 }
 
-// readDescription parses text as the description in the given parity chunk. It returns nil if text is none.
+// readDescription parses text as the description in the given parity chunk. It returns nil if text is not a valid
+// description. The parity shards of the result have no checksums.
 func readDescription(chunk protocol.ChunkInfo, text []byte) *protocol.Stripe {
-	// The head is the magic and one byte each for the format, K, M and the number of this parity chunk. Each data
-	// chunk has an ID of 8 bytes and a size of 4, before its block checksums.
-	const head, perChunk = len(magic) + 4, 12
-	if len(text) < head {
+	if len(text) < headSize {
 		return nil
 	}
-	code, number := dfs.Redundancy{Data: text[head-3], Parity: text[head-2]}, text[head-1]
+	// The head ends with K, M and the number of this parity chunk.
+	code := dfs.Redundancy{Data: text[headSize-3], Parity: text[headSize-2]}
+	number := text[headSize-1]
 	if !code.Coded() || number >= code.Parity {
 		return nil
 	}
-	s, rest := &protocol.Stripe{Data: int(code.Data)}, text[head:]
+	s := &protocol.Stripe{Data: int(code.Data)}
+	rest := text[headSize:]
 	for range code.Data {
-		if len(rest) < perChunk {
+		if len(rest) < chunkHeadSize {
 			return nil
 		}
-		info := protocol.ChunkInfo{ID: dfs.ChunkID(binary.LittleEndian.Uint64(rest)), Size: int64(binary.LittleEndian.Uint32(rest[8:]))}
+		info := protocol.ChunkInfo{
+			ID:   dfs.ChunkID(binary.LittleEndian.Uint64(rest)),
+			Size: int64(binary.LittleEndian.Uint32(rest[8:])),
+		}
+		rest = rest[chunkHeadSize:]
 		if !dfs.Codable(info.Size) {
 			return nil
 		}
 		blocks := make([]dfs.Checksum, roundUp(info.Size)/dfs.BlockSize)
-		n, err := binary.Decode(rest[perChunk:], binary.LittleEndian, blocks)
+		n, err := binary.Decode(rest, binary.LittleEndian, blocks)
 		if err != nil {
 			return nil
 		}
-		rest = rest[perChunk+n:]
+		rest = rest[n:]
 		info.CRC32C = combined(blocks, info.Size)
 		s.Shards = append(s.Shards, protocol.Shard{ChunkInfo: info})
 	}
-	for i := range dfs.ChunkID(code.Parity) { // the parity chunks of a stripe have consecutive IDs
-		s.Shards = append(s.Shards, protocol.Shard{ID: chunk.ID - dfs.ChunkID(number) + i, Size: chunk.Size})
+	firstParity := chunk.ID - dfs.ChunkID(number) // the parity chunks of a stripe have consecutive IDs
+	for i := range dfs.ChunkID(code.Parity) {
+		s.Shards = append(s.Shards, protocol.Shard{ID: firstParity + i, Size: chunk.Size})
 	}
 	if len(rest) > 0 || Check(s) != nil {
 		return nil
@@ -70,7 +80,8 @@ func readDescription(chunk protocol.ChunkInfo, text []byte) *protocol.Stripe {
 	return s
 }
 
-// ComputeParity returns what the parity chunks must be, from verified data. It decodes data chunks that are lost.
+// ComputeParity encodes the verified data chunks, and returns the ID, size and checksum that each parity chunk must
+// have. It stores nothing. It decodes data chunks that are lost.
 func (s *Session) ComputeParity(ctx context.Context) ([]protocol.ChunkInfo, error) {
 	const step = window / 4 // bytes of each shard that are encoded at a time
 	data := s.stripe.Data
@@ -89,7 +100,8 @@ func (s *Session) ComputeParity(ctx context.Context) ([]protocol.ChunkInfo, erro
 			return nil, dfs.Errorf(dfs.Internal, "stripe %s cannot be encoded: %w", s.stripe.ID(), err)
 		}
 		for i := range parity {
-			parity[i].CRC32C = parity[i].CRC32C.Update(shards[data+i][:min(step, s.span-at)])
+			piece := shards[data+i][:min(step, s.span-at)] // the last piece may be short
+			parity[i].CRC32C = parity[i].CRC32C.Update(piece)
 		}
 	}
 	blocks, err := s.Blocks(ctx)
@@ -97,19 +109,22 @@ func (s *Session) ComputeParity(ctx context.Context) ([]protocol.ChunkInfo, erro
 		return nil, err
 	}
 	for i, shard := range s.stripe.Shards[data:] {
-		parity[i] = protocol.ChunkInfo{ID: shard.ID, Size: shard.Size, CRC32C: parity[i].CRC32C.Update(describe(s.stripe, data+i, blocks))}
+		description := describe(s.stripe, data+i, blocks) // it ends the chunk, so the checksum covers it too
+		parity[i] = protocol.ChunkInfo{ID: shard.ID, Size: shard.Size, CRC32C: parity[i].CRC32C.Update(description)}
 	}
 	return parity, nil
 }
 
 // readPadded fills a buffer with a data chunk from an offset on, and with zeros beyond its end.
 func (s *Session) readPadded(ctx context.Context, index int, at int64, buffer []byte) error {
-	for end := min(at+int64(len(buffer)), s.stripe.Shards[index].Size); at < end; {
+	end := min(at+int64(len(buffer)), s.stripe.Shards[index].Size)
+	for at < end {
 		part, err := s.Read(ctx, index, at, end)
 		if err != nil {
 			return err
 		}
-		buffer = buffer[copy(buffer, part):]
+		copied := copy(buffer, part)
+		buffer = buffer[copied:]
 		at += int64(len(part))
 	}
 	clear(buffer)

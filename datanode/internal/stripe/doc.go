@@ -3,7 +3,9 @@
 // believes no byte that does not match the namespace's checksum.
 //
 // A stripe is K data chunks and the M parity chunks over them; each of these is a shard. A holder is a
-// DataNode that has a shard, or is to store it. To prove parity is to check it against the data.
+// DataNode that has a shard, or is to store it. To prove parity is to check it against the data. A block is
+// dfs.BlockSize bytes of a chunk, and has a checksum of its own. The block checksums of a chunk combine into the
+// checksum of the whole chunk, which the namespace knows, so they can be verified too.
 //
 //   - parity.go: the code, and the layout of a parity chunk
 //   - source.go: verified reads of one shard

@@ -19,11 +19,16 @@ import (
 const (
 	magic  = "dfsp"
 	format = 1
+
+	headSize      = len(magic) + 4 // the magic, and one byte each for the format, K, M and the parity chunk's number
+	chunkHeadSize = 8 + 4          // the ID and the size of a data chunk, which precede its block checksums
 )
 
-var coders sync.Map // dfs.Redundancy to reedsolomon.Encoder, which keeps the matrices that it has inverted
+// coders maps a dfs.Redundancy to its reedsolomon.Encoder. Encoders are reused, because each caches the matrices that
+// it has inverted.
+var coders sync.Map
 
-// coderOf returns the Reed-Solomon code. The matrix is part of the format.
+// coderOf returns the Reed-Solomon encoder of a code. The choice of a Cauchy matrix is part of the stored format.
 func coderOf(code dfs.Redundancy) (reedsolomon.Encoder, error) {
 	if known, ok := coders.Load(code); ok {
 		return known.(reedsolomon.Encoder), nil
@@ -50,15 +55,14 @@ func dataSizes(s *protocol.Stripe) []int64 {
 
 // Check finds out whether a stripe makes sense. Errors: dfs.Invalid.
 func Check(s *protocol.Stripe) error {
-	if s == nil || s.Data < 0 || s.Data > dfs.MaxDataShards || len(s.Shards) > s.Data+dfs.MaxParityShards || !codeOf(s).Coded() {
+	if s == nil || !hasValidCode(s) {
 		return dfs.Errorf(dfs.Invalid, "the stripe is missing, or has an impossible code")
 	}
 	for i, shard := range s.Shards {
 		switch {
 		case shard.ID == 0 || Index(s, shard.ID) != i:
 			return dfs.Errorf(dfs.Invalid, "shard %d of the stripe has no ID of its own", i)
-		// A data chunk has a size that can be encoded; those sizes fix that of the parity.
-		case i < s.Data && !dfs.Codable(shard.Size), i >= s.Data && shard.Size != dfs.ParitySize(dataSizes(s)):
+		case !hasValidSize(s, i):
 			return dfs.Errorf(dfs.Invalid, "shard %s cannot have %d bytes", shard.ID, shard.Size)
 		case len(shard.Holders) > protocol.MaxShardHolders:
 			return dfs.Errorf(dfs.Invalid, "shard %s has %d holders; at most %d may be named", shard.ID, len(shard.Holders), protocol.MaxShardHolders)
@@ -67,13 +71,31 @@ func Check(s *protocol.Stripe) error {
 	return nil
 }
 
-// Index returns which shard a chunk is, -1 for none.
+// hasValidCode tells whether the numbers of data and parity shards make an erasure code.
+func hasValidCode(s *protocol.Stripe) bool {
+	// The upper bounds come first, because codeOf cuts the numbers to a byte.
+	if s.Data < 0 || s.Data > dfs.MaxDataShards {
+		return false
+	}
+	return len(s.Shards) <= s.Data+dfs.MaxParityShards && codeOf(s).Coded()
+}
+
+// hasValidSize tells whether a shard has a possible size. The size of the parity follows from the sizes of the data.
+func hasValidSize(s *protocol.Stripe, index int) bool {
+	size := s.Shards[index].Size
+	if index < s.Data {
+		return dfs.Codable(size)
+	}
+	return size == dfs.ParitySize(dataSizes(s))
+}
+
+// Index returns the index of a chunk in s.Shards, or -1 if it is no shard of the stripe.
 func Index(s *protocol.Stripe, id dfs.ChunkID) int {
 	return slices.IndexFunc(s.Shards, func(shard protocol.Shard) bool { return shard.ID == id })
 }
 
-// describe returns what ends the parity chunk that is shard number index. Blocks are the checksums
-// of each data chunk.
+// describe returns the description that ends the parity chunk s.Shards[index]. Blocks has the block checksums of
+// each data chunk.
 func describe(s *protocol.Stripe, index int, blocks [][]dfs.Checksum) []byte {
 	code := codeOf(s)
 	text := append([]byte(magic), format, code.Data, code.Parity, byte(index-s.Data))
@@ -87,21 +109,24 @@ func describe(s *protocol.Stripe, index int, blocks [][]dfs.Checksum) []byte {
 	return text
 }
 
-// parseDescription returns the checksums in what describe has written. It accepts only the
-// description of this very shard, with checksums that amount to those of the namespace.
+// parseDescription returns the block checksums of each data chunk from text, the description in the parity chunk
+// s.Shards[index]. It fails unless text describes exactly this shard, and the block checksums combine into the chunk
+// checksums that the namespace knows.
 func parseDescription(s *protocol.Stripe, index int, text []byte) ([][]dfs.Checksum, error) {
-	// The head is the magic and one byte each for the format, K, M and the number of the parity chunk. Each data
-	// chunk has an ID of 8 bytes and a size of 4, before its block checksums of 4 bytes each.
-	const head, perChunk = len(magic) + 4, 12
 	wrong := dfs.Errorf(dfs.Corrupt, "chunk %s does not describe its stripe", s.Shards[index].ID)
-	if int64(len(text)) != s.Shards[index].Size-slices.Max(dataSizes(s)) {
+	parityBytes := slices.Max(dataSizes(s))
+	if int64(len(text)) != s.Shards[index].Size-parityBytes {
 		return nil, wrong
 	}
-	blocks, rest := make([][]dfs.Checksum, s.Data), text[head:]
+	// Only the checksums are parsed. The other fields are skipped here, and verified by the comparison at the end.
+	blocks := make([][]dfs.Checksum, s.Data)
+	rest := text[headSize:]
 	for i, shard := range s.Shards[:s.Data] {
-		rest = rest[perChunk:]
+		rest = rest[chunkHeadSize:]
 		for range roundUp(shard.Size) / dfs.BlockSize {
-			blocks[i], rest = append(blocks[i], dfs.Checksum(binary.LittleEndian.Uint32(rest))), rest[4:]
+			sum := dfs.Checksum(binary.LittleEndian.Uint32(rest))
+			blocks[i] = append(blocks[i], sum)
+			rest = rest[4:]
 		}
 		if combined(blocks[i], shard.Size) != shard.CRC32C {
 			return nil, wrong
@@ -119,13 +144,14 @@ func roundUp(size int64) int64 { return (size + dfs.BlockSize - 1) / dfs.BlockSi
 // combined returns the checksum of a chunk from those of its blocks.
 func combined(blocks []dfs.Checksum, size int64) (sum dfs.Checksum) {
 	for _, block := range blocks {
-		sum, size = dfs.Combine(sum, block, min(size, dfs.BlockSize)), size-dfs.BlockSize
+		sum = dfs.Combine(sum, block, min(size, dfs.BlockSize)) // the last block may be short
+		size -= dfs.BlockSize
 	}
 	return sum
 }
 
-// checkBlocks compares bytes of a chunk, from the beginning of a block to the end of one, with the
-// checksums of all its blocks. Errors: dfs.Corrupt.
+// checkBlocks verifies data, which is whole blocks of a chunk from the offset at on. Blocks has the checksums of all
+// blocks of that chunk. Errors: dfs.Corrupt.
 func checkBlocks(blocks []dfs.Checksum, at int64, data []byte) error {
 	for block := range slices.Chunk(data, dfs.BlockSize) {
 		if sum, want := dfs.ChecksumOf(block), blocks[at/dfs.BlockSize]; sum != want {

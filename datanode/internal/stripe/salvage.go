@@ -1,19 +1,18 @@
 package stripe
 
 import (
-	"cmp"
 	"context"
 	"io"
-	"slices"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
-// Salvage writes a data chunk of which no replica is whole. Each block comes from a holder that has it
-// right, or is decoded from the same block of the stripe, which may be nil. Where the block checksums
-// are lost too, the result is a guess: the caller must compare the checksum of the whole.
+// Salvage rebuilds a data chunk of which no replica is intact, and writes it to the writer. Each block comes from a
+// holder that has a good copy of the block, or is decoded from the other shards of the stripe s. S is nil if the
+// chunk is in no stripe. If the block checksums are lost too, the result is a guess, so the caller must verify the
+// checksum of the whole chunk.
 func (n *Node) Salvage(ctx context.Context, chunk protocol.Shard, s *protocol.Stripe, to io.Writer) error {
 	replicas := n.openRemains(ctx, chunk)
 	var shards []*remains
@@ -27,20 +26,24 @@ func (n *Node) Salvage(ctx context.Context, chunk protocol.Shard, s *protocol.St
 		}
 	}
 	for at := int64(0); at < chunk.Size; at += dfs.BlockSize {
-		block, trust := replicas.block(ctx, at)
+		block, best := replicas.block(ctx, at)
 		// Unless a replica has the block verified, try to decode a more trustworthy one: first from verified blocks
 		// of the other shards, then from unverified ones.
-		for level := verified; s != nil && level > trust; level-- {
+		for level := verified; s != nil && level > best; level-- {
 			decoded, err := decodeBlock(ctx, s, shards, Index(s, chunk.ID), at, level)
 			if err != nil {
 				return err
 			}
 			if decoded != nil {
-				block, trust = decoded, level
+				block, best = decoded, level
+				break
 			}
 		}
-		if trust == lost {
-			return cmp.Or[error](ctx.Err(), dfs.Errorf(dfs.Corrupt, "the block at byte %d of chunk %s is damaged or unreachable on every replica, and cannot be decoded", at, chunk.ID))
+		if best == lost {
+			if err := ctx.Err(); err != nil {
+				return err // the reads may have failed only because ctx has ended
+			}
+			return dfs.Errorf(dfs.Corrupt, "the block at byte %d of chunk %s is damaged or unreachable on every replica, and cannot be decoded", at, chunk.ID)
 		}
 		if _, err := to.Write(block[:min(dfs.BlockSize, chunk.Size-at)]); err != nil {
 			return err
@@ -49,13 +52,14 @@ func (n *Node) Salvage(ctx context.Context, chunk protocol.Shard, s *protocol.St
 	return nil
 }
 
-// decodeBlock computes the block of one shard at an offset from the blocks of the other shards. It uses only
-// blocks with at least the given trust, and returns nil if there are too few.
-func decodeBlock(ctx context.Context, s *protocol.Stripe, shards []*remains, index int, at int64, level trust) ([]byte, error) {
+// decodeBlock computes the block at an offset of shards[index] from the blocks of the other shards. It uses only
+// blocks with at least minTrust, and returns nil if there are too few.
+func decodeBlock(ctx context.Context, s *protocol.Stripe, shards []*remains, index int, at int64, minTrust trust) ([]byte, error) {
 	blocks := make([][]byte, len(shards))
 	needed := s.Data
 	for i := 0; i < len(shards) && needed > 0; i++ {
-		if block, trust := shards[i].block(ctx, at); i != index && trust >= level {
+		block, level := shards[i].block(ctx, at)
+		if i != index && level >= minTrust {
 			blocks[i] = block
 			needed--
 		}
@@ -73,7 +77,7 @@ func decodeBlock(ctx context.Context, s *protocol.Stripe, shards []*remains, ind
 	return blocks[index], nil
 }
 
-// trust is what is known of the bytes of a block.
+// trust is how far the bytes of a block can be trusted. A higher value is better.
 type trust int
 
 const (
@@ -86,7 +90,7 @@ const (
 type remains struct {
 	protocol.Shard // without the holders that have failed
 	node           *Node
-	blocks         []dfs.Checksum // nil if no holder has them
+	blocks         []dfs.Checksum // the block checksums; nil if no holder has them
 
 	start   int64    // the offset in the shard at which the windows begin
 	windows [][]byte // the same range of the shard, as each holder has sent it
@@ -94,7 +98,6 @@ type remains struct {
 
 func (n *Node) openRemains(ctx context.Context, shard protocol.Shard) *remains {
 	r := &remains{Shard: shard, node: n}
-	r.Holders = slices.Clone(shard.Holders)
 	r.load(ctx, 0)
 	return r
 }
@@ -102,7 +105,7 @@ func (n *Node) openRemains(ctx context.Context, shard protocol.Shard) *remains {
 // block returns the block at an offset, padded with zeros. It loads other windows if the offset is outside them.
 func (r *remains) block(ctx context.Context, at int64) ([]byte, trust) {
 	if at >= r.Size {
-		return make([]byte, dfs.BlockSize), verified
+		return make([]byte, dfs.BlockSize), verified // beyond its end, a shard is all padding
 	}
 	if start := at - at%protocol.MaxSalvageRange; start != r.start {
 		r.load(ctx, start)
@@ -124,15 +127,17 @@ func (r *remains) load(ctx context.Context, start int64) {
 	r.start = start
 	r.windows = nil
 	length := min(protocol.MaxSalvageRange, r.Size-start)
-	r.Holders = slices.DeleteFunc(r.Holders, func(holder protocol.Target) bool {
-		data := make([]byte, roundUp(length))
+	var working []protocol.Target
+	for _, holder := range r.Holders {
+		data := make([]byte, roundUp(length)) // padded with zeros to whole blocks
 		if r.fetch(ctx, holder, data[:length]) != nil {
-			return true
+			continue
 		}
 		r.node.Count(int(length))
 		r.windows = append(r.windows, data)
-		return false
-	})
+		working = append(working, holder)
+	}
+	r.Holders = working
 }
 
 // fetch reads the current window from one holder. It keeps the holder's block checksums if they add up to the

@@ -25,10 +25,10 @@ type Session struct {
 	node    *Node
 	stripe  *protocol.Stripe
 	coder   reedsolomon.Encoder
-	span    int64            // the size of the largest data chunk
+	span    int64            // the size of the largest data chunk, and so of the parity before its description
 	sources []*source        // one for each shard: the data chunks, then the parity chunks
-	buffers []*[window]byte  // one for each shard, and a spare one; nil until it is needed
-	blocks  [][]dfs.Checksum // of the data chunks; nil until they are needed
+	buffers []*[window]byte  // one for each shard, and a spare one at the end; each is nil until it is needed
+	blocks  [][]dfs.Checksum // the block checksums of each data chunk; nil until they are needed
 }
 
 // Open begins work on a stripe; Close ends it. Errors: dfs.Invalid.
@@ -47,7 +47,7 @@ func (n *Node) Open(s *protocol.Stripe) (*Session, error) {
 	return session, nil
 }
 
-// Close gives the memory back. What Read has returned is not to be used afterwards.
+// Close releases the buffers. The slices that Read has returned must not be used afterwards.
 func (s *Session) Close() {
 	for _, buffer := range s.buffers {
 		if buffer != nil {
@@ -57,7 +57,7 @@ func (s *Session) Close() {
 	s.buffers = nil
 }
 
-// Memory returns how many bytes a Read takes at most.
+// Memory returns how many bytes of buffers a Read needs at most.
 func (s *Session) Memory() int64 { return int64(s.stripe.Data+1) * window }
 
 // buffer returns the session's buffer for a shard, cut to size bytes rounded up to whole blocks.
@@ -76,7 +76,8 @@ func (s *Session) readAll(ctx context.Context, indexes []int, at, size int64, sh
 	for i, index := range indexes {
 		buffer := s.buffer(index, size)
 		reading.Go(func() {
-			if errs[i] = s.sources[index].read(ctx, at, buffer); errs[i] == nil {
+			errs[i] = s.sources[index].read(ctx, at, buffer)
+			if errs[i] == nil {
 				shards[index] = buffer[:size]
 			}
 		})
@@ -89,11 +90,9 @@ func (s *Session) readAll(ctx context.Context, indexes []int, at, size int64, sh
 // shards that end before the offset and are only zero padding there, then shards on this node, then all others
 // that have a holder.
 func (s *Session) cheapest(from, to int, at int64) (indexes []int) {
-	for _, wanted := range []func(*source) bool{
-		func(source *source) bool { return source.Size <= at },
-		(*source).local,
-		func(source *source) bool { return len(source.Holders) > 0 },
-	} {
+	onlyPadding := func(shard *source) bool { return shard.Size <= at }
+	hasHolder := func(shard *source) bool { return len(shard.Holders) > 0 }
+	for _, wanted := range []func(*source) bool{onlyPadding, (*source).local, hasHolder} {
 		for i := from; i < to; i++ {
 			if wanted(s.sources[i]) && !slices.Contains(indexes, i) {
 				indexes = append(indexes, i)
@@ -103,18 +102,22 @@ func (s *Session) cheapest(from, to int, at int64) (indexes []int) {
 	return indexes
 }
 
-// decode computes bytes of a shard from others.
+// decode computes size bytes of a shard, from the offset at on, out of K other shards. It reads the cheapest shards
+// first, and replaces each that fails with the next candidate.
 func (s *Session) decode(ctx context.Context, index int, at, size int64) ([]byte, error) {
 	shards := make([][]byte, len(s.sources))
-	left := slices.DeleteFunc(s.cheapest(0, len(shards), at), func(i int) bool { return i == index })
-	failure := s.sources[index].failure
+	candidates := slices.DeleteFunc(s.cheapest(0, len(shards), at), func(i int) bool { return i == index })
+	failure := s.sources[index].failure // the latest failure, for the error message
 	for needed := s.stripe.Data; needed > 0; {
-		if len(left) < needed || ctx.Err() != nil {
+		if len(candidates) < needed || ctx.Err() != nil {
 			return nil, dfs.Errorf(dfs.Unavailable, "chunk %s cannot be reconstructed: fewer than %d other shards of its stripe can be read (%w)",
 				s.sources[index].ID, s.stripe.Data, failure)
 		}
-		tried := left[:needed]
-		left, failure = left[needed:], cmp.Or(s.readAll(ctx, tried, at, size, shards), failure)
+		tried := candidates[:needed]
+		candidates = candidates[needed:]
+		if err := s.readAll(ctx, tried, at, size, shards); err != nil {
+			failure = err
+		}
 		for _, i := range tried {
 			if shards[i] != nil {
 				needed--
@@ -124,10 +127,12 @@ func (s *Session) decode(ctx context.Context, index int, at, size int64) ([]byte
 	return s.solve(shards, index, s.buffer(index, size))
 }
 
-// solve computes one shard, into a buffer, from those that are not nil.
+// solve computes the shard with the given index from the other shards that are not nil, into buffer. It ignores and
+// replaces shards[index].
 func (s *Session) solve(shards [][]byte, index int, buffer []byte) ([]byte, error) {
 	required := make([]bool, len(shards))
-	shards[index], required[index] = buffer[:0], true
+	required[index] = true
+	shards[index] = buffer[:0] // the coder takes an empty shard as missing, and decodes into its capacity
 	if err := s.coder.ReconstructSome(shards, required); err != nil {
 		return nil, dfs.Errorf(dfs.Internal, "chunk %s cannot be decoded: %w", s.sources[index].ID, err)
 	}
@@ -138,7 +143,8 @@ func (s *Session) solve(shards [][]byte, index int, buffer []byte) ([]byte, erro
 // checksums of the data chunks from it.
 func (s *Session) description(ctx context.Context, index int) ([][]dfs.Checksum, error) {
 	// The description begins at s.span. Reads begin at a block, so round that down.
-	at, end := s.span/dfs.BlockSize*dfs.BlockSize, s.sources[index].Size
+	at := s.span / dfs.BlockSize * dfs.BlockSize
+	end := s.sources[index].Size
 	buffer := s.buffer(index, end-at)
 	if err := s.sources[index].read(ctx, at, buffer); err != nil {
 		return nil, err
@@ -148,23 +154,28 @@ func (s *Session) description(ctx context.Context, index int) ([][]dfs.Checksum,
 
 // Blocks returns the checksums of the blocks of each data chunk: from a parity chunk, or else from
 // the data chunks themselves.
-func (s *Session) Blocks(ctx context.Context) (_ [][]dfs.Checksum, err error) {
-	for _, index := range s.cheapest(s.stripe.Data, len(s.sources), 0) {
-		if s.blocks == nil {
-			s.blocks, err = s.description(ctx, index)
-		}
-	}
+func (s *Session) Blocks(ctx context.Context) ([][]dfs.Checksum, error) {
 	if s.blocks != nil {
 		return s.blocks, nil
 	}
-	if failure := s.readAll(ctx, upTo(s.stripe.Data), 0, dfs.BlockSize, make([][]byte, s.stripe.Data)); failure != nil {
-		return nil, cmp.Or(err, failure)
+	data := s.stripe.Data
+	var parityErr error
+	for _, index := range s.cheapest(data, len(s.sources), 0) {
+		s.blocks, parityErr = s.description(ctx, index)
+		if s.blocks != nil {
+			return s.blocks, nil
+		}
+	}
+	// Any read of a chunk brings all its block checksums, so read the first block of each data chunk.
+	firstBlocks := make([][]byte, data)
+	if err := s.readAll(ctx, upTo(data), 0, dfs.BlockSize, firstBlocks); err != nil {
+		return nil, cmp.Or(parityErr, err)
 	}
 	s.blocks = s.blocksRead()
 	return s.blocks, nil
 }
 
-// blocksRead returns the checksums that came with the data chunks, which all have been read.
+// blocksRead returns the block checksums that came with the data chunks. Each data chunk must have been read from.
 func (s *Session) blocksRead() (blocks [][]dfs.Checksum) {
 	for _, source := range s.sources[:s.stripe.Data] {
 		blocks = append(blocks, source.blocks)
@@ -181,15 +192,18 @@ func upTo(count int) []int {
 	return indexes
 }
 
-// Read returns the first bytes of the range [from, end) of a shard, at least one. End must not lie beyond the
-// shard's data or parity. The bytes come from a holder or are decoded, and are valid until the next call. The
-// bytes of a data chunk are verified.
+// Read returns a prefix of the range [from, end) of a shard: at least one byte, and at most a window. The range must
+// lie within the shard, and in a parity chunk before the description. The bytes come from a holder or are decoded,
+// and are valid until the next call. The bytes of a data chunk are verified.
 func (s *Session) Read(ctx context.Context, index int, from, end int64) ([]byte, error) {
-	at := from / dfs.BlockSize * dfs.BlockSize // rounded down to a block
-	size := min(window, roundUp(end)-at, s.span-at, s.sources[index].Size-at)
-	wanted := func(data []byte) []byte { return data[from-at : min(size, end-at)] }
-	if buffer := s.buffer(index, size); s.sources[index].read(ctx, at, buffer) == nil {
-		return wanted(buffer), nil
+	// Only whole blocks can be verified. So read the blocks around the range, and cut the range out of them.
+	at := from / dfs.BlockSize * dfs.BlockSize
+	shardEnd := min(s.span, s.sources[index].Size) // without the description of a parity chunk
+	size := min(window, roundUp(end)-at, shardEnd-at)
+	cutRange := func(data []byte) []byte { return data[from-at : min(size, end-at)] }
+	buffer := s.buffer(index, size)
+	if err := s.sources[index].read(ctx, at, buffer); err == nil {
+		return cutRange(buffer), nil
 	}
 	// No holder could be read, so decode the bytes from other shards.
 	blocks, err := s.Blocks(ctx)
@@ -205,7 +219,7 @@ func (s *Session) Read(ctx context.Context, index int, from, end int64) ([]byte,
 			return nil, dfs.Errorf(dfs.Corrupt, "chunk %s was reconstructed wrongly: %w", s.sources[index].ID, err)
 		}
 	}
-	return wanted(data), nil
+	return cutRange(data), nil
 }
 
 // create begins to store a shard here, on another disk than its partner: the stripe's other shard on this node.
@@ -214,8 +228,8 @@ func (s *Session) create(index int) (*chunkstore.Writer, error) {
 	return s.node.Store.CreateApart(shard.ID, shard.Partner, shard.Size, s.Reserve)
 }
 
-// Reconstruct stores a shard on this node, unless the node holds it with the size and the checksum that the namespace
-// knows.
+// Reconstruct reads or decodes a shard, and stores it on this node. It does nothing if the node already holds the
+// shard with the size and the checksum that the namespace knows.
 func (s *Session) Reconstruct(ctx context.Context, index int) error {
 	want := s.stripe.Shards[index].ChunkInfo
 	if held, ok := s.node.Store.Stat(want.ID); ok && protocol.ChunkInfo(held) == want {
@@ -226,13 +240,14 @@ func (s *Session) Reconstruct(ctx context.Context, index int) error {
 		return err
 	}
 	defer writer.Abort()
-	for at, end := int64(0), min(want.Size, s.span); at < end; {
+	end := min(want.Size, s.span) // the description of a parity chunk is added below
+	for at := int64(0); at < end; {
 		data, err := s.Read(ctx, index, at, end)
 		if err != nil {
 			return err
 		}
 		if _, err := writer.Write(data); err != nil {
-			s.buffers[index] = nil // a disk that hangs may still use it
+			s.buffers[index] = nil // keep the buffer out of the pool: a disk that hangs may still read from it
 			return err
 		}
 		at += int64(len(data))
@@ -250,7 +265,9 @@ func (s *Session) Reconstruct(ctx context.Context, index int) error {
 		return err
 	}
 	writer.Uncache()
-	// Have the store check that the shard shares its disk with no other of the stripe.
-	s.node.Store.SweepChunk(want.ID, false) // another shard may have come here since the command was given
+	// Another shard of the stripe may have come to this node since the command was given. Have the store check that
+	// the two do not share a disk.
+	const doubtful = false // the store goes on reporting its pairs as checked
+	s.node.Store.SweepChunk(want.ID, doubtful)
 	return nil
 }

@@ -20,23 +20,23 @@ type Node struct {
 	Peers   *peer.Client
 	Timeout time.Duration                   // how long to wait for the next block from a holder
 	Allowed func(bytes int64) time.Duration // how long a transfer of so many bytes may take in total
-	Count   func(bytes int)                 // is told of what was read, here or elsewhere
+	Count   func(bytes int)                 // is called with the size of each local or remote read, for metrics
 }
 
 func (n *Node) remote() peer.ChunkClient {
 	return peer.ChunkClient{Peers: n.Peers, Timeout: n.Timeout, Allowed: n.Allowed}
 }
 
-// source reads one shard from the first of its holders that has not failed.
+// source reads one shard from Holders[0]. A holder that fails is removed from Holders.
 type source struct {
 	protocol.Shard
 	node     *Node
-	unproved bool           // parity under audit: the first read sets CRC32C, in place of checking it
+	unproved bool           // set by Audit: CRC32C is unknown, so the next read takes it from the holder
 	blocks   []dfs.Checksum // the checksums of its blocks; nil until it was read
 	failure  error          // of the last holder that was given up
 }
 
-// newSource puts this node first among the holders, if it is one.
+// newSource returns a source for a shard. If this node is among the holders, it is tried first.
 func newSource(node *Node, shard protocol.Shard) *source {
 	s := &source{Shard: shard, node: node, failure: dfs.Errorf(dfs.Unavailable, "chunk %s has no live replica", shard.ID)}
 	s.Holders = slices.Clone(shard.Holders)
@@ -52,23 +52,18 @@ func (s *source) local() bool { return len(s.Holders) > 0 && s.Holders[0].ID == 
 // The offset and the buffer's length are whole blocks. Holders that fail are dropped.
 func (s *source) read(ctx context.Context, at int64, buffer []byte) error {
 	data := buffer[:max(0, min(int64(len(buffer)), s.Size-at))]
-	if clear(buffer[len(data):]); len(data) == 0 {
+	clear(buffer[len(data):])
+	if len(data) == 0 {
 		return nil
 	}
-	for ; len(s.Holders) > 0 && ctx.Err() == nil; s.Holders = s.Holders[1:] {
-		read := s.fetch
-		if s.local() {
-			read = s.load
-		}
-		blocks, err := read(ctx, at, data)
+	for len(s.Holders) > 0 && ctx.Err() == nil {
+		err := s.readFirstHolder(ctx, at, data)
 		if err == nil {
-			if err = s.accept(blocks, at, data); err == nil {
-				s.node.Count(len(data))
-				return nil
-			}
-			s.suspect(ctx)
+			s.node.Count(len(data))
+			return nil
 		}
 		s.failure = dfs.Errorf(dfs.Unavailable, "chunk %s cannot be read from %s: %w", s.ID, s.Holders[0].ID, err)
+		s.Holders = s.Holders[1:]
 	}
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -76,13 +71,31 @@ func (s *source) read(ctx context.Context, at int64, buffer []byte) error {
 	return s.failure
 }
 
-// accept verifies data by the block checksums that came with it. It remembers those, if they add up to the checksum
-// of the shard.
+// readFirstHolder fills data from Holders[0], and verifies it. If the data is bad, it tells the holder.
+func (s *source) readFirstHolder(ctx context.Context, at int64, data []byte) error {
+	read := s.fetch
+	if s.local() {
+		read = s.load
+	}
+	blocks, err := read(ctx, at, data)
+	if err != nil {
+		return err
+	}
+	if err := s.accept(blocks, at, data); err != nil {
+		s.suspect(ctx)
+		return err
+	}
+	return nil
+}
+
+// accept verifies data by the block checksums that came with it. Block checksums that it has not seen before must
+// combine into the checksum of the shard, and are then remembered.
 func (s *source) accept(blocks []dfs.Checksum, at int64, data []byte) error {
 	if !slices.Equal(blocks, s.blocks) {
 		sum := combined(blocks, s.Size)
 		if s.unproved {
-			s.CRC32C, s.unproved = sum, false
+			s.CRC32C = sum
+			s.unproved = false
 		}
 		if sum != s.CRC32C {
 			return dfs.Errorf(dfs.Corrupt, "its replica has the checksum %s, not %s", sum, s.CRC32C)
@@ -92,7 +105,7 @@ func (s *source) accept(blocks []dfs.Checksum, at int64, data []byte) error {
 	return checkBlocks(s.blocks, at, data)
 }
 
-// load reads from this node's store.
+// load fills data from this node's store, and returns all block checksums of the replica.
 func (s *source) load(_ context.Context, at int64, data []byte) ([]dfs.Checksum, error) {
 	store := s.node.Store
 	chunk, err := store.OpenChunk(s.ID)
@@ -103,14 +116,16 @@ func (s *source) load(_ context.Context, at int64, data []byte) ([]dfs.Checksum,
 	if chunk.Size != s.Size {
 		return nil, dfs.Errorf(dfs.Corrupt, "its replica has %d bytes, not %d", chunk.Size, s.Size)
 	}
-	done := store.Reading(chunk, s.node.Allowed(int64(len(data))))
+	// Reading and ReadEnded let the store notice a disk that hangs or fails.
+	timeout := s.node.Allowed(int64(len(data)))
+	done := store.Reading(chunk, timeout)
 	_, err = chunk.ReadAt(data, at)
 	done()
 	store.ReadEnded(chunk, err)
 	return chunk.Blocks(), err
 }
 
-// fetch reads from the first holder.
+// fetch fills data from the first holder, over the network, and returns all block checksums of its replica.
 func (s *source) fetch(ctx context.Context, at int64, data []byte) ([]dfs.Checksum, error) {
 	download, err := s.node.remote().Get(ctx, s.Holders[0], s.ID, peer.RangeHeader(at, len(data)))
 	if err != nil {
@@ -119,7 +134,9 @@ func (s *source) fetch(ctx context.Context, at int64, data []byte) ([]dfs.Checks
 	defer download.Close()
 	response := download.Response
 	part := fmt.Sprintf("%d-%d", at, at+int64(len(data))-1)
-	if got := response.Header.Get("Content-Range"); response.StatusCode != http.StatusPartialContent || got != fmt.Sprintf("bytes %s/%d", part, s.Size) {
+	want := fmt.Sprintf("bytes %s/%d", part, s.Size)
+	got := response.Header.Get("Content-Range")
+	if response.StatusCode != http.StatusPartialContent || got != want {
 		return nil, dfs.Errorf(dfs.Corrupt, "it responded %d with the range %.60q, which was not requested", response.StatusCode, got)
 	}
 	if err := download.Fill(data); err != nil {
