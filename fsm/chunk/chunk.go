@@ -8,17 +8,18 @@ import (
 )
 
 // NodeNum is a DataNode's row in the node table: chunks refer to nodes by this
-// small number. Numbers begin at 1. One is used again only when nothing refers
-// to it any more and all have been used.
+// small number. Numbers begin at 1. A number is reused only when all numbers
+// have been handed out, and nothing refers to this number any more.
 type NodeNum uint32
 
-// MaxNodes is above every NodeNum: a chunk keeps each in 16 bits.
+// MaxNodes is above every NodeNum, because a chunk stores a NodeNum in 16 bits.
 const MaxNodes = 1 << 16
 
 // FewReplicas is how many replicas fit into the Chunk itself. A longer list is allocated apart, in rareChunk.
 const FewReplicas = 6
 
-// StuckRefs is the reference count that neither rises nor falls: rather than wrap, it keeps its chunk for ever.
+// StuckRefs is the highest reference count. A count that reaches it never changes again, so that it cannot wrap
+// around; its chunk is kept for ever.
 const StuckRefs = math.MaxUint32
 
 // Chunk is a chunk that was allocated. Once it has no reference and its upload is over, it is unused for good.
@@ -27,18 +28,21 @@ const StuckRefs = math.MaxUint32
 // A cluster has very many chunks, so they are kept small (40 bytes), and by value. Table.Get returns a copy,
 // and the caller must Set it again after a change.
 type Chunk struct {
-	Upload   dfs.UploadID // the upload or pool (IDs reserved for small files) it came from; 0 once a file took it from a pool
-	Size     int32        // bytes, at most dfs.MaxChunkSize
+	// Upload is the upload that allocated the chunk, or its pool: a stock of IDs that are reserved for small files.
+	// It becomes 0 when a file takes the chunk from a pool.
+	Upload   dfs.UploadID
+	Size     int32 // bytes, at most dfs.MaxChunkSize
 	Checksum dfs.Checksum
 	Refs     uint32              // files that use it
-	few      [FewReplicas]uint16 // nodes that hold it, sorted, 0 after the last; unused when rare has them
-	rare     *rareChunk          // nil for nearly all
+	few      [FewReplicas]uint16 // the nodes that hold it, sorted, then zeros; unused if rare.replicas is set
+	rare     *rareChunk          // nil for nearly all chunks
 }
 
-// rareChunk is what few chunks have. It is never changed, only replaced.
+// rareChunk has the fields that most chunks do not need. Copies of a Chunk share it, so it is never changed, only
+// replaced.
 type rareChunk struct {
-	replicas []NodeNum   // sorted; all of them when there are more than FewReplicas, else none
-	damaged  []NodeNum   // sorted; had a replica that was found damaged, and no new one has taken its place
+	replicas []NodeNum   // all nodes that hold the chunk, sorted, if there are more than FewReplicas; else nil
+	damaged  []NodeNum   // the nodes whose replica was found damaged and is not replaced yet, sorted
 	content  dfs.Content // zero unless the chunk is compressed or has a digest
 }
 
@@ -49,14 +53,16 @@ func (c *Chunk) getRare() rareChunk {
 	return *c.rare
 }
 
+// setRare stores r, or nil if r is empty.
 func (c *Chunk) setRare(r rareChunk) {
-	if c.rare = nil; len(r.replicas)+len(r.damaged) > 0 || r.content.Length > 0 {
+	c.rare = nil
+	if len(r.replicas)+len(r.damaged) > 0 || r.content.Length > 0 {
 		c.rare = new(r)
 	}
 }
 
-// Content is zero unless the chunk is compressed or has a digest. Size and Checksum are those of
-// the stored bytes.
+// Content describes the bytes that readers get, whereas Chunk.Size and Chunk.Checksum describe the stored bytes. It
+// is zero unless the chunk is compressed or has a digest.
 func (c *Chunk) Content() dfs.Content {
 	if c.rare == nil {
 		return dfs.Content{}
@@ -64,7 +70,7 @@ func (c *Chunk) Content() dfs.Content {
 	return c.rare.content
 }
 
-// SharedContent is Content without a copy, and nil for the zero one. It must not be changed.
+// SharedContent is Content without a copy. It returns nil if the content is zero. The result must not be changed.
 func (c *Chunk) SharedContent() *dfs.Content {
 	if c.rare == nil || c.rare.content.Length == 0 {
 		return nil
@@ -79,10 +85,11 @@ func (c *Chunk) SetContent(content dfs.Content) {
 	c.setRare(r)
 }
 
-// Length returns how many bytes readers get.
-func (c *Chunk) Length() int32 { return max(c.Size, c.Content().Length) } // Content has length 0 for a plain chunk
+// Length returns how many bytes readers get: the length of the content, or Size for a plain chunk, whose Content has
+// length 0.
+func (c *Chunk) Length() int32 { return max(c.Size, c.Content().Length) }
 
-// inPlace tells whether few has the replicas.
+// inPlace tells whether the replicas are in c.few, and not in c.rare.
 func (c *Chunk) inPlace() bool { return c.rare == nil || len(c.rare.replicas) == 0 }
 
 // ReplicaCount returns how many nodes hold the chunk.
@@ -108,8 +115,7 @@ func (c *Chunk) AppendReplicas(nodes []NodeNum) []NodeNum {
 	return nodes
 }
 
-// Replicas returns the nodes that hold the chunk, sorted, as a list of its own;
-// nil for none.
+// Replicas returns the nodes that hold the chunk, sorted, in a new slice; nil for none.
 func (c *Chunk) Replicas() []NodeNum {
 	count := c.ReplicaCount()
 	if count == 0 {
@@ -141,47 +147,50 @@ func (c *Chunk) Damaged() []NodeNum {
 	return c.rare.damaged
 }
 
-// SetReplicas makes the sorted nodes, all below MaxNodes, those that hold the
-// chunk. They must not be changed after that.
+// SetReplicas sets the nodes that hold the chunk. They must be sorted and below MaxNodes. The chunk may keep the
+// slice, so the caller must not change it afterwards.
 func (c *Chunk) SetReplicas(nodes []NodeNum) {
 	r := c.getRare()
-	c.few, r.replicas = [FewReplicas]uint16{}, nodes
+	c.few = [FewReplicas]uint16{}
 	if len(nodes) <= FewReplicas {
 		for i, num := range nodes {
 			c.few[i] = uint16(num)
 		}
 		r.replicas = nil
+	} else {
+		r.replicas = nodes
 	}
 	c.setRare(r)
 }
 
-// SetDamaged makes the sorted nodes those with a damaged replica. They must not
-// be changed after that.
+// SetDamaged sets the nodes with a damaged replica. They must be sorted. The chunk keeps the slice, so the caller
+// must not change it afterwards.
 func (c *Chunk) SetDamaged(nodes []NodeNum) {
 	r := c.getRare()
 	r.damaged = nodes
 	c.setRare(r)
 }
 
-// AddReplica takes note that the node holds the chunk, and tells whether that
-// is new. A new replica takes the place of the node's own damaged one, or else of
-// any other.
+// AddReplica records that the node holds the chunk, and tells whether that is new. A new replica counts as the
+// replacement of one damaged replica, so it also removes one node from Damaged.
 func (c *Chunk) AddReplica(num NodeNum) bool {
 	if c.HeldBy(num) {
 		return false
 	}
 	if count := c.ReplicaCount(); count < FewReplicas {
-		for ; count > 0 && NodeNum(c.few[count-1]) > num; count-- { // keeps few sorted
-			c.few[count] = c.few[count-1]
+		at := count // moves down while the larger numbers shift up, so that few stays sorted
+		for at > 0 && NodeNum(c.few[at-1]) > num {
+			c.few[at] = c.few[at-1]
+			at--
 		}
-		c.few[count] = uint16(num)
+		c.few[at] = uint16(num)
 	} else {
 		nodes := c.Replicas()
 		at, _ := slices.BinarySearch(nodes, num)
 		c.SetReplicas(slices.Insert(nodes, at, num))
 	}
 	if damaged := c.Damaged(); len(damaged) > 0 {
-		c.SetDamaged(replaced(damaged, num))
+		c.SetDamaged(withoutReplaced(damaged, num))
 	}
 	return true
 }
@@ -210,10 +219,9 @@ func (c *Chunk) AddDamaged(num NodeNum) {
 	}
 }
 
-// replaced returns the nodes with damaged replicas after num got a new one: it
-// takes the place of its own or else of any other. The slice it is given stays
-// as it is.
-func replaced(damaged []NodeNum, num NodeNum) []NodeNum {
+// withoutReplaced returns a copy of damaged without the node whose replica a new replica on the node num replaces.
+// That is num itself if it is listed, and else the first node.
+func withoutReplaced(damaged []NodeNum, num NodeNum) []NodeNum {
 	if len(damaged) <= 1 {
 		return nil
 	}
@@ -230,12 +238,13 @@ type Slab []NodeNum
 
 const slabSize = 64
 
-// Replicas returns what c.Replicas would.
+// Replicas returns the nodes that hold a chunk, like c.Replicas, but allocates the list from the slab.
 func (b *Slab) Replicas(c *Chunk) []NodeNum {
 	begin, count := len(*b), c.ReplicaCount()
 	if cap(*b)-begin < count {
-		*b, begin = make(Slab, 0, max(slabSize, count)), 0
+		*b = make(Slab, 0, max(slabSize, count))
+		begin = 0
 	}
 	*b = c.AppendReplicas(*b)
-	return (*b)[begin:len(*b):len(*b)]
+	return slices.Clip((*b)[begin:]) // so that an append to this list cannot overwrite the next list
 }

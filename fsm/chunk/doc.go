@@ -4,5 +4,5 @@
 //
 //   - chunk.go: one chunk and its replicas
 //   - table.go: all chunks by ID, copied in O(1)
-//   - range.go: IDs in a row
+//   - range.go: ranges of consecutive IDs
 package chunk

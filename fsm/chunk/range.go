@@ -7,16 +7,16 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Range is Count chunk IDs in a row.
+// Range is Count consecutive chunk IDs.
 type Range struct {
 	First dfs.ChunkID
 	Count uint64
 }
 
-// End is the first ID behind the range.
+// End is the first ID after the range.
 func (r Range) End() dfs.ChunkID { return r.First + dfs.ChunkID(r.Count) }
 
-// AppendID adds an ID that is above all in the ranges.
+// AppendID adds an ID, which must be higher than every ID in the ranges.
 func AppendID(ranges []Range, id dfs.ChunkID) []Range {
 	if last := len(ranges) - 1; last >= 0 && id == ranges[last].End() {
 		ranges[last].Count++
@@ -25,7 +25,7 @@ func AppendID(ranges []Range, id dfs.ChunkID) []Range {
 	return append(ranges, Range{id, 1})
 }
 
-// Merged returns the ranges in order, those that touch or overlap as one.
+// Merged returns the ranges sorted, and joins those that touch or overlap. It sorts its argument in place.
 func Merged(ranges []Range) []Range {
 	slices.SortFunc(ranges, func(a, b Range) int { return cmp.Compare(a.First, b.First) })
 	var result []Range
@@ -35,12 +35,13 @@ func Merged(ranges []Range) []Range {
 			result = append(result, r)
 			continue
 		}
-		result[last].Count = uint64(max(result[last].End(), r.End()) - result[last].First)
+		end := max(result[last].End(), r.End())
+		result[last].Count = uint64(end - result[last].First)
 	}
 	return result
 }
 
-// Without returns the ranges with the IDs, which are in order, cut out.
+// Without returns the ranges with the given IDs cut out. Both must be sorted.
 func Without(ranges []Range, ids []dfs.ChunkID) []Range {
 	if len(ids) == 0 {
 		return ranges
@@ -55,7 +56,7 @@ func Without(ranges []Range, ids []dfs.ChunkID) []Range {
 			if before > 0 {
 				rest = append(rest, Range{r.First, before})
 			}
-			r.First, r.Count = ids[0]+1, r.Count-before-1
+			r = Range{First: ids[0] + 1, Count: r.Count - before - 1} // the part after the ID
 			ids = ids[1:]
 		}
 		if r.Count > 0 {

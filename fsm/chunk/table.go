@@ -8,22 +8,21 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// pageBits is how many bits of a chunk's ID tell its place in a page. IDs come
+// pageBits is how many low bits of a chunk's ID select its slot in a page. IDs come
 // from a counter, so pages are full until files are deleted.
 const (
 	pageBits  = 6
 	pageSlots = 1 << pageBits
 )
 
-// The bytes that a chunk takes in memory, in a page that may be half empty, and what a rareChunk adds with its lists.
+// Estimates of memory, for Bytes.
 const (
-	chunkBytes = 80
-	rareBytes  = 112
+	chunkBytes = 80  // of a chunk, in a page that may be half empty
+	rareBytes  = 112 // of a rareChunk with its lists
 )
 
-// Table holds the chunks by ID, in pages of neighbours. Like the trees, it
-// is copied in O(1): a page that a copy may know is replaced when it changes,
-// one that only this table knows is changed in place.
+// Table holds the chunks by ID, in pages of neighbouring IDs. It is copied in O(1), because pages are copied on
+// write: a table changes a page in place only if it owns the page, and otherwise clones the page first.
 type Table struct {
 	pages ordered.Map[uint64, *chunkPage] // by the high bits of the ID
 	count int
@@ -31,8 +30,8 @@ type Table struct {
 	owner *pageOwner
 }
 
-// pageOwner is a name for what may change a page in place; only its address
-// matters.
+// pageOwner identifies the table that may change a page in place. Only its address matters; the byte makes that
+// address unique.
 type pageOwner struct{ _ byte }
 
 // chunkPage holds chunks whose IDs differ only in their low bits.
@@ -47,8 +46,8 @@ func NewTable() *Table {
 	return &Table{pages: ordered.NewMap[uint64, *chunkPage](), owner: new(pageOwner)}
 }
 
-// Copy returns a table that later changes of t do not reach. From then on
-// neither changes the pages they share. Not safe beside any other use of t.
+// Copy returns an independent copy of t. Both tables get a new owner, so that neither changes the shared pages in
+// place. Copy writes to t, so it must not run concurrently with any other use of t.
 func (t *Table) Copy() *Table {
 	t.owner = new(pageOwner)
 	return &Table{pages: t.pages.Copy(), count: t.count, rare: t.rare, owner: new(pageOwner)}
@@ -60,6 +59,7 @@ func (t *Table) Len() int { return t.count }
 // Bytes estimates the memory that the chunks take.
 func (t *Table) Bytes() int64 { return int64(t.count)*chunkBytes + int64(t.rare)*rareBytes }
 
+// rareCount returns what the chunk adds to Table.rare.
 func (c *Chunk) rareCount() int {
 	if c.rare == nil {
 		return 0
@@ -73,7 +73,9 @@ func pageOf(id dfs.ChunkID) (page uint64, slot uint) {
 
 // find returns where in chunks the slot is, or would be, and whether it is taken.
 func (p *chunkPage) find(slot uint) (at int, taken bool) {
-	return bits.OnesCount64(p.present & (1<<slot - 1)), p.present&(1<<slot) != 0 // counts the taken slots below
+	bit := uint64(1) << slot
+	takenBelow := bits.OnesCount64(p.present & (bit - 1))
+	return takenBelow, p.present&bit != 0
 }
 
 // Get returns the chunk with an ID.
@@ -87,14 +89,13 @@ func (t *Table) Get(id dfs.ChunkID) (Chunk, bool) {
 	return Chunk{}, false
 }
 
-// Set puts the chunk in the place of the one with this ID, if any, and tells
-// whether there was one.
+// Set stores a chunk under an ID, and tells whether it has replaced another chunk.
 func (t *Table) Set(id dfs.ChunkID, c Chunk) (replaced bool) {
 	number, slot := pageOf(id)
 	p, ok := t.pages.Get(number)
 	if !ok {
 		p = &chunkPage{owner: t.owner}
-		t.pages.Load(number, p) // nearly always the last
+		t.pages.Load(number, p) // Load is a Set that is faster for the last page, which this nearly always is
 	}
 	p = t.own(number, p)
 	at, taken := p.find(slot)
@@ -149,7 +150,7 @@ func (t *Table) own(number uint64, p *chunkPage) *chunkPage {
 	return mine
 }
 
-// resize moves the chunks to a place of their own with the given capacity.
+// resize copies the chunks into a new array with the given capacity.
 func (p *chunkPage) resize(capacity int) {
 	moved := make([]Chunk, len(p.chunks), capacity)
 	copy(moved, p.chunks)
@@ -161,8 +162,9 @@ func (p *chunkPage) resize(capacity int) {
 func (t *Table) Ascend(from dfs.ChunkID, fn func(dfs.ChunkID, *Chunk) bool) {
 	first, slot := pageOf(from)
 	t.pages.Ascend(first, func(number uint64, p *chunkPage) bool {
-		present, at := p.present, 0
-		if number == first {
+		present := p.present // the slots that are left to visit
+		at := 0              // the index in p.chunks of the lowest of these slots
+		if number == first { // skip the slots below from
 			at, _ = p.find(slot)
 			present &^= 1<<slot - 1
 		}
@@ -180,18 +182,20 @@ func (t *Table) Ascend(from dfs.ChunkID, fn func(dfs.ChunkID, *Chunk) bool) {
 // Scan calls fn with all chunks in order, as Ascend.
 func (t *Table) Scan(fn func(dfs.ChunkID, *Chunk) bool) { t.Ascend(0, fn) }
 
-// Retain gives each of the chunks another reference. Neighbours share one search, so the
-// largest file takes a few milliseconds.
+// Retain adds one reference to each of the chunks, and skips unknown IDs. Successive IDs in the same page share one
+// lookup, so even the largest file takes only a few milliseconds.
 func (t *Table) Retain(ids []dfs.ChunkID) {
-	var p *chunkPage
-	var current uint64
+	var p *chunkPage   // the page of the previous ID, or nil
+	var current uint64 // the number of p
 	for _, id := range ids {
 		number, slot := pageOf(id)
 		if p == nil || number != current {
-			if p, _ = t.pages.Get(number); p == nil {
+			p, _ = t.pages.Get(number)
+			if p == nil {
 				continue
 			}
-			p, current = t.own(number, p), number
+			p = t.own(number, p)
+			current = number
 		}
 		if at, taken := p.find(slot); taken && p.chunks[at].Refs < StuckRefs {
 			p.chunks[at].Refs++

@@ -152,7 +152,7 @@ func FuzzChunkReplicas(f *testing.F) {
 					t.Fatalf("%v: adding %d was new: %v", c, num, held)
 				}
 				if !held {
-					replicas, damaged = slices.Insert(slices.Clone(replicas), at, num), replaced(damaged, num)
+					replicas, damaged = slices.Insert(slices.Clone(replicas), at, num), withoutReplaced(damaged, num)
 				}
 			case 1, 2:
 				if c.DropReplica(num) != held {
