@@ -1,6 +1,6 @@
 package access
 
-// Bounds reports how full the table is.
+// Bounds calls report with the usage and the limit of each table of keys and credentials.
 func (k *Keys) Bounds(report func(name string, used, limit int)) {
 	workloads := k.countWorkloads()
 	report("keys", k.byID.Len()-workloads, maxKeys)
@@ -13,7 +13,7 @@ func (k *Keys) Bounds(report func(name string, used, limit int)) {
 	report("bytes_of_session_policies_of_workloads", k.temporary.ofWorkloads.bytes(), maxSessionBytes)
 }
 
-// Bounds reports how full the table is.
+// Bounds calls report with the usage and the limit of the enrolments, and of the tokens that are valid at now.
 func (p *Policy) Bounds(now int64, report func(name string, used, limit int)) {
 	report("enrolled_datanodes", len(p.Nodes), maxEnrolments)
 	valid := 0

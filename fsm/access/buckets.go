@@ -16,7 +16,8 @@ const (
 )
 
 // Buckets has the owner and the S3 settings (policy, ACL, notifications) of each bucket, by the ID of its
-// directory. It indexes and counts each kind, so that a request need not look for a kind of which there is none.
+// directory. It also indexes and counts the buckets with certain settings, so that a request can skip the check
+// for a setting that no bucket has.
 type Buckets struct {
 	BucketCount
 	all        ordered.Map[uint64, *iam.Bucket]
@@ -29,7 +30,7 @@ type Buckets struct {
 // BucketCount counts the buckets that have a policy, that are open, and that allow ACLs on objects.
 type BucketCount struct {
 	Policies   int
-	Open       int // that may allow something to a caller without a key
+	Open       int // an open bucket may allow something to a caller without a key
 	ObjectACLs int
 }
 
@@ -71,8 +72,8 @@ func (t *Buckets) Notifying(yield func(uint64, *iam.Bucket) bool) { t.notifying.
 // Notifies tells whether any bucket has notification rules.
 func (t *Buckets) Notifies() bool { return t.notifying.Len() > 0 }
 
-// Favoured returns the names of the keys to which a policy or an ACL gives something, each with the ID
-// of one such directory.
+// Favoured returns the names of the keys to which a bucket's policy or ACL allows something. Each name maps to the
+// directory ID of one such bucket.
 func (t *Buckets) Favoured() map[dfs.KeyID]uint64 {
 	names := make(map[dfs.KeyID]uint64)
 	for dir, b := range t.All {
@@ -86,7 +87,7 @@ func (t *Buckets) Favoured() map[dfs.KeyID]uint64 {
 	return names
 }
 
-// Admit tells whether the table can take b in the place of old, which may be nil. Errors:
+// Admit checks that the table stays within its bounds if b replaces old, which is nil for a new bucket. Errors:
 // dfs.OverLimit.
 func (t *Buckets) Admit(old, b *iam.Bucket) error {
 	growth := b.Bytes()
@@ -94,7 +95,9 @@ func (t *Buckets) Admit(old, b *iam.Bucket) error {
 		growth -= old.Bytes()
 	}
 	// A change that does not grow the table always passes, even if the table is full.
-	if old == nil && t.Len() >= maxBuckets || growth > 0 && t.bytes+growth > maxBucketBytes {
+	tooMany := old == nil && t.Len() >= maxBuckets
+	tooLarge := growth > 0 && t.bytes+growth > maxBucketBytes
+	if tooMany || tooLarge {
 		return dfs.TableFull("a cluster has at most %d buckets, with %d bytes of policies and other settings: delete some", maxBuckets, maxBucketBytes)
 	}
 	return nil
@@ -104,7 +107,8 @@ func (t *Buckets) Admit(old, b *iam.Bucket) error {
 func (t *Buckets) Set(dir uint64, b *iam.Bucket) {
 	t.Delete(dir)
 	t.all.Set(dir, b)
-	if t.count(b, 1); b.Policy.HasDeny() {
+	t.count(b, +1)
+	if b.Policy.HasDeny() {
 		t.denying.Set(dir, b)
 	}
 	if b.Block.RestrictPublicBuckets {
@@ -125,7 +129,7 @@ func (t *Buckets) Delete(dir uint64) {
 	}
 }
 
-// count adds b to the counters, or takes it out of them for the sign -1.
+// count adds b to the counters if sign is +1, and subtracts it if sign is -1.
 func (t *Buckets) count(b *iam.Bucket, sign int) {
 	add := func(counter *int, has bool) {
 		if has {
@@ -138,6 +142,7 @@ func (t *Buckets) count(b *iam.Bucket, sign int) {
 	t.bytes += sign * b.Bytes()
 }
 
+// bucketRecord is a bucket in a snapshot, with its settings as text.
 type bucketRecord struct {
 	dir         uint64
 	name, owner string
@@ -146,7 +151,7 @@ type bucketRecord struct {
 
 // Code writes the section of a snapshot, or reads it into a table that is new.
 func (t *Buckets) Code(x *document.Coder) {
-	document.Records(x, "bucket_access", func(yield func(*bucketRecord) bool) {
+	records := func(yield func(*bucketRecord) bool) {
 		t.all.Scan(func(dir uint64, b *iam.Bucket) bool {
 			r := bucketRecord{dir: dir, name: b.Name, owner: b.Owner}
 			for i, setting := range iam.Settings {
@@ -154,7 +159,8 @@ func (t *Buckets) Code(x *document.Coder) {
 			}
 			return yield(&r)
 		})
-	}, (*bucketRecord).code, t.take)
+	}
+	document.Records(x, "bucket_access", records, (*bucketRecord).code, t.take)
 }
 
 func (r *bucketRecord) code(x *document.Coder) {

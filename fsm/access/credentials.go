@@ -1,9 +1,7 @@
 package access
 
 import (
-	"cmp"
 	"math"
-	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm/internal/document"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -15,7 +13,7 @@ const (
 	maxPolicyBytes = 32 << 20 // of all keys and credentials together
 )
 
-// Credential is an access key pair of S3 that stands for a key. It opens nothing but S3, because
+// Credential is an access key pair of S3 that stands for a key. It is accepted only by S3, because
 // its secret was chosen elsewhere and may be weak.
 type Credential struct {
 	ID         string // the access key ID
@@ -55,27 +53,28 @@ func (k *Keys) HasPolicies() bool {
 	return k.policyBytes+k.temporary.ofKeys.policyBytes+k.temporary.ofWorkloads.policyBytes > 0
 }
 
-// CheckAttach tells why Attach would fail for a key, which need not exist yet. Errors: dfs.Invalid,
-// dfs.Exists, dfs.OverLimit.
+// CheckAttach checks that a key, which need not exist yet, can get a policy and credentials from Attach. A nil policy
+// stands for no change. Errors: dfs.Invalid, dfs.Exists, dfs.OverLimit.
 func (k *Keys) CheckAttach(id dfs.KeyID, policy *KeyPolicy, credentials []Credential) error {
 	if id == dfs.Anonymous {
 		return dfs.Errorf(dfs.Invalid, "%s can have no policy and no credentials; publish with a bucket policy or a grant", id)
 	}
-	count, bytes := k.credentials.Len(), k.policyBytes
+	count, bytes := k.credentials.Len(), k.policyBytes // become the totals after the change
 	if policy != nil {
-		if bytes += policy.bytes(); k.Get(id) != nil {
-			bytes -= k.Get(id).Policy.bytes()
+		bytes += policy.bytes()
+		if key := k.Get(id); key != nil {
+			bytes -= key.Policy.bytes()
 		}
 	}
 	for _, c := range credentials {
-		old := k.Credential(c.ID)
 		if err := dfs.CheckAccessKeyID(c.ID); err != nil {
 			return err
 		}
-		switch bytes += c.Session.bytes(); {
-		case old == nil: // a new credential; any other replaces one of this key
+		bytes += c.Session.bytes() // an upper bound: the policy of a replaced credential is not subtracted
+		switch old := k.Credential(c.ID); {
+		case old == nil:
 			count++
-		case old.Key != id:
+		case old.Key != id: // a credential can replace only one of the same key
 			return dfs.Errorf(dfs.Exists, "the access key ID %s stands for key %s; remove it first with 'dfs admin credential rm'", c.ID, old.Key)
 		}
 	}
@@ -86,8 +85,8 @@ func (k *Keys) CheckAttach(id dfs.KeyID, policy *KeyPolicy, credentials []Creden
 	return nil
 }
 
-// Attach replaces the policy of a key, unless it is nil, and gives the key credentials. CheckAttach
-// has passed. Errors: dfs.NotFound.
+// Attach gives a key credentials, and replaces its policy unless policy is nil. CheckAttach must have passed.
+// Errors: dfs.NotFound.
 func (k *Keys) Attach(id dfs.KeyID, policy *KeyPolicy, credentials []Credential) error {
 	old := k.Get(id)
 	if old == nil {
@@ -108,16 +107,17 @@ func (k *Keys) Attach(id dfs.KeyID, policy *KeyPolicy, credentials []Credential)
 
 func (k *Keys) setCredential(c *Credential) (replaced bool) {
 	old, replaced := k.credentials.Set(c.ID, c)
-	if k.policyBytes += c.Session.bytes(); replaced {
+	k.policyBytes += c.Session.bytes()
+	if replaced {
 		k.policyBytes -= old.Session.bytes()
 	}
 	return replaced
 }
 
 // ResealCredential stores the secret of a credential encrypted with another secret of the cluster. It does nothing
-// unless sealed is still the stored text, because the credential may have been replaced meanwhile.
-func (k *Keys) ResealCredential(id, sealed string, secret Sealed) {
-	if old := k.Credential(id); old != nil && old.Secret.Text == sealed {
+// unless the stored text is still oldText, because the credential may have been replaced meanwhile.
+func (k *Keys) ResealCredential(id, oldText string, secret Sealed) {
+	if old := k.Credential(id); old != nil && old.Secret.Text == oldText {
 		c := *old
 		c.Secret = secret
 		k.setCredential(&c)
@@ -134,14 +134,17 @@ func (k *Keys) RemoveCredential(id string) error {
 	return nil
 }
 
-// forget takes away what was attached to keys that are removed.
+// forget cleans up after the removal of keys: it stops counting their policies, and deletes every credential whose
+// key no longer exists.
 func (k *Keys) forget(removed []*Key) {
 	for _, key := range removed {
 		k.policyBytes -= key.Policy.bytes()
 	}
-	for _, c := range slices.DeleteFunc(k.Credentials(), func(c *Credential) bool { return k.Get(c.Key) != nil }) {
-		k.credentials.Delete(c.ID)
-		k.policyBytes -= c.Session.bytes()
+	for _, c := range k.Credentials() {
+		if k.Get(c.Key) == nil {
+			k.credentials.Delete(c.ID)
+			k.policyBytes -= c.Session.bytes()
+		}
 	}
 }
 
@@ -158,32 +161,46 @@ func (r *policyRecord) code(x *document.Coder) {
 	document.Path(x, "buckets", &r.root)
 }
 
+// credentialRecord is a Credential in a snapshot.
+type credentialRecord struct {
+	Credential
+	session policyRecord
+}
+
 // CodeCredentials writes the section of the credentials, or reads it after that of the keys.
 func (k *Keys) CodeCredentials(x *document.Coder) {
-	type record struct {
-		Credential
-		session policyRecord
+	records := func(yield func(*credentialRecord) bool) {
+		k.credentials.Scan(func(_ string, c *Credential) bool {
+			return yield(&credentialRecord{*c, c.Session.record()})
+		})
 	}
-	document.Records(x, "credentials", func(yield func(*record) bool) {
-		k.credentials.Scan(func(_ string, c *Credential) bool { return yield(&record{*c, c.Session.record()}) })
-	}, func(r *record, x *document.Coder) {
-		for x.Fields() {
-			document.Text(x, "id", &r.ID)
-			document.Text(x, "key", &r.Key)
-			document.Number(x, "generation", &r.Generation, math.MaxUint64)
-			document.Text(x, "sealed", &r.Secret.Text)
-			document.Text(x, "sealed_by", &r.Secret.By)
-			document.SomeInt(x, "expires_ms", &r.Expires)
-			r.session.code(x)
-		}
-	}, func(r *record) (err error) {
-		if k.Get(r.Key) == nil {
-			return noKey(r.Key)
-		}
-		r.Session, err = ParseKeyPolicy(r.session.text, r.session.root)
-		if err = cmp.Or(err, dfs.CheckAccessKeyID(r.ID)); err == nil && k.setCredential(new(r.Credential)) {
-			err = document.ErrTwice
-		}
+	document.Records(x, "credentials", records, (*credentialRecord).code, k.takeCredential)
+}
+
+func (r *credentialRecord) code(x *document.Coder) {
+	for x.Fields() {
+		document.Text(x, "id", &r.ID)
+		document.Text(x, "key", &r.Key)
+		document.Number(x, "generation", &r.Generation, math.MaxUint64)
+		document.Text(x, "sealed", &r.Secret.Text)
+		document.Text(x, "sealed_by", &r.Secret.By)
+		document.SomeInt(x, "expires_ms", &r.Expires)
+		r.session.code(x)
+	}
+}
+
+func (k *Keys) takeCredential(r *credentialRecord) (err error) {
+	if k.Get(r.Key) == nil {
+		return noKey(r.Key)
+	}
+	if r.Session, err = ParseKeyPolicy(r.session.text, r.session.root); err != nil {
 		return err
-	})
+	}
+	if err := dfs.CheckAccessKeyID(r.ID); err != nil {
+		return err
+	}
+	if replaced := k.setCredential(new(r.Credential)); replaced {
+		return document.ErrTwice
+	}
+	return nil
 }

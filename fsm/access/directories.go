@@ -20,8 +20,11 @@ func sharedPart(path dfs.Path) dfs.Path {
 	return path
 }
 
-// PrepareLogin returns the directories to make for a login with some grants, of a user whose key is
-// stored. It notes that they, and those that exist, are never to be made again.
+// needsDirectory tells whether a login makes the directory of a grant: it does for a right on paths other than read.
+func needsDirectory(g dfs.Grant) bool { return g.Right.OnPaths() && g.Right != dfs.RightRead }
+
+// PrepareLogin returns the directories to make for a login that has the given grants. The user's key must be stored.
+// It records these directories, and the granted directories that exist, so that no later login makes them again.
 func (k *Keys) PrepareLogin(id dfs.KeyID, grants []dfs.Grant, exists func(dfs.Path) bool) (missing []dfs.Path) {
 	key := *k.Get(id)
 	stored, found := k.providers.Get(key.User.Provider)
@@ -29,25 +32,28 @@ func (k *Keys) PrepareLogin(id dfs.KeyID, grants []dfs.Grant, exists func(dfs.Pa
 		return nil
 	}
 	p := *stored
-	var personal []string // forgets those that no rule names any more
+	wasDeleted := func(shared dfs.Path) bool {
+		return slices.Contains(stored.prepared, shared.String()) && !exists(shared)
+	}
+	var personal []string // the new key.prepared, without the directories that no rule names any more
 	for _, rule := range p.Rules {
 		for _, template := range rule.Grants {
 			g, err := grantFor(template, id)
-			if err != nil || !g.Right.OnPaths() || g.Right == dfs.RightRead { // only writers need a directory
+			if err != nil || !needsDirectory(g) {
 				continue
 			}
 			shared := sharedPart(template.Path)
 			granted := slices.Contains(grants, g)
-			sharedBefore := slices.Contains(stored.prepared, shared.String())
-			personalBefore := slices.Contains(key.prepared, g.Path.String())
-			deleted := personalBefore || sharedBefore && !exists(shared) // then it is not made again
-			if granted && !deleted && !exists(g.Path) {
-				missing = append(missing, g.Path)
-			}
 			if granted {
 				p.prepared = withText(p.prepared, shared.String())
 			}
-			if g.Path != shared && (personalBefore || granted && !deleted) { // a personal one that has existed, or will
+			preparedBefore := slices.Contains(key.prepared, g.Path.String())
+			prepareNow := granted && !preparedBefore && !wasDeleted(shared)
+			if prepareNow && !exists(g.Path) {
+				missing = append(missing, g.Path)
+			}
+			isPersonal := g.Path != shared
+			if isPersonal && (preparedBefore || prepareNow) {
 				personal = withText(personal, g.Path.String())
 			}
 		}
@@ -58,8 +64,9 @@ func (k *Keys) PrepareLogin(id dfs.KeyID, grants []dfs.Grant, exists func(dfs.Pa
 	return missing
 }
 
-// PrepareRule follows a change of a provider's rules. A directory that an operator has just granted is
-// wanted, so the next login makes it if it is missing now.
+// PrepareRule recomputes which shared directories a provider remembers, after a change of its rules. If the directory
+// of a grant in granted, which an operator has just given, is missing, the provider forgets that it has existed. So
+// the next login makes it.
 func (k *Keys) PrepareRule(provider string, granted []dfs.Grant, exists func(dfs.Path) bool) {
 	stored, found := k.providers.Get(provider)
 	if !found {
@@ -69,12 +76,13 @@ func (k *Keys) PrepareRule(provider string, granted []dfs.Grant, exists func(dfs
 	p.prepared = nil
 	for _, rule := range p.Rules {
 		for _, g := range rule.Grants {
-			if !g.Right.OnPaths() || g.Right == dfs.RightRead {
+			if !needsDirectory(g) {
 				continue
 			}
 			shared := sharedPart(g.Path)
-			anew := slices.Contains(granted, g)
-			if exists(shared) || !anew && slices.Contains(stored.prepared, shared.String()) { // a new grant forgets the deletion
+			justGranted := slices.Contains(granted, g)
+			staysRemembered := !justGranted && slices.Contains(stored.prepared, shared.String())
+			if exists(shared) || staysRemembered {
 				p.prepared = withText(p.prepared, shared.String())
 			}
 		}

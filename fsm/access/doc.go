@@ -13,11 +13,18 @@
 //     directory has another ID, and so no settings
 //   - snapshot.go: all of it in nodes.json
 //
-// A key is a named identity with a secret, not an S3 object key. A grant gives a key a right, mostly at a path. A key
-// with the right own can make other keys, and is then their maker. A sealed secret is one that is encrypted with a
-// secret of the cluster. A level is a feature level of the state (package fsm). A credential stands in for a key, and
-// its session policy, if it has one, narrows what it may do. A workload is a job that signs in with a token.
-// Methods called code or Code write and read Raft snapshots (package document); take stores a record that was read.
+// # Terms
+//
+//   - A key is a named identity with a secret, not an S3 object key.
+//   - A grant gives a key a right, mostly at a path. A path is published if dfs.Anonymous has a grant on it.
+//   - A key with the right own can make other keys, and is then their maker.
+//   - A credential stands in for a key. Its session policy, if it has one, narrows what it may do.
+//   - A user signs in through an identity provider. A workload is a user that is a job, not a person.
+//   - A sealed secret is encrypted with a secret of the cluster.
+//   - A level is a feature level of the state (package fsm).
+//
+// Methods called code or Code both write and read Raft snapshots (package document): the Coder knows the direction.
+// Methods called take validate and store a record that was read.
 //
 // The package holds no secret that can be read, and computes no cryptography: a NameNode finds out
 // who calls, and the state decides whether their request is allowed.

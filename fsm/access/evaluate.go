@@ -25,15 +25,15 @@ type Request struct {
 	// is public no longer.
 	Versions bool
 
-	// Name is the resource: the path of a bucket, and behind a slash the key of an object or the
-	// prefix of a listing. It is not cleaned, and lies in no snapshot.
+	// Name is the resource as policies see it: the path of a bucket, optionally followed by a slash and the key of
+	// an object or the prefix of a listing. Unlike Path, it is not cleaned, and never leads into a snapshot.
 	Name      string
 	Below     bool            // the request is also for all that begins with Name, which ends with a slash
 	Delimiter string          // of a listing
-	Object    *dfs.Attributes // nil when they are unknown
-	NewTags   string          // that the object is to get; "" leaves that to the caller's context
+	Object    *dfs.Attributes // the attributes of the object; nil when they are unknown
+	NewTags   string          // the tags that the object is to get; "" means those in the caller's context
 	Version   dfs.VersionID   // of the object; 0 when it is unknown
-	Brings    string          // PutObjectACL or PutObjectTagging, for a write that sets that too
+	Brings    string          // PutObjectACL or PutObjectTagging, if a write also sets the ACL or the tags
 
 	Above  []Scope       // the buckets that Name is or lies in
 	Inside []*iam.Bucket // with Below, the buckets under Name whose policy has a deny
@@ -53,8 +53,8 @@ type KeyPolicy struct {
 	Root   dfs.Path // the directory of the buckets that it names
 }
 
-// Allows is the one decision. An explicit deny wins, except against admins. Otherwise any allow
-// suffices, as far as the key's maker and the session policy allow the request too.
+// Allows decides whether the caller may make a request. An admin always may. For others, an explicit deny wins.
+// Otherwise any allow suffices, as far as the key's maker and the session policy allow the request too.
 func (r Rights) Allows(q *Request) bool {
 	if r.admin {
 		return true
@@ -62,8 +62,7 @@ func (r Rights) Allows(q *Request) bool {
 	if r.Denies(q) || r.OutsideSession(q) {
 		return false
 	}
-	// Grants to everybody count neither for old versions, nor in a bucket that blocks public access.
-	if q.Versions || r.blocks != nil && BlockOf(q.Above).RestrictPublicBuckets { // for an event, the blocks of its time
+	if r.ignoresPublicGrants(q) {
 		r = r.unpublished()
 	}
 	if r.May(q.Right, q.Path) {
@@ -72,35 +71,66 @@ func (r Rights) Allows(q *Request) bool {
 	if r.own == nil { // whoever changes something needs a key
 		return q.Right == dfs.RightRead && r.allowedWithoutGrant(q, nil)
 	}
+	if !r.allowedWithoutGrant(q, r.own) {
+		return false
+	}
+	if r.own.Maker == "" {
+		return true
+	}
 	// A key that another has made can do no more than its maker.
-	return r.allowedWithoutGrant(q, r.own) && (r.own.Maker == "" || r.maker.has(dfs.RightOwn, q.Path) || r.allowedWithoutGrant(q, r.maker))
+	return r.maker.has(dfs.RightOwn, q.Path) || r.allowedWithoutGrant(q, r.maker)
 }
 
-// Denies tells whether a policy denies a request. What is denied to a key is denied to the keys
-// that it has made.
+// ignoresPublicGrants tells whether the grants to dfs.Anonymous do not count for a request: it is for old versions,
+// or lies in a bucket that blocks public access.
+func (r Rights) ignoresPublicGrants(q *Request) bool {
+	if q.Versions {
+		return true
+	}
+	// r.blocks only says that blocks apply (see WithBlocks). The blocks are taken from q.Above, because the request
+	// for a past event carries the buckets as they were at that time.
+	return r.blocks != nil && BlockOf(q.Above).RestrictPublicBuckets
+}
+
+// Denies tells whether a policy or a public access block denies a request. What is denied to a key is denied to the
+// keys that it has made.
 func (r Rights) Denies(q *Request) bool {
-	return !r.admin && (r.denies(q, r.own) || r.maker != nil && r.denies(q, r.maker) || r.session.denies(q, r.policyRequest(q, r.own)) || r.forfeitsPut(q) || r.reachesBlock(q))
+	switch {
+	case r.admin:
+		return false
+	case r.deniedTo(q, r.own):
+		return true
+	case r.maker != nil && r.deniedTo(q, r.maker):
+		return true
+	case r.session.denies(q, r.policyRequest(q, r.own)):
+		return true
+	}
+	return r.evadesPutPolicy(q) || r.reachesBlock(q)
 }
 
 // reachesBlock tells whether a request would read a whole directory only by a grant to dfs.Anonymous, although
 // a bucket below that directory blocks public access.
 func (r Rights) reachesBlock(q *Request) bool {
-	return q.Below && q.Right == dfs.RightRead && r.BlockedBelow(q.Path) && !r.unpublished().Allows(q)
+	readsSubtree := q.Below && q.Right == dfs.RightRead
+	return readsSubtree && r.BlockedBelow(q.Path) && !r.unpublished().Allows(q)
 }
 
-// forfeitsPut tells whether a request from outside S3 sets an ACL or tags on an object, although the caller may
+// evadesPutPolicy tells whether a request from outside S3 sets an ACL or tags on an object, although the caller may
 // put only objects without them. Outside S3 no header announces an ACL or tags, so the put itself was evaluated
 // as having none. Setting them afterwards would get around the policy.
-func (r Rights) forfeitsPut(q *Request) bool {
-	if q.Action != iam.PutObjectACL && q.Action != iam.PutObjectTagging || !r.context.OutsideS3() {
+func (r Rights) evadesPutPolicy(q *Request) bool {
+	setsACLOrTags := q.Action == iam.PutObjectACL || q.Action == iam.PutObjectTagging
+	if !setsACLOrTags || !r.context.OutsideS3() {
 		return false
 	}
-	with := *q
-	with.Action, with.Right = iam.PutObject, dfs.RightAdd
-	without := with
-	without.NewTags, without.Brings = "", ""
-	with.Brings = q.Action
-	return r.Allows(&without) && !r.Allows(&with)
+	// Compare two imagined puts of the object: one that brings the ACL or the tags, and a plain one.
+	fullPut := *q
+	fullPut.Action = iam.PutObject
+	fullPut.Right = dfs.RightAdd
+	fullPut.Brings = q.Action
+	plainPut := fullPut
+	plainPut.NewTags, plainPut.Brings = "", ""
+	return r.Allows(&plainPut) && !r.Allows(&fullPut)
 }
 
 // policyRequest builds the iam.Request that policies evaluate, without its resource. The key is nil for an
@@ -129,51 +159,65 @@ func (r Rights) claimsOf(key *Key) (claims iam.Claims, unknown bool) {
 }
 
 // setResource sets the resource of request as S3 names it, for the bucket with this name at the path dir. For
-// example, "/s3/photos/a/b" in the bucket at "/s3/photos" becomes "photos/a/b". exact says that the action
-// means just that resource, and not something of the namespace that S3 has no word for.
+// example, "/s3/photos/a/b" in the bucket at "/s3/photos" becomes "photos/a/b".
+//
+// exact is false if the action does not fit the resource: it is an action on buckets for something inside the bucket,
+// or an action on objects for the bucket's directory itself. A policy may deny such a request, but cannot allow it.
 func (q *Request) setResource(request *iam.Request, name, dir string) (exact bool) {
 	rest, inside := strings.CutPrefix(q.Name, strings.TrimSuffix(dir, "/")+"/")
-	switch request.Resource = name; {
+	request.Resource = name
+	switch {
 	case iam.Lists(q.Action): // the resource is the bucket, and the rest is the prefix
-		request.Listing, request.Prefix = inside, rest
+		request.Listing = inside
+		request.Prefix = rest
+		return inside
 	case iam.OnBucket(q.Action):
 		return q.Name == dir
 	case inside: // an object, or all objects below a prefix
-		request.Resource, request.Below = name+"/"+rest, q.Below
+		request.Resource = name + "/" + rest
+		request.Below = q.Below
 		return rest != "" || q.Below
 	}
-	return inside
+	return false
 }
 
 // setWholeBucket is setResource for a request that covers all of a bucket.
 func (q *Request) setWholeBucket(request *iam.Request, name string) {
-	if request.Resource = name; !iam.OnBucket(q.Action) {
-		request.Resource, request.Below = name+"/", true
+	if iam.OnBucket(q.Action) {
+		request.Resource = name
+		return
 	}
+	request.Resource = name + "/"
+	request.Below = true
 }
 
 // concerns tells whether the policy of the bucket at dir applies to the request. It always does, except that
 // CreateBucket and DeleteBucket concern only the bucket itself, and not the directories inside it.
 func (q *Request) concerns(dir string) bool {
-	return q.Action != iam.CreateBucket && q.Action != iam.DeleteBucket || strings.TrimSuffix(q.Name, "/") == dir
+	if q.Action == iam.CreateBucket || q.Action == iam.DeleteBucket {
+		return strings.TrimSuffix(q.Name, "/") == dir
+	}
+	return true
 }
 
-// denies tells whether a bucket policy, or the key's own policy, denies the request to a key, which may be nil.
+// deniedTo tells whether a bucket policy, or the key's own policy, denies the request to a key, which may be nil.
 // Bucket policies cannot keep a key with dfs.RightBackupAll from reading.
-func (r Rights) denies(q *Request, key *Key) bool {
+func (r Rights) deniedTo(q *Request, key *Key) bool {
 	base := r.policyRequest(q, key)
 	if q.Right == dfs.RightRead && key.has(dfs.RightBackupAll, q.Path) {
-		return key.Policy.denies(q, base) // only admins set the policy of a key
+		return key.Policy.denies(q, base) // the key's own policy still counts, because only admins can set it
 	}
 	for _, s := range q.Above {
 		request := base
-		if q.setResource(&request, s.Bucket.Name, s.Dir.String()); q.concerns(s.Dir.String()) && s.Bucket.Policy.Denies(&request) {
+		q.setResource(&request, s.Bucket.Name, s.Dir.String())
+		if q.concerns(s.Dir.String()) && s.Bucket.Policy.Denies(&request) {
 			return true
 		}
 	}
 	for _, b := range q.Inside {
 		request := base
-		if q.setWholeBucket(&request, b.Name); b.Policy.Denies(&request) {
+		q.setWholeBucket(&request, b.Name)
+		if b.Policy.Denies(&request) {
 			return true
 		}
 	}
@@ -188,33 +232,67 @@ func (r Rights) allowedWithoutGrant(q *Request, key *Key) bool {
 	if q.inSnapshot() {
 		return slices.ContainsFunc(q.Above, func(s Scope) bool { return q.Path.Within(s.Dir) && key.owns(s) })
 	}
-	base, block := r.policyRequest(q, key), BlockOf(q.Above)
-	base.NoPublic = block.RestrictPublicBuckets
+	base := r.policyRequest(q, key)
+	block := BlockOf(q.Above)
 	for _, s := range q.Above {
-		request := base
-		exact := q.setResource(&request, s.Bucket.Name, s.Dir.String()) && !q.GrantsOnly
-		// An owner may act on the bucket itself and on all inside it. Anybody else needs the policy or an ACL, and
-		// an ACL never covers a whole subtree.
-		if key.owns(s) && (q.Name == s.Dir.String() && !iam.Lists(q.Action) || strings.HasPrefix(q.Name, s.Dir.String()+"/")) ||
-			exact && (s.Bucket.Policy.Allows(&request) || !q.Below && s.Bucket.ACLAllows(request.Principal, r.actionInACLs(q, request.Principal), q.attributes(), !block.IgnorePublicAcls)) {
+		if key.owns(s) && q.coveredByOwnership(s.Dir.String()) {
+			return true
+		}
+		if !q.GrantsOnly && r.bucketAllows(q, base, s, block) {
 			return true
 		}
 	}
 	if key == nil || q.GrantsOnly {
 		return false
 	}
-	base.NoPublic = false
-	return q.Action == iam.CreateBucket && key.makesBucketsIn(q.Path.Parent()) || key.Policy.allows(q, base)
+	if q.Action == iam.CreateBucket && key.makesBucketsIn(q.Path.Parent()) {
+		return true
+	}
+	return key.Policy.allows(q, base)
 }
 
-// actionInACLs returns the action that ACLs must allow for a request. A writer may set the ACL of its own
-// object if the bucket's ACL lets it write. Owning the object is not enough, or s3:PutObject would publish.
+// coveredByOwnership tells whether owning the bucket at dir allows the request. An owner may act on the bucket itself
+// and on all inside it. A listing must be of the inside: its Name must go on with a slash after dir.
+func (q *Request) coveredByOwnership(dir string) bool {
+	if q.Name == dir {
+		return !iam.Lists(q.Action)
+	}
+	return strings.HasPrefix(q.Name, dir+"/")
+}
+
+// bucketAllows tells whether the policy or an ACL of the bucket s allows q. request is the result of policyRequest
+// for q, and block is the public access block in force.
+func (r Rights) bucketAllows(q *Request, request iam.Request, s Scope, block iam.Block) bool {
+	request.NoPublic = block.RestrictPublicBuckets
+	if exact := q.setResource(&request, s.Bucket.Name, s.Dir.String()); !exact {
+		return false
+	}
+	if s.Bucket.Policy.Allows(&request) {
+		return true
+	}
+	if q.Below { // an ACL never covers a whole subtree
+		return false
+	}
+	action := r.actionInACLs(q, request.Principal)
+	groupGrantsCount := !block.IgnorePublicAcls
+	return s.Bucket.ACLAllows(request.Principal, action, q.attributes(), groupGrantsCount)
+}
+
+// actionInACLs returns the action that ACLs must allow for a request. That is the request's own action, with one
+// exception under WithGuardedACLs: setting the ACL of an object that the principal is writing, or owns, needs
+// PutObject, which the bucket's ACL must give. If owning the object were enough, anybody to whom a policy allows
+// s3:PutObject could publish objects.
 func (r Rights) actionInACLs(q *Request, principal string) string {
-	if !r.guardsACLs || q.Action != iam.PutObjectACL && q.Action != iam.Versioned(iam.PutObjectACL) {
+	if !r.guardsACLs {
+		return q.Action
+	}
+	setsACL := q.Action == iam.PutObjectACL || q.Action == iam.Versioned(iam.PutObjectACL)
+	if !setsACL {
 		return q.Action
 	}
 	text, _ := q.attributes().Get(dfs.AttrACL)
-	if acl, _ := iam.ParseACL(text); q.Brings != "" || acl.Owner == principal { // what is no ACL has no owner
+	acl, _ := iam.ParseACL(text) // a missing or invalid ACL has no owner
+	if q.Brings != "" || acl.Owner == principal {
 		return iam.PutObject
 	}
 	return q.Action
@@ -231,13 +309,15 @@ func (q *Request) attributes() dfs.Attributes {
 	return *q.Object
 }
 
-// BlockOf adds up the public access blocks of buckets that lie in each other.
+// BlockOf combines the public access blocks of nested buckets: a flag is set if any of the buckets sets it.
 func BlockOf(scopes []Scope) (all iam.Block) {
 	for _, s := range scopes {
 		b := s.Bucket.Block
 		all = iam.Block{
-			BlockPublicAcls: all.BlockPublicAcls || b.BlockPublicAcls, IgnorePublicAcls: all.IgnorePublicAcls || b.IgnorePublicAcls,
-			BlockPublicPolicy: all.BlockPublicPolicy || b.BlockPublicPolicy, RestrictPublicBuckets: all.RestrictPublicBuckets || b.RestrictPublicBuckets,
+			BlockPublicAcls:       all.BlockPublicAcls || b.BlockPublicAcls,
+			IgnorePublicAcls:      all.IgnorePublicAcls || b.IgnorePublicAcls,
+			BlockPublicPolicy:     all.BlockPublicPolicy || b.BlockPublicPolicy,
+			RestrictPublicBuckets: all.RestrictPublicBuckets || b.RestrictPublicBuckets,
 		}
 	}
 	return all
@@ -251,29 +331,40 @@ func (k *Key) owns(s Scope) bool {
 	if k == nil || s.Bucket.Owner != string(k.ID) {
 		return false
 	}
-	return s.Dir.Parent().String() == dfs.BucketsDir && k.has(dfs.RightWrite, s.Dir) || k.makesBucketsIn(s.Dir.Parent())
+	parent := s.Dir.Parent()
+	if parent.String() == dfs.BucketsDir && k.has(dfs.RightWrite, s.Dir) {
+		return true
+	}
+	return k.makesBucketsIn(parent)
 }
 
 func (k *Key) makesBucketsIn(dir dfs.Path) bool {
 	return slices.Contains(k.grants(), dfs.Grant{Right: dfs.RightBuckets, Path: dir})
 }
 
-// bucketOf returns the name and the path of the bucket that a resource is or lies in.
+// bucketOf returns the name and the path of the bucket in p.Root that a resource is or lies in. The name is "" if
+// there is no such bucket.
 func (p KeyPolicy) bucketOf(resource string) (name, dir string) {
 	above := strings.TrimSuffix(p.Root.String(), "/") + "/"
 	rest, inside := strings.CutPrefix(resource, above)
-	if name, _, _ = strings.Cut(rest, "/"); !inside {
+	if !inside {
 		return "", ""
 	}
+	name, _, _ = strings.Cut(rest, "/")
 	return name, above + name
 }
 
+// allows tells whether the policy allows q. request is the result of policyRequest for q.
 func (p KeyPolicy) allows(q *Request, request iam.Request) bool {
 	if p.Policy == nil {
 		return false
 	}
 	name, dir := p.bucketOf(q.Name)
-	return name != "" && q.setResource(&request, name, dir) && p.Policy.Allows(&request)
+	if name == "" {
+		return false
+	}
+	exact := q.setResource(&request, name, dir)
+	return exact && p.Policy.Allows(&request)
 }
 
 // denies tells whether the policy denies a request. Outside any bucket, two requests can still be denied:
@@ -286,25 +377,36 @@ func (p KeyPolicy) denies(q *Request, request iam.Request) bool {
 		q.setResource(&request, name, dir)
 		return q.concerns(dir) && p.Policy.Denies(&request)
 	}
-	if q.Action == iam.ListBucket && q.Name == strings.TrimSuffix(p.Root.String(), "/")+"/" {
-		all := request
-		if all.Action, all.Below = iam.ListAllMyBuckets, true; p.Policy.Denies(&all) {
+	request.Below = true // with the empty resource, this stands for all buckets and objects
+	listsRoot := q.Action == iam.ListBucket && q.Name == strings.TrimSuffix(p.Root.String(), "/")+"/"
+	if listsRoot {
+		listBuckets := request
+		listBuckets.Action = iam.ListAllMyBuckets
+		if p.Policy.Denies(&listBuckets) {
 			return true
 		}
 	}
-	request.Below = true
-	return q.Below && strings.HasPrefix(p.Root.String()+"/", q.Name) && p.Policy.Denies(&request)
+	coversAllBuckets := q.Below && strings.HasPrefix(p.Root.String()+"/", q.Name)
+	return coversAllBuckets && p.Policy.Denies(&request)
+}
+
+// policy returns the policy of a key, which may be nil.
+func (k *Key) policy() KeyPolicy {
+	if k == nil {
+		return KeyPolicy{}
+	}
+	return k.Policy
 }
 
 // HasPolicy tells whether a policy of the key, its maker or its session takes part in decisions.
 func (r Rights) HasPolicy() bool {
-	return r.session.Policy != nil || r.own != nil && r.own.Policy.Policy != nil || r.maker != nil && r.maker.Policy.Policy != nil
+	return r.session.Policy != nil || r.own.policy().Policy != nil || r.maker.policy().Policy != nil
 }
 
-// AboveBuckets tells whether the buckets that a policy of the key or its maker names lie below dir.
+// AboveBuckets tells whether the buckets that a policy of the key, its maker or its session names lie below dir.
 func (r Rights) AboveBuckets(dir dfs.Path) bool {
 	above := func(p KeyPolicy) bool { return p.Policy != nil && p.Root.Within(dir) }
-	return above(r.session) || r.own != nil && above(r.own.Policy) || r.maker != nil && above(r.maker.Policy)
+	return above(r.session) || above(r.own.policy()) || above(r.maker.policy())
 }
 
 // Context returns what is known of the caller's request.
@@ -317,46 +419,70 @@ func (r Rights) BucketRoots() (dirs []dfs.Path) {
 			dirs = append(dirs, g.Path)
 		}
 	}
-	if r.own != nil && r.own.Policy.Policy != nil {
-		dirs = append(dirs, r.own.Policy.Root)
+	if p := r.own.policy(); p.Policy != nil {
+		dirs = append(dirs, p.Root)
 	}
 	return dirs
 }
 
-// KnowsBucket tells whether the caller may know that the directory at the end of scopes, or else
-// at dir, exists: a policy allows it something there, or lets it list all buckets.
+// KnowsBucket tells whether the caller may know that the bucket at dir exists: a policy or an ACL allows it something
+// there, a policy lets it list all buckets, or it owns the bucket. scopes is the buckets that dir is or lies in, the
+// outermost first. With nil scopes, the bucket's own settings are not considered.
 func (r Rights) KnowsBucket(dir dfs.Path, scopes []Scope) bool {
-	if r.strict && !dir.IsRoot() && dir.Parent() == r.session.Root && (r.May(dfs.RightRead, dir) || r.May(dfs.RightAdd, dir)) {
-		return true // a grant above the bucket shows no less than one on it
+	if r.strict && r.session.isBucketDir(dir) {
+		// A grant that covers the bucket suffices, whether it is on the bucket or on a directory above it.
+		if r.May(dfs.RightRead, dir) || r.May(dfs.RightAdd, dir) {
+			return true
+		}
 	}
 	request := r.policyRequest(&Request{Action: iam.ListAllMyBuckets}, r.own)
-	if r.own != nil && r.own.Policy.knows(dir, request) {
+	if r.own.policy().knows(dir, request) {
 		return r.session.Policy == nil || r.session.knows(dir, request)
 	}
-	if len(scopes) == 0 || scopes[len(scopes)-1].Dir != dir {
+	s, found := scopeAt(dir, scopes)
+	if !found {
 		return false
 	}
-	s := scopes[len(scopes)-1]
-	// It suffices that the caller owns the bucket, or that its policy (for any action) or its ACL names the caller.
-	request.Action, request.Resource, request.NoPublic = "", s.Bucket.Name, BlockOf(scopes).RestrictPublicBuckets
-	return r.own.owns(s) || s.Bucket.Policy.Mentions(&request) || r.own != nil && slices.ContainsFunc(s.Bucket.ACL.Grants, func(g iam.Grant) bool { return g.Grantee == request.Principal })
+	request.Action = "" // any action
+	request.Resource = s.Bucket.Name
+	request.NoPublic = BlockOf(scopes).RestrictPublicBuckets
+	if r.own.owns(s) || s.Bucket.Policy.Mentions(&request) {
+		return true
+	}
+	namesCaller := func(g iam.Grant) bool { return g.Grantee == request.Principal }
+	return r.own != nil && slices.ContainsFunc(s.Bucket.ACL.Grants, namesCaller)
 }
 
 // HasBucket is KnowsBucket without the buckets that others have opened to the caller.
 func (r Rights) HasBucket(dir dfs.Path, scopes []Scope) bool {
-	last := len(scopes) - 1
-	return last >= 0 && scopes[last].Dir == dir && r.own.owns(scopes[last]) || r.KnowsBucket(dir, nil)
+	if s, found := scopeAt(dir, scopes); found && r.own.owns(s) {
+		return true
+	}
+	return r.KnowsBucket(dir, nil) // no scopes, so that the bucket's own policy and ACL do not count
 }
+
+// scopeAt returns the last of scopes, if it is that of dir itself.
+func scopeAt(dir dfs.Path, scopes []Scope) (s Scope, found bool) {
+	last := len(scopes) - 1
+	if last < 0 || scopes[last].Dir != dir {
+		return Scope{}, false
+	}
+	return scopes[last], true
+}
+
+// isBucketDir tells whether dir lies directly in p.Root, and so is a bucket that the policy can name.
+func (p KeyPolicy) isBucketDir(dir dfs.Path) bool { return !dir.IsRoot() && dir.Parent() == p.Root }
 
 // knows tells whether the policy lets the caller know of the bucket at dir: it allows request, which is for
 // ListAllMyBuckets, or it mentions the bucket.
 func (p KeyPolicy) knows(dir dfs.Path, request iam.Request) bool {
-	if p.Policy == nil || dir.IsRoot() || dir.Parent() != p.Root {
+	if p.Policy == nil || !p.isBucketDir(dir) {
 		return false
 	}
-	if request.Resource = dir.Name(); p.Policy.Allows(&request) && !p.Policy.Denies(&request) {
+	request.Resource = dir.Name()
+	if p.Policy.Allows(&request) && !p.Policy.Denies(&request) {
 		return true
 	}
-	request.Action = ""
+	request.Action = "" // any action
 	return p.Policy.Mentions(&request)
 }

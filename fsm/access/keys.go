@@ -28,17 +28,20 @@ type Key struct {
 	Forms      []KeyForm     // how a restored key was printed in earlier clusters, until renewed; from level 8 on
 	Unix       *dfs.UnixUser // never changed, only replaced; from level 13 on
 
-	Disabled bool               // with the keys that it has made; from level 8 on
-	User     *dfs.FederatedUser // nobody is told its secret, and rules give its grants; from level 8 on
-	GroupsAt uint64             // the Claims.Issued that the groups of User are from
+	Disabled bool // the keys that it has made are then refused too; from level 8 on
 
-	// From level 9 on, the credentials whose generation is below EarlierUntil have EarlierGroups in the
-	// place of the groups of User.
+	// User is set if the key is that of a federated user (users.go). Nobody is told the secret of such a key, and its
+	// grants come from the rules of its provider. From level 8 on.
+	User     *dfs.FederatedUser
+	GroupsAt uint64 // Claims.Issued of the token that User.Groups came from
+
+	// A credential whose generation is below EarlierUntil was issued before the user's groups changed, and has
+	// EarlierGroups instead of User.Groups. From level 9 on.
 	EarlierGroups []string
 	EarlierUntil  uint64
 
 	prepared []string // the personal directories of a user that have existed; see directories.go
-	Restored int64    // the clock when the key of a user came from an archive; from level 9 on
+	Restored int64    // when the key of a user was restored from an archive, in milliseconds; from level 9 on
 }
 
 // Sealed is the secret of a key as a secret of the cluster has encrypted it.
@@ -47,7 +50,7 @@ type Sealed struct {
 	By   dfs.Fingerprint
 }
 
-// Keys is all keys.
+// Keys is the table of all keys, with their credentials and the identity providers.
 type Keys struct {
 	byID        ordered.Map[dfs.KeyID, *Key]
 	credentials ordered.Map[string, *Credential] // by access key ID
@@ -88,19 +91,20 @@ func (k *Keys) madeBy(maker dfs.KeyID) []*Key {
 
 // Add makes a key. Errors: dfs.Exists, dfs.OverLimit, dfs.Forbidden.
 func (k *Keys) Add(key Key) error {
-	switch {
-	case k.Get(key.ID) != nil || key.ID == dfs.Anonymous:
+	if k.Get(key.ID) != nil || key.ID == dfs.Anonymous {
 		return dfs.Errorf(dfs.Exists, "there is a key %s: choose another name, or give it a new secret with 'dfs admin key renew %s'", key.ID, key.ID)
-	case !k.hasCapacityFor(&key), key.Maker != "" && len(k.madeBy(key.Maker)) >= maxMade:
+	}
+	makerAtLimit := key.Maker != "" && len(k.madeBy(key.Maker)) >= maxMade
+	if makerAtLimit || !k.hasCapacityFor(&key) {
 		return dfs.TableFull("a cluster has at most %d keys, and one key can make %d: remove some", maxKeys, maxMade)
 	}
-	given := key.Grants
+	given := key.Grants // give checks each grant before it adds it
 	key.Grants = nil
 	return k.give(key, given)
 }
 
-// Reseal replaces the sealed secret of a key. With the same generation, it is the same secret under another
-// seal. Another generation is a new secret, which also ends the key's earlier forms and its temporary
+// Reseal replaces the sealed secret of a key. If the generation stays the same, the secret is the same, only
+// encrypted anew. Another generation means a new secret, so the key also loses its Forms and its temporary
 // credentials.
 func (k *Keys) Reseal(id dfs.KeyID, generation uint64, secret Sealed) error {
 	old := k.Get(id)
@@ -132,7 +136,7 @@ func (k *Keys) Remove(id dfs.KeyID) error {
 	return nil
 }
 
-// Disable suspends a key, its credentials and the keys that it has made, or ends that.
+// Disable suspends a key, its credentials and the keys that it has made. With disabled false, it enables them again.
 // Errors: dfs.NotFound, dfs.Invalid.
 func (k *Keys) Disable(id dfs.KeyID, disabled bool) error {
 	if id == dfs.Anonymous {
@@ -150,7 +154,7 @@ func (k *Keys) Disable(id dfs.KeyID, disabled bool) error {
 
 // Change takes grants from a key, and then gives it others.
 func (k *Keys) Change(id dfs.KeyID, revoked, given []dfs.Grant) error {
-	key := Key{ID: id, Root: dfs.Root}
+	key := Key{ID: id, Root: dfs.Root} // for dfs.Anonymous, which is stored only from its first change on
 	if old := k.Get(id); old != nil {
 		key = *old
 	} else if id != dfs.Anonymous {
@@ -171,15 +175,8 @@ func (k *Keys) Change(id dfs.KeyID, revoked, given []dfs.Grant) error {
 // give adds grants to a key and stores the key, unless it may not have them or they exceed its limits.
 func (k *Keys) give(key Key, given []dfs.Grant) error {
 	for _, g := range given {
-		switch {
-		case g == dfs.AllUsers: // only admins give it
-		case key.ID == dfs.Anonymous && g.Right != dfs.RightRead && g.Right != dfs.RightMetrics:
-			return dfs.Errorf(dfs.Invalid, "%s can be granted read:PATH and metrics, and nothing else: whoever changes something needs a key", key.ID)
-		case key.Maker != "" && k.Get(key.Maker).isWorkload() && !k.Get(key.Maker).has(dfs.RightOwn, g.Path):
-			return dfs.Errorf(dfs.Forbidden, "a key that the workload %s makes can have grants only where a rule for its subject gives own, so not %s", key.Maker, g)
-			// The rights up to RightWrite are read, add and write.
-		case key.Maker != "" && (g.Right > dfs.RightWrite || !k.Get(key.Maker).has(dfs.RightOwn, g.Path)):
-			return dfs.Errorf(dfs.Forbidden, "a key that %s makes can have read, add and write where %s has own, so not %s", key.Maker, key.Maker, g)
+		if err := k.checkGrant(&key, g); err != nil {
+			return err
 		}
 		if !slices.Contains(key.Grants, g) {
 			key.Grants = append(key.Grants, g)
@@ -192,8 +189,34 @@ func (k *Keys) give(key Key, given []dfs.Grant) error {
 	return nil
 }
 
-// grantsFit tells whether one key may have so many grants. It does not count dfs.AllUsers, which an upgrade gives
-// to keys that may be full.
+// checkGrant refuses a grant that a key may not have. Only dfs.Anonymous and keys with a maker are restricted.
+func (k *Keys) checkGrant(key *Key, g dfs.Grant) error {
+	if g == dfs.AllUsers { // any key may have it, because only admins can give it
+		return nil
+	}
+	readOnly := g.Right == dfs.RightRead || g.Right == dfs.RightMetrics
+	if key.ID == dfs.Anonymous && !readOnly {
+		return dfs.Errorf(dfs.Invalid, "%s can be granted read:PATH and metrics, and nothing else: whoever changes something needs a key", key.ID)
+	}
+	if key.Maker == "" {
+		return nil
+	}
+	maker := k.Get(key.Maker)
+	makerOwnsPath := maker.has(dfs.RightOwn, g.Path)
+	if maker.isWorkload() && !makerOwnsPath { // the next check would refuse it too, with a less helpful message
+		return dfs.Errorf(dfs.Forbidden, "a key that the workload %s makes can have grants only where a rule for its subject gives own, so not %s", key.Maker, g)
+	}
+	if beyondWrite(g.Right) || !makerOwnsPath {
+		return dfs.Errorf(dfs.Forbidden, "a key that %s makes can have read, add and write where %s has own, so not %s", key.Maker, key.Maker, g)
+	}
+	return nil
+}
+
+// beyondWrite tells whether a right is other than read, add and write.
+func beyondWrite(right dfs.Right) bool { return right > dfs.RightWrite }
+
+// grantsFit tells whether one key may have so many grants. It does not count dfs.AllUsers, because an upgrade adds
+// that grant even to keys that are at the limit.
 func grantsFit(grants []dfs.Grant) bool {
 	count, size := 0, 0
 	for _, g := range grants {

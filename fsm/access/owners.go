@@ -1,7 +1,6 @@
 package access
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -19,11 +18,19 @@ func (k *Keys) SameOwners(one, other dfs.Path) bool {
 			grants = append(grants, rule.Grants...)
 		}
 	}
-	shared := commonPrefix(one.Names(), other.Names())
-	return !slices.ContainsFunc(grants, func(g dfs.Grant) bool {
+	oneNames, otherNames := one.Names(), other.Names()
+	sharedDepth := commonPrefix(oneNames, otherNames)
+	for _, g := range grants {
 		owned := g.Path.Names()
-		return g.Right == dfs.RightOwn && len(owned) > shared && (mayOverlap(owned, one.Names()) || mayOverlap(owned, other.Names()))
-	})
+		// A grant that is no deeper than the common ancestor covers both paths or neither.
+		if g.Right != dfs.RightOwn || len(owned) <= sharedDepth {
+			continue
+		}
+		if mayOverlap(owned, oneNames) || mayOverlap(owned, otherNames) {
+			return false
+		}
+	}
+	return true
 }
 
 func commonPrefix(one, other []string) (length int) {
@@ -33,7 +40,8 @@ func commonPrefix(one, other []string) (length int) {
 	return length
 }
 
-// mayOverlap tells whether a path can lie in that of a grant, or the other way round.
+// mayOverlap tells whether a path can lie in that of a grant, or the other way round. A name with userVariable may
+// stand for any name.
 func mayOverlap(granted, path []string) bool {
 	for i := range min(len(granted), len(path)) {
 		if granted[i] != path[i] && !strings.Contains(granted[i], userVariable) {

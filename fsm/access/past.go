@@ -15,15 +15,15 @@ func (k *Keys) Frozen() *Keys {
 	return k.frozen
 }
 
-// RightsThen is RightsOf at the time of a Frozen copy. A temporary credential counts as if it had
-// existed then, because its holder renews it while it works.
+// RightsThen returns the rights that a caller had when the Frozen copy was made. Only the temporary credentials are
+// those of the present: a caller keeps replacing its credential with a new one, which the copy could not know.
 func (k *Keys) RightsThen(frozen *Keys, by Caller) (Rights, error) {
 	then := *frozen
 	then.temporary = k.temporary
 	return then.RightsOf(by)
 }
 
-// use sets the maps that Frozen copies.
+// use installs the three maps that Frozen copies, wrapped so that each change drops the cached copy.
 func (k *Keys) use(byID ordered.Map[dfs.KeyID, *Key], credentials ordered.Map[string, *Credential], providers ordered.Map[string, *Provider]) {
 	k.byID = watchedMap[dfs.KeyID, *Key]{byID, k}
 	k.credentials = watchedMap[string, *Credential]{credentials, k}

@@ -13,17 +13,17 @@ const (
 	maxWaiting    = 4 // keys that wait to be allowed for one DataNode ID
 )
 
-// Policy is how a cluster is secured. A Policy never changes: its methods return a new one,
-// so a NameNode can use it without a lock, and sees a change by the pointer.
+// Policy is how a cluster is secured; it is unrelated to S3 policies. A Policy never changes: its methods return a
+// new one. So a NameNode can use it without a lock, and notices a change by comparing pointers.
 type Policy struct {
 	Required  bool        // nobody is served without credentials
 	Encrypted bool        // chunks travel only over TLS
 	Epoch     uint64      // of access tokens
 	Secrets   []Secret    // all that the cluster has had; the last is in use
 	Nodes     []Enrolment // the keys of the DataNodes
-	Tokens    []Token     // for joining servers; a token yields the secret, so Use and Drop end all tokens
+	Tokens    []Token     // a server that joins gets the secret for a token, so Use and Drop end all tokens
 
-	EncryptedAtRest bool // nodes with plain directories are refused
+	EncryptedAtRest bool // nodes with unencrypted data directories are refused
 }
 
 // Secret is what everybody may know of a secret of the cluster.
@@ -33,7 +33,7 @@ type Secret struct {
 	Dropped     bool   // it is no longer accepted
 }
 
-// Enrolment says which key speaks for a DataNode: the one that came first.
+// Enrolment says which key authenticates a DataNode: the first that enrolled under its ID, unless Allow replaced it.
 type Enrolment struct {
 	ID      dfs.NodeID
 	Key     dfs.Fingerprint   // "" when the DataNode is locked out
@@ -48,16 +48,19 @@ func (p *Policy) InUse() dfs.Fingerprint {
 	return p.Secrets[len(p.Secrets)-1].Fingerprint
 }
 
-func (p *Policy) secret(f dfs.Fingerprint) int {
+// indexOfSecret returns the index of a secret in p.Secrets, or -1.
+func (p *Policy) indexOfSecret(f dfs.Fingerprint) int {
 	return slices.IndexFunc(p.Secrets, func(s Secret) bool { return s.Fingerprint == f })
 }
 
-// NeverUsed tells whether Use would take a secret.
-func (p *Policy) NeverUsed(f dfs.Fingerprint) bool { return p.secret(f) < 0 }
+// NeverUsed tells whether a secret is not among those that the cluster has had, as Use requires.
+func (p *Policy) NeverUsed(f dfs.Fingerprint) bool { return p.indexOfSecret(f) < 0 }
 
 // Use makes secret the one that signs, in the place of previous. If lost says that previous was lost, all
-// earlier secrets are dropped. No secret is used twice: its successor would have to vouch for it, and a thief
-// could show that certificate after the successor was dropped.
+// earlier secrets are dropped.
+//
+// No secret is used twice. To go back from B to an earlier secret A, B would have to sign a certificate for A. A
+// thief of A could then show that certificate even after B was dropped.
 func (p *Policy) Use(secret Secret, previous dfs.Fingerprint, lost bool) (*Policy, error) {
 	switch {
 	case p.InUse() == secret.Fingerprint:
@@ -68,17 +71,23 @@ func (p *Policy) Use(secret Secret, previous dfs.Fingerprint, lost bool) (*Polic
 		return nil, dfs.Errorf(dfs.Conflict, "secret %s was in use before, and there is no way back to it; make another with 'dfs secret new'", secret.Fingerprint.Short())
 	}
 	next := *p
-	next.Secrets = slices.Clone(p.Secrets[max(0, len(p.Secrets)+1-maxSecrets):]) // a full list forgets its oldest
-	for i := range next.Secrets {
-		next.Secrets[i].Dropped = next.Secrets[i].Dropped || lost
+	next.Secrets = cloneLast(p.Secrets, maxSecrets-1) // leaves a place for the new secret
+	if lost {
+		for i := range next.Secrets {
+			next.Secrets[i].Dropped = true
+		}
 	}
-	next.Secrets, next.Tokens = append(next.Secrets, secret), nil
+	next.Secrets = append(next.Secrets, secret)
+	next.Tokens = nil
 	return &next, nil
 }
 
+// cloneLast returns a copy of the last count elements of a list, or of all if it has fewer.
+func cloneLast[T any](list []T, count int) []T { return slices.Clone(list[max(0, len(list)-count):]) }
+
 // Drop ends a secret that was in use, and all before it, because each secret has signed the certificate of the next.
 func (p *Policy) Drop(f dfs.Fingerprint) (*Policy, error) {
-	last := p.secret(f)
+	last := p.indexOfSecret(f)
 	switch {
 	case last < 0:
 		return nil, dfs.Errorf(dfs.Conflict, "secret %s was never in use; remove its line from the secret files, and send SIGHUP", f.Short())
@@ -86,13 +95,18 @@ func (p *Policy) Drop(f dfs.Fingerprint) (*Policy, error) {
 		return nil, dfs.Errorf(dfs.Conflict, "secret %s is in use; 'dfs admin secret use' another one first", f.Short())
 	}
 	next := *p
-	next.Secrets, next.Tokens = slices.Clone(p.Secrets), nil
+	next.Tokens = nil
+	next.Secrets = slices.Clone(p.Secrets)
 	for i := range last + 1 {
 		next.Secrets[i].Dropped = true
 	}
-	// The join strings of the DataNodes that are locked out are worthless now, so their IDs are free. That holds
-	// only if the secret was not dropped before.
-	next.Nodes = slices.DeleteFunc(slices.Clone(p.Nodes), func(e Enrolment) bool { return e.Key == "" && !p.Secrets[last].Dropped })
+	// Dropping a secret invalidates the join strings with which DataNodes enrol. A DataNode that is locked out then
+	// cannot come back, so its ID is freed. Dropping a secret a second time invalidates nothing.
+	next.Nodes = slices.Clone(p.Nodes)
+	if !p.Secrets[last].Dropped {
+		lockedOut := func(e Enrolment) bool { return e.Key == "" }
+		next.Nodes = slices.DeleteFunc(next.Nodes, lockedOut)
+	}
 	return &next, nil
 }
 
@@ -104,13 +118,15 @@ func (p *Policy) Node(id dfs.NodeID) (Enrolment, bool) {
 	return Enrolment{ID: id}, false
 }
 
+// with returns a policy in which e replaces any enrolment with its ID.
 func (p *Policy) with(e Enrolment) *Policy {
 	next := *p
-	next.Nodes = append(slices.DeleteFunc(slices.Clone(p.Nodes), func(old Enrolment) bool { return old.ID == e.ID }), e)
+	others := slices.DeleteFunc(slices.Clone(p.Nodes), func(old Enrolment) bool { return old.ID == e.ID })
+	next.Nodes = append(others, e)
 	return &next
 }
 
-// Enroll takes the key of a DataNode. Another key for a known ID waits for Allow.
+// Enroll records the key of a DataNode. If the ID is known with a different key, the new key waits for Allow.
 func (p *Policy) Enroll(id dfs.NodeID, key dfs.Fingerprint) (*Policy, error) {
 	e, known := p.Node(id)
 	switch {
@@ -119,7 +135,7 @@ func (p *Policy) Enroll(id dfs.NodeID, key dfs.Fingerprint) (*Policy, error) {
 	case !known: // the first key for an ID is trusted
 		e.Key = key
 	case e.Key != key && !slices.Contains(e.Waiting, key): // it waits; a full list forgets its oldest
-		e.Waiting = append(slices.Clone(e.Waiting[max(0, len(e.Waiting)+1-maxWaiting):]), key)
+		e.Waiting = append(cloneLast(e.Waiting, maxWaiting-1), key)
 	}
 	return p.with(e), nil
 }
@@ -129,14 +145,19 @@ func (p *Policy) Enroll(id dfs.NodeID, key dfs.Fingerprint) (*Policy, error) {
 // same ID.
 func (p *Policy) Allow(id dfs.NodeID, digits dfs.Fingerprint) (*Policy, error) {
 	e, _ := p.Node(id)
-	meant := slices.DeleteFunc(slices.Clone(e.Waiting), func(key dfs.Fingerprint) bool { return !strings.HasPrefix(string(key), string(digits)) })
-	switch {
-	case len(meant) == 0:
-		return nil, dfs.Errorf(dfs.NotFound, "no such key waits to be let in as DataNode %s; start it first, and see 'dfs admin secure status'", id)
-	case len(meant) > 1:
-		return nil, dfs.Errorf(dfs.Conflict, "%d keys want to be DataNode %s; name the right one, from the log of the DataNode, with --key", len(meant), id)
+	var matching []dfs.Fingerprint
+	for _, key := range e.Waiting {
+		if strings.HasPrefix(string(key), string(digits)) {
+			matching = append(matching, key)
+		}
 	}
-	return p.with(Enrolment{ID: id, Key: meant[0]}), nil
+	switch {
+	case len(matching) == 0:
+		return nil, dfs.Errorf(dfs.NotFound, "no such key waits to be let in as DataNode %s; start it first, and see 'dfs admin secure status'", id)
+	case len(matching) > 1:
+		return nil, dfs.Errorf(dfs.Conflict, "%d keys want to be DataNode %s; name the right one, from the log of the DataNode, with --key", len(matching), id)
+	}
+	return p.with(Enrolment{ID: id, Key: matching[0]}), nil
 }
 
 // Revoke locks a DataNode out. Whoever comes under its ID again waits for Allow.
@@ -161,7 +182,7 @@ func (p *Policy) Require() *Policy {
 	return &next
 }
 
-// Encrypt returns the policy under which chunks travel only over TLS, or the one under which they need not.
+// Encrypt sets whether chunks must travel over TLS.
 func (p *Policy) Encrypt(encrypted bool) *Policy {
 	next := *p
 	next.Encrypted = encrypted

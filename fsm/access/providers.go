@@ -37,16 +37,19 @@ func (r *Rule) matches(user *dfs.FederatedUser) bool {
 	return matchesPattern(r.Subject, user.Subject)
 }
 
-// matchesPattern tells whether text matches a pattern, whose only wildcard is *, for any text.
+// matchesPattern tells whether text matches a pattern. The only wildcard is *, which matches any text.
 func matchesPattern(pattern, text string) bool {
-	first, rest, wild := strings.Cut(pattern, "*")
-	if !wild {
+	prefix, rest, hasStar := strings.Cut(pattern, "*")
+	if !hasStar {
 		return pattern == text
 	}
-	text, found := strings.CutPrefix(text, first)
+	// The text must begin with the part before the first star, contain the parts between the stars in order, and end
+	// with the part after the last star.
+	text, found := strings.CutPrefix(text, prefix)
 	for found {
 		var part string
-		if part, rest, wild = strings.Cut(rest, "*"); !wild {
+		part, rest, hasStar = strings.Cut(rest, "*")
+		if !hasStar {
 			return strings.HasSuffix(text, part)
 		}
 		_, text, found = strings.Cut(text, part)
@@ -54,7 +57,7 @@ func matchesPattern(pattern, text string) bool {
 	return false
 }
 
-// NamedGroups returns those of some groups that its rules name.
+// NamedGroups filters groups down to those that a rule of the provider names.
 func (p *Provider) NamedGroups(groups []string) (named []string) {
 	for _, rule := range p.Rules {
 		if rule.Group != "" && slices.Contains(groups, rule.Group) {
@@ -108,7 +111,7 @@ func (k *Keys) RemoveProvider(name string) error {
 	if _, err := k.Provider(name); err != nil {
 		return err
 	}
-	gone := &Provider{Name: name}
+	gone := &Provider{Name: name} // has no rules and no issuer, so its users lose all grants and logins below
 	if err := k.regrant(gone); err != nil {
 		return err
 	}
@@ -117,8 +120,7 @@ func (k *Keys) RemoveProvider(name string) error {
 	return nil
 }
 
-// endLoginsOfFormerUsers ends the temporary credentials of those users of p who came from another issuer than
-// it has now.
+// endLoginsOfFormerUsers ends the temporary credentials of the users of p whose issuer is not p.Issuer.
 func (k *Keys) endLoginsOfFormerUsers(p *Provider) {
 	k.temporary.removeIf(func(t *Temporary) bool {
 		user := k.Get(t.Key).User
@@ -127,23 +129,25 @@ func (k *Keys) endLoginsOfFormerUsers(p *Provider) {
 }
 
 // ResealProvider stores a client secret encrypted with another secret of the cluster. It does nothing unless
-// sealed is still the stored text.
-func (k *Keys) ResealProvider(name, sealed string, secret Sealed) {
-	if old, err := k.Provider(name); err == nil && old.ClientSecret.Text == sealed {
+// the stored text is still oldText.
+func (k *Keys) ResealProvider(name, oldText string, secret Sealed) {
+	if old, err := k.Provider(name); err == nil && old.ClientSecret.Text == oldText {
 		p := *old
 		p.ClientSecret = secret
 		k.providers.Set(p.Name, &p)
 	}
 }
 
-// ChangeRule gives the grants of change to its group or pattern, or revokes them. Users have the
-// result at once. Errors: dfs.NotFound, dfs.Invalid, dfs.TooLarge.
+// ChangeRule adds the grants of change to the rule for its group or subject pattern, or revokes them. It creates and
+// deletes the rule as needed, and updates the grants of all users at once. Errors: dfs.NotFound, dfs.Invalid,
+// dfs.TooLarge.
 func (k *Keys) ChangeRule(provider string, change Rule, revoke bool) error {
 	old, err := k.Provider(provider)
 	if err != nil {
 		return err
 	}
-	if (change.Group == "") == (change.Subject == "") || len(change.Grants) == 0 {
+	bothOrNeither := (change.Group == "") == (change.Subject == "")
+	if bothOrNeither || len(change.Grants) == 0 {
 		return dfs.Errorf(dfs.Invalid, "a rule needs either a group or a pattern for subjects, and at least one grant")
 	}
 	p := *old
@@ -165,10 +169,13 @@ func (k *Keys) ChangeRule(provider string, change Rule, revoke bool) error {
 		}
 	}
 	p.Rules[at].Grants = grants
-	if len(grants) == 0 || revoke && slices.Equal(grants, []dfs.Grant{dfs.AllUsers}) { // a rule with only AllUsers must not let anybody sign in
+	// Any grant lets a user sign in, so a rule that a revocation leaves with only dfs.AllUsers is deleted too.
+	onlyAllUsersLeft := revoke && slices.Equal(grants, []dfs.Grant{dfs.AllUsers})
+	if len(grants) == 0 || onlyAllUsersLeft {
 		p.Rules = slices.Delete(p.Rules, at, at+1)
 	}
-	if !grantsFit(grants) || k.countRules()-len(old.Rules)+len(p.Rules) > MaxRules {
+	rulesAfter := k.countRules() - len(old.Rules) + len(p.Rules)
+	if !grantsFit(grants) || rulesAfter > MaxRules {
 		return dfs.Errorf(dfs.TooLarge, "a cluster has at most %d rules, each with %d grants and %d bytes of paths", MaxRules, maxGrants, maxGrantBytes)
 	}
 	if err := k.regrant(&p); err != nil {
@@ -221,7 +228,7 @@ func (p *Provider) code(x *document.Coder) {
 }
 
 func (r *Rule) code(x *document.Coder) {
-	grants := dfs.FormatGrants(r.Grants)
+	grants := dfs.FormatGrants(r.Grants) // a snapshot has them as text, which is parsed below when reading
 	for x.Fields() {
 		document.SomeText(x, "group", &r.Group)
 		document.SomeText(x, "subject", &r.Subject)

@@ -8,21 +8,22 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// Caller is the key for which something is asked, with the generation of the secret that
-// was shown. The zero Caller is the cluster itself or its operator, and may do everything.
+// Caller says who makes a request: the key, and the secret or credential that was shown for it. The zero Caller is
+// the cluster itself or its operator, and may do everything.
 type Caller struct {
 	Key        dfs.KeyID
-	Generation uint64      // of the credential, if there is one
+	Generation uint64      // of the credential if there is one, and else of the key's secret
 	Credential string      // the S3 or temporary credential that was shown in the place of the key; from level 6 on
-	Context    iam.Context // likewise
-	Session    dfs.Session // of a mount, as it says; from level 8 on
-	Gateway    GatewayKind // is not in the log, so only queries see it
-	// PurgesTrash lets a write purge the key's own trash when a quota is full. Only entries of 0.11.0 have it, at level 12.
+	Context    iam.Context // what the conditions of policies may test; from level 6 on
+	Session    dfs.Session // the mount session that the caller names, unverified; from level 8 on
+	Gateway    GatewayKind // is not stored in the Raft log, so only queries see it
+	// PurgesTrash lets a write purge the key's own trash when a quota is full. Only log entries that release 0.11.0
+	// has written at level 12 have it.
 	PurgesTrash bool
 }
 
-// GatewayKind says whether a gateway asks on behalf of the caller. Their protocols say "missing" only
-// of what is missing, so a rejection must not look like that.
+// GatewayKind says which gateway, if any, asks on behalf of the caller. In the protocols of gateways, "not found"
+// means that a file is really missing, so a denial must not be reported to them as "not found".
 type GatewayKind uint8
 
 // The kinds of gateways. The zero value is none.
@@ -31,8 +32,9 @@ const (
 	S3Gateway
 )
 
-// Covers tells whether the caller has proved as much as a key, or one of its credentials, would. A
-// credential does not stand for its key, which outlives it.
+// Covers tells whether the caller may act as the given key with the given credential ("" for none). A caller that
+// has shown the key's own secret covers the key and all its credentials. A caller that has shown a credential covers
+// only that credential, because the key outlives it.
 func (c Caller) Covers(key dfs.KeyID, credential string) bool {
 	return c.Key == key && (c.Credential == "" || c.Credential == credential)
 }
@@ -54,8 +56,8 @@ type Rights struct {
 	lock               *dfs.ObjectLock // see WithLock
 }
 
-// RightsOf finds the rights of a caller. Errors: dfs.Unauthenticated when the key was
-// removed or renewed.
+// RightsOf finds the rights of a caller. Errors: dfs.Unauthenticated when the key was removed, renewed or disabled,
+// or the credential has ended; and those of keyOf.
 func (k *Keys) RightsOf(by Caller) (Rights, error) {
 	if by == (Caller{Session: by.Session}) { // the operator, perhaps through a mount
 		return Rights{admin: true, mount: by.Session}, nil
@@ -64,35 +66,44 @@ func (k *Keys) RightsOf(by Caller) (Rights, error) {
 	if by.Key == dfs.Anonymous {
 		return r, nil
 	}
-	// With a credential, by.Generation is the credential's, and SessionOf compares it below.
-	if r.own = k.Get(by.Key); r.own == nil || r.own.Generation != by.Generation && by.Credential == "" {
-		return Rights{}, Unknown(by.Key)
-	}
-	if by.Credential != "" {
-		session, expires, found := k.SessionOf(by)
-		if !found && dfs.IsTemporaryID(by.Credential) {
-			return Rights{}, Ended(by.Credential)
+	r.own = k.Get(by.Key)
+	if by.Credential == "" {
+		if r.own == nil || r.own.Generation != by.Generation {
+			return Rights{}, Unknown(by.Key)
 		}
-		if !found {
-			return Rights{}, dfs.Errorf(dfs.Unauthenticated, "the S3 credential %.128s was removed or replaced", by.Credential)
-		}
-		r.session = session
-		r.temporary = k.Temporary(dfs.ParseTemporaryID(by.Credential))
-		r.strict = session.Policy != nil && r.temporary != nil
-		r.limited = expires != 0 || session.Policy != nil
+	} else if err := k.applyCredential(&r, by); err != nil {
+		return Rights{}, err
 	}
-	if r.temporary != nil && r.temporary.Key == by.Key {
-		var err error
-		if r.own, err = k.keyOf(r.temporary, r.own); err != nil {
-			return Rights{}, err
-		}
-	}
-	// A session policy restricts even an admin's key.
-	r.admin, r.maker = r.own.has(dfs.RightAdmin, dfs.Root) && r.session.Policy == nil, k.Get(r.own.Maker)
-	if r.own.Disabled || r.maker != nil && r.maker.Disabled {
+	r.admin = r.own.IsAdmin() && r.session.Policy == nil // a session policy restricts even an admin's key
+	r.maker = k.Get(r.own.Maker)
+	makerDisabled := r.maker != nil && r.maker.Disabled
+	if r.own.Disabled || makerDisabled {
 		return Rights{}, dfs.Errorf(dfs.Unauthenticated, "key %s, or the key that made it, is disabled; ask an operator", by.Key)
 	}
 	return r, nil
+}
+
+// applyCredential checks the credential that a caller has shown, and adds its session policy to r. For a temporary
+// credential, it replaces r.own with the key as that credential has it (see keyOf).
+func (k *Keys) applyCredential(r *Rights, by Caller) (err error) {
+	if r.own == nil {
+		return Unknown(by.Key)
+	}
+	session, expires, found := k.SessionOf(by) // compares by.Generation with that of the credential
+	if !found && dfs.IsTemporaryID(by.Credential) {
+		return Ended(by.Credential)
+	}
+	if !found {
+		return dfs.Errorf(dfs.Unauthenticated, "the S3 credential %.128s was removed or replaced", by.Credential)
+	}
+	r.session = session
+	r.temporary = k.Temporary(dfs.ParseTemporaryID(by.Credential))
+	r.strict = session.Policy != nil && r.temporary != nil
+	r.limited = expires != 0 || session.Policy != nil
+	if r.temporary != nil && r.temporary.Key == by.Key {
+		r.own, err = k.keyOf(r.temporary, r.own)
+	}
+	return err
 }
 
 // Session returns the mount session that the caller has named. It may have ended, or be another's.
@@ -100,7 +111,8 @@ func (r Rights) Session() dfs.Session { return r.mount }
 
 // SessionOf returns the session policy and the expiry of the credential that a caller has shown.
 func (k *Keys) SessionOf(by Caller) (session KeyPolicy, expires int64, found bool) {
-	if t := k.Temporary(dfs.ParseTemporaryID(by.Credential)); t != nil && t.Key == by.Key && t.Generation == by.Generation {
+	t := k.Temporary(dfs.ParseTemporaryID(by.Credential))
+	if t != nil && t.Key == by.Key && t.Generation == by.Generation {
 		return t.Session, t.Expires, true
 	}
 	if c := k.Credential(by.Credential); c != nil && c.Key == by.Key && c.Generation == by.Generation {
@@ -109,7 +121,7 @@ func (k *Keys) SessionOf(by Caller) (session KeyPolicy, expires int64, found boo
 	return KeyPolicy{}, 0, false
 }
 
-// Unknown refuses a key. It does not tell whether there is one of this name.
+// Unknown returns the error for a key that is not valid. The error does not reveal whether a key of that name exists.
 func Unknown(id dfs.KeyID) error {
 	return dfs.Errorf(dfs.Unauthenticated, "key %s is not valid here: it was removed or renewed, or is of another cluster; ask an operator for a new one", id)
 }
@@ -121,6 +133,7 @@ func (k *Key) grants() []dfs.Grant {
 	return k.Grants
 }
 
+// has tells whether a grant of the key, which may be nil, includes a right at a path.
 func (k *Key) has(right dfs.Right, path dfs.Path) bool {
 	return slices.ContainsFunc(k.grants(), func(g dfs.Grant) bool { return g.Includes(dfs.Grant{Right: right, Path: path}) })
 }
@@ -143,7 +156,14 @@ func (r Rights) Admin() bool { return r.admin }
 
 // May tells whether grants give the caller a right at a path. Allows also asks the policies.
 func (r Rights) May(right dfs.Right, path dfs.Path) bool {
-	return r.admin || r.published(right, path) || r.own.has(right, path) && (r.own.Maker == "" || r.maker.has(dfs.RightOwn, path))
+	if r.admin || r.published(right, path) {
+		return true
+	}
+	if !r.own.has(right, path) {
+		return false
+	}
+	// The grants of a key that another has made hold only where the maker still has the right own.
+	return r.own.Maker == "" || r.maker.has(dfs.RightOwn, path)
 }
 
 // WithPrivateSnapshots returns rights in which a grant to dfs.Anonymous covers no snapshot below
@@ -172,8 +192,8 @@ func (r Rights) WithBlocks(blocks Blocks) Rights {
 	return r
 }
 
-// OnlyPublished tells whether the only grant to read at a path is one to dfs.Anonymous, which a public
-// access block may keep from what lies below.
+// OnlyPublished tells whether the caller can read a path only by a grant to dfs.Anonymous, so that a public access
+// block further down may hide a part of it. Without WithBlocks it is always false.
 func (r Rights) OnlyPublished(path dfs.Path) bool {
 	return r.blocks != nil && r.published(dfs.RightRead, path) && !r.unpublished().May(dfs.RightRead, path)
 }
@@ -197,11 +217,20 @@ func (r Rights) WithLock(lock *dfs.ObjectLock) Rights {
 	return r
 }
 
-// published tells whether everybody has a right at a path.
+// published tells whether a grant to dfs.Anonymous gives everybody a right at a path.
 func (r Rights) published(right dfs.Right, path dfs.Path) bool {
-	return slices.ContainsFunc(r.public.grants(), func(g dfs.Grant) bool {
-		return g.Includes(dfs.Grant{Right: right, Path: path}) && !(r.privateSnapshots && entersSnapshot(g.Path, path))
-	}) && (r.blocks == nil || !r.blocks.Restricts(path))
+	gives := func(g dfs.Grant) bool {
+		if !g.Includes(dfs.Grant{Right: right, Path: path}) {
+			return false
+		}
+		inPrivateSnapshot := r.privateSnapshots && entersSnapshot(g.Path, path)
+		return !inPrivateSnapshot
+	}
+	if !slices.ContainsFunc(r.public.grants(), gives) {
+		return false
+	}
+	blocked := r.blocks != nil && r.blocks.Restricts(path)
+	return !blocked
 }
 
 // entersSnapshot tells whether the way from dir down to path leads through dfs.SnapshotDir.
@@ -212,22 +241,23 @@ func entersSnapshot(dir, path dfs.Path) bool {
 
 // Anywhere tells whether the caller has a right at any path.
 func (r Rights) Anywhere(right dfs.Right) bool {
-	if r.session.Policy != nil && right > dfs.RightWrite { // it can allow only actions of S3
+	if r.session.Policy != nil && beyondWrite(right) { // a session policy can allow only actions of S3
 		return false
 	}
-	there := func(g dfs.Grant) bool { return r.May(right, g.Path) }
-	return r.admin || slices.ContainsFunc(r.own.grants(), there) || slices.ContainsFunc(r.public.grants(), there)
+	mayAt := func(g dfs.Grant) bool { return r.May(right, g.Path) }
+	return r.admin || slices.ContainsFunc(r.own.grants(), mayAt) || slices.ContainsFunc(r.public.grants(), mayAt)
 }
 
-// Authorize refuses what the caller may not do. It looks at no file, so its response tells
-// nothing of what is there.
+// Authorize returns an error unless grants give the caller a right at a path. It looks at no file, so the error does
+// not reveal what exists.
 func (r Rights) Authorize(right dfs.Right, path dfs.Path) error {
 	switch {
 	case r.May(right, path):
 		return nil
 	case r.id == dfs.Anonymous:
 		return dfs.Errorf(dfs.Unauthenticated, "this needs a key with %s:%s; log in with 'dfs login'", right, path)
-	case right != dfs.RightRead && (r.May(dfs.RightRead, path) || r.May(dfs.RightAdd, path)): // it may know of the path
+	case right == dfs.RightRead: // a denied read always looks like a missing path
+	case r.May(dfs.RightRead, path) || r.May(dfs.RightAdd, path): // the caller may know of the path
 		return dfs.Errorf(dfs.Forbidden, "key %s may not do this; it needs the grant %s:%s", r.id, right, path)
 	}
 	return dfs.NotVisible("there is no %s that key %s may see", path, r.id)
@@ -238,10 +268,12 @@ func (r Rights) Authorize(right dfs.Right, path dfs.Path) error {
 func (r Rights) Ways(dir dfs.Path) (names []string, onTheWay bool) {
 	depth := len(dir.Names())
 	for _, g := range slices.Concat(r.own.grants(), r.public.grants()) {
-		if !g.Right.OnPaths() || !g.Path.Within(dir) || !r.May(g.Right, g.Path) {
+		inDir := g.Right.OnPaths() && g.Path.Within(dir)
+		if !inDir || !r.May(g.Right, g.Path) { // May: the maker or a public access block may void the grant
 			continue
 		}
-		if onTheWay = true; g.Path != dir {
+		onTheWay = true
+		if g.Path != dir {
 			names = append(names, g.Path.Names()[depth])
 		}
 	}
@@ -251,10 +283,11 @@ func (r Rights) Ways(dir dfs.Path) (names []string, onTheWay bool) {
 
 // Manages tells whether the caller may see and change a key, which may be nil.
 func (r Rights) Manages(key *Key) bool {
-	return r.admin || key != nil && r.own != nil && key.Maker == r.id
+	isMaker := key != nil && r.own != nil && key.Maker == r.id
+	return r.admin || isMaker
 }
 
-// AuthorizeKey hides the keys that the caller does not manage.
+// AuthorizeKey fails with dfs.NotFound unless the caller manages the key, so that other keys stay hidden.
 func (k *Keys) AuthorizeKey(r Rights, id dfs.KeyID) error {
 	if !r.Manages(k.Get(id)) {
 		return noKey(id)

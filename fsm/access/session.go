@@ -27,10 +27,12 @@ func (r Rights) SessionListsBuckets(dir dfs.Path) bool {
 	return dir == r.session.Root && r.session.Policy.Allows(&request) && !r.session.Policy.Denies(&request)
 }
 
-// WithoutSession returns the rights of the caller's key.
+// WithoutSession returns the rights that the caller would have without its session policy.
 func (r Rights) WithoutSession() Rights {
 	r.session = KeyPolicy{}
 	r.strict = false
-	r.admin = r.admin || r.own.has(dfs.RightAdmin, dfs.Root)
+	if r.own.IsAdmin() { // only the session policy has kept it from being an admin
+		r.admin = true
+	}
 	return r
 }

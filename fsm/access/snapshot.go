@@ -17,7 +17,7 @@ func (p *Policy) CodeHeader(x *document.Coder) {
 	document.SomeNumber(x, "epoch", &p.Epoch, math.MaxUint64)
 }
 
-// Code does the same for its sections.
+// Code writes the sections of the secrets and the enrolments, or reads them into a policy that is new.
 func (p *Policy) Code(x *document.Coder) {
 	section(x, "secrets", &p.Secrets, maxSecrets, func(s *Secret) {
 		document.Text(x, "fingerprint", &s.Fingerprint)
@@ -35,17 +35,18 @@ func (p *Policy) Code(x *document.Coder) {
 	})
 }
 
-// section writes or reads a list of at most so many records.
-func section[T any](x *document.Coder, name string, list *[]T, most int, fields func(*T)) {
-	x.Section(name, func() {
+// section writes or reads a list of at most limit records. The function fields codes the fields of one record.
+func section[T any](x *document.Coder, name string, list *[]T, limit int, fields func(*T)) {
+	writeAll := func() {
 		for _, record := range *list {
 			for x.Fields() {
 				fields(&record)
 			}
 		}
-	}, func() error {
-		if len(*list) == most {
-			return fmt.Errorf("there are more than %d", most)
+	}
+	readOne := func() error {
+		if len(*list) == limit {
+			return fmt.Errorf("there are more than %d", limit)
 		}
 		var record T
 		for x.Fields() {
@@ -53,10 +54,11 @@ func section[T any](x *document.Coder, name string, list *[]T, most int, fields 
 		}
 		*list = append(*list, record)
 		return nil
-	})
+	}
+	x.Section(name, writeAll, readOne)
 }
 
-// codeTexts is a list of records that have one text each.
+// codeTexts writes or reads a list of strings, as records that have a single field.
 func codeTexts(x *document.Coder, list, field string, texts *[]string) {
 	document.List(x, list, texts, func(text *string, x *document.Coder) {
 		for x.Fields() {
@@ -65,7 +67,7 @@ func codeTexts(x *document.Coder, list, field string, texts *[]string) {
 	})
 }
 
-// keyRecord is a key with its paths as text.
+// keyRecord is a key in a snapshot. The extra fields hold the stored form of Key.Root, Grants, User, Policy and Unix.
 type keyRecord struct {
 	Key
 	root    string
@@ -77,24 +79,30 @@ type keyRecord struct {
 	gids    []uint64
 }
 
+func recordOf(key *Key) keyRecord {
+	r := keyRecord{Key: *key, root: key.Root.String(), granted: dfs.FormatGrants(key.Grants)}
+	r.policy = key.Policy.record()
+	if key.User != nil {
+		r.user = *key.User
+		r.login = dfs.MillisOf(key.User.LastLogin)
+	}
+	if key.Unix != nil {
+		r.uid = key.Unix.UID
+		for _, gid := range key.Unix.Groups {
+			r.gids = append(r.gids, uint64(gid))
+		}
+	}
+	return r
+}
+
 // Code writes the section of the keys, or reads it into Keys that are new.
 func (k *Keys) Code(x *document.Coder) {
-	var records []keyRecord
+	var records []keyRecord // when reading, it starts empty and section fills it
 	for _, key := range k.All() {
-		record := keyRecord{Key: *key, root: key.Root.String(), granted: dfs.FormatGrants(key.Grants), policy: key.Policy.record()}
-		if key.User != nil {
-			record.user = *key.User
-			record.login = dfs.MillisOf(key.User.LastLogin)
-		}
-		if key.Unix != nil {
-			record.uid = key.Unix.UID
-			for _, gid := range key.Unix.Groups {
-				record.gids = append(record.gids, uint64(gid))
-			}
-		}
-		records = append(records, record)
+		records = append(records, recordOf(key))
 	}
-	section(x, "keys", &records, maxKeys+maxWorkloads+1, func(r *keyRecord) { // and dfs.Anonymous
+	const maxRecords = maxKeys + maxWorkloads + 1 // the 1 is for dfs.Anonymous
+	section(x, "keys", &records, maxRecords, func(r *keyRecord) {
 		document.Text(x, "id", &r.ID)
 		document.Number(x, "generation", &r.Generation, math.MaxUint64)
 		document.SomeText(x, "sealed", &r.Secret.Text)
@@ -127,7 +135,10 @@ func (k *Keys) Code(x *document.Coder) {
 		document.SomeNumber(x, "uid", &r.uid, math.MaxUint32)
 		document.SomeNumbers(x, "gids", &r.gids, math.MaxUint32)
 	})
-	for i := 0; i < len(records) && x.Reads() && x.Good(); i++ { // only when reading
+	if !x.Reads() {
+		return
+	}
+	for i := 0; i < len(records) && x.Good(); i++ {
 		if err := k.take(records[i]); err != nil {
 			x.Fail(fmt.Errorf("keys, record %d: %w", i, err))
 		}

@@ -23,14 +23,15 @@ func (p *Policy) Token(hash dfs.Fingerprint) (Token, bool) {
 	return Token{}, false
 }
 
-// AddToken adds a token. Expired ones stay until their space is needed, so that their holders are
-// told the cause. Errors: dfs.Exists, dfs.TooLarge.
+// AddToken adds a token. Expired tokens stay until the list is full, so that their holders can be told that they
+// have expired. Errors: dfs.Exists, dfs.TooLarge.
 func (p *Policy) AddToken(token Token, now int64) (*Policy, error) {
 	if _, there := p.Token(token.Hash); there {
 		return nil, dfs.Errorf(dfs.Exists, "there is such a token already")
 	}
 	next := *p
-	if next.Tokens = slices.Clone(p.Tokens); len(next.Tokens) >= maxTokens {
+	next.Tokens = slices.Clone(p.Tokens)
+	if len(next.Tokens) >= maxTokens {
 		next.Tokens = slices.DeleteFunc(next.Tokens, func(t Token) bool { return t.Expires <= now })
 	}
 	if len(next.Tokens) >= maxTokens {

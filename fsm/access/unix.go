@@ -9,6 +9,7 @@ import (
 // This file has the Unix identities of keys, and the grant dfs.AllUsers, which gives access to private files.
 // Package fsm checks the permissions.
 
+// passesAll tells whether a grant of the key, which may be nil, exempts it from the permissions of private files.
 func (k *Key) passesAll() bool { return dfs.PassesAll(k.grants()) }
 
 // AllUsers tells whether the caller may bypass the permissions of private files. A maker can read the secrets
@@ -18,7 +19,13 @@ func (r Rights) AllUsers() bool {
 	if r.id == dfs.Anonymous {
 		return r.public.passesAll()
 	}
-	return r.admin || r.own.passesAll() && (r.own.Maker == "" || r.maker.passesAll())
+	if r.admin {
+		return true
+	}
+	if !r.own.passesAll() {
+		return false
+	}
+	return r.own.Maker == "" || r.maker.passesAll()
 }
 
 // UnixUser returns the Unix identity of the caller's key, which must not be changed; nil for none.
@@ -52,25 +59,30 @@ func (k *Keys) SetUnixUser(id dfs.KeyID, user *dfs.UnixUser) error {
 
 // GrantAllUsers is the upgrade to the level with private files. Existing files name no owning key, so keys and
 // rules get dfs.AllUsers in order to keep their access. Callers without a key get it too if something is
-// published: by a read grant to dfs.Anonymous, or otherwise, which shared says.
-func (k *Keys) GrantAllUsers(shared bool) {
-	with := func(grants []dfs.Grant) []dfs.Grant { return append(slices.Clip(grants), dfs.AllUsers) }
+// public: dfs.Anonymous has a read grant, or hasOpenBuckets says that a bucket may allow them something.
+func (k *Keys) GrantAllUsers(hasOpenBuckets bool) {
+	withAllUsers := func(grants []dfs.Grant) []dfs.Grant { return append(slices.Clip(grants), dfs.AllUsers) }
 	for _, old := range k.All() {
-		if key := *old; key.User == nil && key.ID != dfs.Anonymous && dfs.NeedsAllUsers(key.ID, dfs.FormatGrants(key.Grants)) {
-			key.Grants = with(key.Grants)
+		if old.User != nil || old.ID == dfs.Anonymous {
+			continue // handled below; users get the grant from the rules
+		}
+		if dfs.NeedsAllUsers(old.ID, dfs.FormatGrants(old.Grants)) {
+			key := *old
+			key.Grants = withAllUsers(key.Grants)
 			k.byID.Set(key.ID, &key)
 		}
 	}
-	if shared || slices.ContainsFunc(k.Get(dfs.Anonymous).grants(), func(g dfs.Grant) bool { return g.Right == dfs.RightRead }) {
-		_ = k.Change(dfs.Anonymous, nil, []dfs.Grant{dfs.AllUsers}) // it counts toward no limit
+	isRead := func(g dfs.Grant) bool { return g.Right == dfs.RightRead }
+	if hasOpenBuckets || slices.ContainsFunc(k.Get(dfs.Anonymous).grants(), isRead) {
+		_ = k.Change(dfs.Anonymous, nil, []dfs.Grant{dfs.AllUsers}) // cannot fail: the grant counts toward no limit
 	}
 	for _, old := range k.Providers() {
 		p := *old
 		p.Rules = slices.Clone(p.Rules)
 		for i := range p.Rules {
-			p.Rules[i].Grants = with(p.Rules[i].Grants)
+			p.Rules[i].Grants = withAllUsers(p.Rules[i].Grants)
 		}
-		_ = k.regrant(&p) // likewise
+		_ = k.regrant(&p) // cannot fail, for the same reason
 		k.providers.Set(p.Name, &p)
 	}
 }

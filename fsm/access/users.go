@@ -24,8 +24,8 @@ type Claims struct {
 	Subject, Name string
 	Groups        []string
 	Issued        uint64 // Unix milliseconds; 0 for a token that does not say
-	Live          bool   // the provider has just been asked, so these are newer than all that are recorded
-	GroupsUnknown bool   // the token has no claim for groups; the provider may tell them elsewhere
+	Live          bool   // the provider has just been asked, so these claims are newer than any stored ones
+	GroupsUnknown bool   // the token has no claim for groups, which does not mean that the user has none
 
 	Profile *Profile // from level 9 on
 }
@@ -34,11 +34,11 @@ type Claims struct {
 type Profile struct {
 	Name, Email   string
 	EmailVerified bool
-	GroupsOmitted bool       // running logins keep their groups; only leaders of 0.8.0 set it
+	GroupsOmitted bool       // existing credentials keep Key.EarlierGroups; only leaders of release 0.8.0 set it
 	ForPolicies   iam.Claims // never empty: it has the subject
 }
 
-// grantsFor returns the union of the rules that match a user. Errors: dfs.TooLarge, dfs.Invalid.
+// grantsFor returns the grants of all rules that match a user. Errors: dfs.TooLarge, dfs.Invalid.
 func (p *Provider) grantsFor(id dfs.KeyID, user *dfs.FederatedUser) (grants []dfs.Grant, err error) {
 	for _, rule := range p.Rules {
 		if user.Issuer != p.Issuer || !rule.matches(user) {
@@ -79,15 +79,19 @@ func groupsOf(t *Temporary, key *Key) (groups []string, own bool) {
 	return key.User.Groups, false
 }
 
-// keyOf returns the key of a credential, with the groups and grants that this credential has.
-// Errors: dfs.TooLarge or dfs.Invalid, if later rules give it more than a key can have.
+// keyOf returns the key of a credential, with the groups and grants that this credential has. That is the stored key,
+// or a changed copy if the credential has other groups. Errors: those of grantsFor, if the rules have changed since
+// the credential was issued.
 func (k *Keys) keyOf(t *Temporary, stored *Key) (_ *Key, err error) {
 	if stored.User == nil {
 		return stored, nil
 	}
 	groups, own := groupsOf(t, stored)
+	if !own || slices.Equal(groups, stored.User.Groups) {
+		return stored, nil
+	}
 	p, found := k.providers.Get(stored.User.Provider)
-	if !own || !found || slices.Equal(groups, stored.User.Groups) {
+	if !found {
 		return stored, nil
 	}
 	key := stored.withGroups(groups)
@@ -98,7 +102,7 @@ func (k *Keys) keyOf(t *Temporary, stored *Key) (_ *Key, err error) {
 // KeysOf returns the key of each credential, with the groups and grants that this credential has. They
 // must not be changed.
 func (k *Keys) KeysOf(credentials []*Temporary) []*Key {
-	known := make(map[string]*Key) // many credentials are alike, and each would go through all rules
+	cache := make(map[string]*Key) // by key ID and groups: many credentials are alike, and keyOf checks all rules
 	keys := make([]*Key, len(credentials))
 	for i, t := range credentials {
 		stored := k.Get(t.Key)
@@ -107,16 +111,17 @@ func (k *Keys) KeysOf(credentials []*Temporary) []*Key {
 			continue
 		}
 		groups, _ := groupsOf(t, stored)
-		kind := fmt.Sprintf("%s %q", t.Key, groups)
-		if known[kind] == nil {
-			known[kind], _ = k.keyOf(t, stored) // a credential that is refused has no grants
+		idAndGroups := fmt.Sprintf("%s %q", t.Key, groups)
+		if cache[idAndGroups] == nil {
+			cache[idAndGroups], _ = k.keyOf(t, stored) // with an error, it returns the key without grants
 		}
-		keys[i] = known[kind]
+		keys[i] = cache[idAndGroups]
 	}
 	return keys
 }
 
-// withGroups returns a copy of a user's key, whose grants have yet to be computed.
+// withGroups returns a copy of a user's key with the given groups. User is copied too, so the caller may change it.
+// The grants are not recomputed.
 func (k *Key) withGroups(groups []string) Key {
 	key, user := *k, *k.User
 	user.Groups = groups
@@ -124,12 +129,13 @@ func (k *Key) withGroups(groups []string) Key {
 	return key
 }
 
-// GrantsToSignedIn returns what a rule gives to the users who have a credential that it matches.
+// GrantsToSignedIn returns the grants that a rule of a provider gives to the users who are signed in now: those who
+// are not disabled, and have a temporary credential that the rule matches.
 func (k *Keys) GrantsToSignedIn(provider string, rule Rule) (grants []dfs.Grant) {
 	seen := make(map[dfs.KeyID]bool)
 	k.temporary.byID.Scan(func(_ dfs.TemporaryID, t *Temporary) bool {
 		key := k.Get(t.Key)
-		if seen[key.ID] || key.User == nil || key.User.Provider != provider || key.Disabled {
+		if seen[key.ID] || key.Disabled || !key.isUserOf(provider) {
 			return true
 		}
 		groups, _ := groupsOf(t, key)
@@ -147,11 +153,14 @@ func (k *Keys) GrantsToSignedIn(provider string, rule Rule) (grants []dfs.Grant)
 	return grants
 }
 
-// regrant gives all users of a provider what its rules say, or changes nothing.
+func (k *Key) isUserOf(provider string) bool { return k.User != nil && k.User.Provider == provider }
+
+// regrant recomputes the grants of all users of a provider from its rules, and whether they are workloads. If it
+// fails, it changes nothing.
 func (k *Keys) regrant(p *Provider) error {
 	var changed []Key
 	for _, old := range k.All() {
-		if old.User == nil || old.User.Provider != p.Name {
+		if !old.isUserOf(p.Name) {
 			continue
 		}
 		key := k.classified(p, *old)
@@ -159,7 +168,8 @@ func (k *Keys) regrant(p *Provider) error {
 		if err != nil {
 			return err
 		}
-		if key.User != old.User || !slices.Equal(grants, old.Grants) {
+		reclassified := key.User != old.User // classified copies User only if it changes the key
+		if reclassified || !slices.Equal(grants, old.Grants) {
 			key.Grants = grants
 			changed = append(changed, key)
 		}
@@ -170,12 +180,14 @@ func (k *Keys) regrant(p *Provider) error {
 	return nil
 }
 
+// findUser returns the key of a user, or nil. It scans only the keys whose names begin with "PROVIDER.".
 func (k *Keys) findUser(user *dfs.FederatedUser) (found *Key) {
 	k.byID.Ascend(dfs.KeyID(user.Provider+"."), func(id dfs.KeyID, key *Key) bool {
-		if u := key.User; u != nil && u.Provider == user.Provider && u.Issuer == user.Issuer && u.Subject == user.Subject {
+		if key.isUserOf(user.Provider) && key.User.Issuer == user.Issuer && key.User.Subject == user.Subject {
 			found = key
+			return false
 		}
-		return found == nil && strings.HasPrefix(string(id), user.Provider+".")
+		return strings.HasPrefix(string(id), user.Provider+".")
 	})
 	return found
 }
@@ -193,9 +205,10 @@ func (k *Keys) nameUser(user *dfs.FederatedUser, name string) (dfs.KeyID, error)
 		return r
 	}, plain)
 	sum := sha256.Sum256([]byte(user.Issuer + "\x00" + user.Subject))
-	for _, bytes := range []int{4, 8, 16} { // somebody may have chosen the short form as their name
+	for _, bytes := range []int{4, 8, 16} { // longer hashes follow, in case another user has taken the short form
 		suffix := "-" + hex.EncodeToString(sum[:bytes])
-		id := dfs.KeyID(cleaned[:min(len(cleaned), dfs.MaxNodeIDLength-len(suffix))] + suffix)
+		maxStem := dfs.MaxNodeIDLength - len(suffix) // key IDs have the same length limit as node IDs
+		id := dfs.KeyID(cleaned[:min(len(cleaned), maxStem)] + suffix)
 		if k.isFreeFor(user, id) {
 			return id, nil
 		}
@@ -203,9 +216,11 @@ func (k *Keys) nameUser(user *dfs.FederatedUser, name string) (dfs.KeyID, error)
 	return "", dfs.Errorf(dfs.Exists, "all names for the key of %.80q are taken; ask an operator", plain)
 }
 
-// UserFor returns the key that a login leaves, with the groups and grants of its credential, and changes
-// nothing. A new key has generation 0 and no secret. It has no grants if no rule matches. Errors:
-// dfs.Forbidden for a user who is disabled or has groups about which the claims are silent, dfs.Exists,
+// UserFor returns the user's key as it will be after a login with the given claims, with the groups and grants of
+// that login. It changes nothing: LogIn stores the key. A new key has generation 0 and no secret. The key has no
+// grants if no rule matches.
+//
+// Errors: dfs.Forbidden if the user is disabled, or had groups while the claims say nothing about groups; dfs.Exists,
 // dfs.TooLarge, dfs.Invalid.
 func (k *Keys) UserFor(p *Provider, claims Claims) (key Key, err error) {
 	user := &dfs.FederatedUser{Provider: p.Name, Issuer: p.Issuer, Subject: claims.Subject, Groups: p.NamedGroups(claims.Groups)}
@@ -213,47 +228,48 @@ func (k *Keys) UserFor(p *Provider, claims Claims) (key Key, err error) {
 		key = *old
 	} else {
 		key.Root = dfs.Root
-		key.ID, err = k.nameUser(user, claims.Name)
-	}
-	if err != nil {
-		return Key{}, err
+		if key.ID, err = k.nameUser(user, claims.Name); err != nil {
+			return Key{}, err
+		}
 	}
 	if key.Disabled {
 		return key, dfs.Errorf(dfs.Forbidden, "user %s is disabled; ask an operator", key.ID)
 	}
-	if key.User != nil {
-		user.UserDetails = key.User.UserDetails
+	previous := key.User // the user as of the last login; nil for a new user
+	if previous != nil {
+		user.UserDetails = previous.UserDetails
 	}
 	user.Workload = k.perToken && p.Audience != ""
+	hadGroups := previous != nil && len(previous.Groups) > 0
 	switch {
 	case user.Workload: // each token has its own groups; see workloads.go
-	case claims.GroupsUnknown && key.User != nil && len(key.User.Groups) > 0:
+	case claims.GroupsUnknown && hadGroups:
 		return key, dfs.Errorf(dfs.Forbidden, "the token has no claim %q, so it does not show that %s is still in the groups of the last login; "+
 			"sign in with 'dfs login --oidc', or have the provider put that claim into its ID tokens", p.GroupsClaim, key.ID)
 	case claims.GroupsUnknown: // the user had no groups, and gets none
 		user.Groups = nil
 	case claims.Live: // fresh from the provider, so these groups replace the stored ones
-		key.GroupsAt = max(claims.Issued, key.GroupsAt+1)
-		if claims.Profile == nil || !claims.Profile.GroupsOmitted {
+		key.GroupsAt = max(claims.Issued, key.GroupsAt+1) // so that the token of the stored groups counts as old
+		keepsEarlierGroups := claims.Profile != nil && claims.Profile.GroupsOmitted
+		if !keepsEarlierGroups {
 			key.EarlierGroups, key.EarlierUntil = nil, 0
 		}
-	case claims.Issued < key.GroupsAt && key.User != nil: // an old token must not bring old groups back
-		user.Groups = key.User.Groups
+	case claims.Issued < key.GroupsAt && previous != nil: // an old token must not bring old groups back
+		user.Groups = previous.Groups
 	default: // the token is the newest, so its groups hold for all credentials
 		key.GroupsAt = claims.Issued
 		key.EarlierGroups, key.EarlierUntil = nil, 0
 	}
 	if claims.Profile != nil && !user.Workload {
-		claims.Profile.describe(user)
+		claims.Profile.copyTo(user)
 	}
 	key.User = user
 	key.Grants, err = p.grantsFor(key.ID, user)
 	return key, err
 }
 
-// describe copies the name and the email address into user. Where the profile lacks one, the earlier value
-// stays.
-func (p *Profile) describe(user *dfs.FederatedUser) {
+// copyTo copies the name and the email address into user. Where the profile lacks one, the earlier value stays.
+func (p *Profile) copyTo(user *dfs.FederatedUser) {
 	if p.Name != "" {
 		user.Name = p.Name
 	}
@@ -262,8 +278,8 @@ func (p *Profile) describe(user *dfs.FederatedUser) {
 	}
 }
 
-// LogIn stores a key from UserFor, with a temporary credential unless that is nil. Another generation
-// ends the earlier credentials. Errors: dfs.OverQuota, dfs.Conflict.
+// LogIn stores a key from UserFor, and the temporary credential t unless that is nil. If the key's generation has
+// changed, its earlier temporary credentials end. Errors: dfs.OverQuota, dfs.Conflict.
 func (k *Keys) LogIn(key Key, t *Temporary) (err error) {
 	old := k.Get(key.ID)
 	switch {
@@ -279,13 +295,13 @@ func (k *Keys) LogIn(key Key, t *Temporary) (err error) {
 			return err
 		}
 	}
-	if t != nil && k.perToken {
-		key = key.withGroups(key.User.Groups)
+	if t != nil && k.perToken { // from level 9 on, the time of a login is recorded
+		key = key.withGroups(key.User.Groups) // only to get a copy of User, which may be shared
 		key.User.LastLogin = dfs.TimeOfMillis(t.Created)
 	}
 	if t != nil {
 		t.Key = key.ID
-		if err := k.temporary.admit(t, false); err != nil {
+		if err := k.temporary.admit(t, newlyIssued); err != nil {
 			return err
 		}
 	}
@@ -300,9 +316,12 @@ func (k *Keys) LogIn(key Key, t *Temporary) (err error) {
 	return nil
 }
 
-// prepareRestoredUser gives the key of another cluster's user the grants that it has here.
+// prepareRestoredUser validates the key of a user from another cluster, and replaces its grants with those that the
+// rules of this cluster give it.
 func (k *Keys) prepareRestoredUser(key *Key) (err error) {
-	if key.Maker != "" || dfs.CheckProviderName(key.User.Provider) != nil || !strings.HasPrefix(string(key.ID), key.User.Provider+".") {
+	validProvider := dfs.CheckProviderName(key.User.Provider) == nil
+	namedAfterProvider := strings.HasPrefix(string(key.ID), key.User.Provider+".")
+	if key.Maker != "" || !validProvider || !namedAfterProvider {
 		return dfs.Errorf(dfs.Invalid, "key %s cannot be a user of provider %.40q", key.ID, key.User.Provider)
 	}
 	if other := k.findUser(key.User); other != nil {
@@ -312,7 +331,7 @@ func (k *Keys) prepareRestoredUser(key *Key) (err error) {
 	if key.isWorkload() {
 		*key = key.withGroups(nil)
 	}
-	if p, missing := k.Provider(key.User.Provider); missing == nil { // without its provider, a user has no grants
+	if p, found := k.providers.Get(key.User.Provider); found { // without its provider, a user has no grants
 		*key = k.classified(p, *key)
 		key.Grants, err = p.grantsFor(key.ID, key.User)
 	}

@@ -7,9 +7,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// From level 9 on, the users of a provider with an audience are workloads. Many jobs share a subject, and
-// so a key, while their tokens differ. The key therefore has no groups, and each credential has those of
-// its own token. Workloads have their own limits in the tables, and their keys are removed when they are idle.
+// From level 9 on, the users of a provider whose Audience is set are workloads. Many jobs have the same subject, and
+// so share one key, although their tokens differ. The key therefore has no groups, and each credential has the groups
+// of its own token. Workloads have their own limits in the tables, and their keys are removed when they are idle.
 
 // UseTokenRights turns on the rules of level 9. It makes workloads of the users that earlier levels have stored.
 func (k *Keys) UseTokenRights() {
@@ -18,29 +18,37 @@ func (k *Keys) UseTokenRights() {
 	}
 	k.perToken = true
 	for _, p := range k.Providers() {
-		_ = k.regrant(p) // fewer groups give no more grants than these keys have
+		_ = k.regrant(p) // cannot exceed a limit: the keys only lose groups, and so gain no grants
 	}
 }
 
 func (k *Key) isWorkload() bool { return k != nil && k.User != nil && k.User.Workload }
 
-// classified returns the key of a user as that of a workload or of a person, whichever its provider is for.
-// The credentials of a key that becomes a workload keep the groups that they have now.
+// classified returns the key of a user with User.Workload set to match its provider. If that changes the kind of the
+// user, the key loses its groups, while its existing credentials keep them through EarlierGroups.
 func (k *Keys) classified(p *Provider, key Key) Key {
 	workload := p.Audience != ""
-	if !k.perToken || key.User.Issuer != p.Issuer || key.User.Workload == workload {
+	switch {
+	case !k.perToken: // there are no workloads before level 9
+		return key
+	case key.User.Issuer != p.Issuer: // the user is from a former issuer of the provider
+		return key
+	case key.User.Workload == workload:
 		return key
 	}
 	key.EarlierGroups, key.EarlierUntil = nil, 0
 	if len(key.User.Groups) > 0 {
-		key.EarlierGroups, key.EarlierUntil = key.User.Groups, math.MaxUint64 // whatever their generation
+		key.EarlierGroups = key.User.Groups
+		key.EarlierUntil = math.MaxUint64 // for credentials of any generation
 	}
 	key = key.withGroups(nil)
-	key.User.Workload, key.GroupsAt = workload, 0
+	key.User.Workload = workload
+	key.GroupsAt = 0
 	return key
 }
 
-// moveGroups gives the groups of a workload's token to its credential, which may be nil, and returns the key without.
+// moveGroups moves the groups of a workload from its key to its new credential t, which may be nil. It returns the
+// key without groups, and with only the grants that rules give its subject.
 func (k *Keys) moveGroups(key Key, t *Temporary) (Key, error) {
 	p, err := k.Provider(key.User.Provider)
 	if err != nil {
@@ -68,7 +76,8 @@ func (k *Keys) countWorkloads() (count int) {
 	return count
 }
 
-// hasCapacityFor tells whether a new key fits. One kind may be above its limit, after a provider has changed its kind.
+// hasCapacityFor tells whether a new key fits. Workloads and other keys each have a limit. The total is checked too,
+// because one kind can be above its limit after a provider has changed from people to workloads, or back.
 func (k *Keys) hasCapacityFor(key *Key) bool {
 	all := k.byID.Len()
 	switch {
@@ -86,14 +95,14 @@ func (k *Keys) hasCapacityFor(key *Key) bool {
 // It looks idle at first, because the buckets and files that it owns are restored later than its key.
 const restoreGrace = 7 * 24 * 60 * 60 * 1000
 
-// IdleWorkloads returns, by ID, the workloads that have no credential, have made no key, and have nothing that an
-// admin has set. They must not be changed.
+// IdleWorkloads returns, sorted by ID, the workloads that have no credential, have made no key, have nothing that an
+// admin has set, and were not just restored. They must not be changed.
 func (k *Keys) IdleWorkloads(clock int64) (idle []*Key) {
 	workloads := k.countWorkloads()
 	if workloads == 0 {
 		return nil
 	}
-	needed := make(map[dfs.KeyID]bool)
+	needed := make(map[dfs.KeyID]bool) // the keys that have made a key, or have an S3 credential
 	for _, key := range k.All() {
 		needed[key.Maker] = true
 	}
@@ -101,16 +110,22 @@ func (k *Keys) IdleWorkloads(clock int64) (idle []*Key) {
 		needed[c.Key] = true
 	}
 	for _, key := range k.All() {
+		if !key.isWorkload() {
+			continue
+		}
 		_, signedIn := k.temporary.perKey.Get(key.ID)
-		justRestored := key.Restored != 0 && clock-key.Restored < restoreGrace && workloads < maxWorkloads
-		if key.isWorkload() && !signedIn && !needed[key.ID] && !justRestored && !key.Disabled && key.Policy.Policy == nil && key.Unix == nil {
+		inUse := signedIn || needed[key.ID]
+		setByAdmin := key.Disabled || key.Policy.Policy != nil || key.Unix != nil
+		justRestored := key.Restored != 0 && clock-key.Restored < restoreGrace
+		inGrace := justRestored && workloads < maxWorkloads
+		if !inUse && !setByAdmin && !inGrace {
 			idle = append(idle, key)
 		}
 	}
 	return idle
 }
 
-// RemoveIdle removes a key that IdleWorkloads has just returned.
+// RemoveIdle removes a key that IdleWorkloads has just returned. Unlike in Remove, there is nothing to clean up.
 func (k *Keys) RemoveIdle(key *Key) { k.byID.Delete(key.ID) }
 
 // PersonalPaths returns the paths that rules set aside for a user with {user}, whatever its groups are.
@@ -124,8 +139,8 @@ func (k *Keys) PersonalPaths(key *Key) (paths []dfs.Path) {
 			if !strings.Contains(g.Path.String(), userVariable) {
 				continue
 			}
-			if g, err := grantFor(g, key.ID); err == nil { // else there is nothing at it
-				paths = append(paths, g.Path)
+			if personal, err := grantFor(g, key.ID); err == nil { // no file can exist at an invalid path
+				paths = append(paths, personal.Path)
 			}
 		}
 	}
