@@ -11,29 +11,29 @@ import (
 const addMachine = "Add a machine: `dfs admin token` prints a token for `dfs server --join TOKEN`."
 
 // either returns the advice for a cluster of servers, or that for separate daemons.
-func (j *evaluator) either(servers, daemons string) string {
-	if j.Servers {
+func (e *evaluator) either(servers, daemons string) string {
+	if e.Servers {
 		return servers
 	}
 	return daemons
 }
 
-// moreMachines returns the advice for a cluster that lacks machines. It first suggests bringing back the DataNodes
-// that do not respond, even if none of their chunks is needed. If all respond, a cluster of separate daemons gets
-// the text forDaemons.
-func (j *evaluator) moreMachines(forDaemons string) string {
+// moreMachines returns the advice for a cluster that lacks machines. If some DataNodes do not respond, it suggests
+// bringing them back, even if none of their chunks is needed. Otherwise it returns addMachine for a cluster of
+// servers, and forDaemons for separate daemons.
+func (e *evaluator) moreMachines(forDaemons string) string {
 	var unresponsive []string
-	for _, n := range j.DataNodes {
+	for _, n := range e.DataNodes {
 		if !n.responds() && n.Service != "drained" {
 			unresponsive = append(unresponsive, n.ID)
 		}
 	}
 	if len(unresponsive) == 0 {
-		return j.either(addMachine, forDaemons)
+		return e.either(addMachine, forDaemons)
 	}
 	slices.SortFunc(unresponsive, compareNames)
 	return fmt.Sprintf("Bring back %s, or add %s.", listed(unresponsive),
-		j.either("a machine: `dfs admin token` prints a token for `dfs server --join TOKEN`", "a DataNode with `dfs datanode` on another machine"))
+		e.either("a machine: `dfs admin token` prints a token for `dfs server --join TOKEN`", "a DataNode with `dfs datanode` on another machine"))
 }
 
 // process is what runs a NameNode or a DataNode: a server (`dfs server`, with all roles), or a separate daemon. Its
@@ -48,41 +48,45 @@ type process struct {
 	silence silence // why the NameNode on its machine does not respond, if that is known
 }
 
-func (j *evaluator) ofDataNode(n *DataNode) process {
+// ofDataNode returns the process that runs a DataNode.
+func (e *evaluator) ofDataNode(n *DataNode) process {
 	p := process{role: "datanode", id: n.ID, host: hostOf(n.ID, n.URL)}
 	if n.Server != nil {
 		p.server, p.dir = n.ID, n.Server.Dir
-	} else if j.Servers && !j.runsApart(n) {
+	} else if e.Servers && !e.isSeparateDaemon(n) { // a server whose report has not arrived
 		p.server = n.ID
 	}
-	for _, s := range j.servers {
+	for _, s := range e.servers {
 		if s.DataNode == n && p.server != "" {
-			p.silence = j.silenceOf(s.NameNode)
+			p.silence = e.silenceOf(s.NameNode)
 		}
 	}
 	return p
 }
 
-func (j *evaluator) ofNameNode(n *NameNode) process {
-	p := process{role: "namenode", id: n.ID, host: hostOf(n.ID, n.URL), silence: j.silenceOf(n)}
-	for _, s := range j.servers {
-		switch {
-		case s.NameNode != n: // another server
-		case s.DataNode != nil:
-			beside := j.ofDataNode(s.DataNode)
-			p.server, p.dir = beside.server, beside.dir
-		case j.Servers:
+// ofNameNode returns the process that runs a NameNode.
+func (e *evaluator) ofNameNode(n *NameNode) process {
+	p := process{role: "namenode", id: n.ID, host: hostOf(n.ID, n.URL), silence: e.silenceOf(n)}
+	for _, s := range e.servers {
+		if s.NameNode != n {
+			continue
+		}
+		if s.DataNode != nil { // a server's name and directory are known through its DataNode
+			dataNode := e.ofDataNode(s.DataNode)
+			p.server, p.dir = dataNode.server, dataNode.dir
+		} else if e.Servers {
 			p.server = s.Name
 		}
 	}
 	return p
 }
 
-// runsApart tells whether a DataNode without a Server report, in a cluster of servers, is known to be a separate
-// daemon: it has reported its disks, and other DataNodes of the same version do send a Server report.
-func (j *evaluator) runsApart(n *DataNode) bool {
-	describes := func(other DataNode) bool { return other.Server != nil && other.Version == n.Version }
-	return len(n.Disks) > 0 && slices.ContainsFunc(j.DataNodes, describes)
+// isSeparateDaemon tells whether a DataNode that has no Server report is known to be a separate daemon. The report
+// could also be missing because no heartbeat has arrived, or because the DataNode's version sends none. So the
+// DataNode must have reported its disks, and another DataNode of the same version must have a Server report.
+func (e *evaluator) isSeparateDaemon(n *DataNode) bool {
+	isServerOfSameVersion := func(other DataNode) bool { return other.Server != nil && other.Version == n.Version }
+	return len(n.Disks) > 0 && slices.ContainsFunc(e.DataNodes, isServerOfSameVersion)
 }
 
 // either returns the advice for a server, or that for a separate daemon.
@@ -93,7 +97,7 @@ func (p process) either(server, daemon string) string {
 	return daemon
 }
 
-// name begins a sentence about the whole server, or the daemon.
+// name returns the subject for a sentence about the process, like "Server host1" or "DataNode dn1".
 func (p process) name() string {
 	switch {
 	case p.server != "":
@@ -104,15 +108,17 @@ func (p process) name() string {
 	return "DataNode " + p.id
 }
 
+// unit returns the name of the process's systemd unit.
 func (p process) unit() string { return p.either("dfs", "dfs-"+p.role) }
 
-// mayLackUnit tells whether it is a separate daemon that only its own machine reaches. Such a daemon
+// mayLackUnit tells whether the process is a separate daemon with a loopback address. Such a daemon
 // is usually started by hand or by a script, so no advice about it names systemd.
 func (p process) mayLackUnit() bool {
 	ip, _ := netip.ParseAddr(p.host) // a name gives the zero address, which is no loopback address
 	return p.server == "" && (p.host == "localhost" || ip.IsLoopback())
 }
 
+// log says where to read the log of the process.
 func (p process) log() string {
 	if p.mayLackUnit() {
 		return "the log of " + p.id
@@ -128,8 +134,8 @@ func (p process) systemctl(verb string) string {
 	return "`systemctl " + verb + " " + p.unit() + "`"
 }
 
-// start returns the advice for a process that does not respond.
-func (p process) start() string {
+// startAdvice returns the advice for a process that does not respond.
+func (p process) startAdvice() string {
 	if p.silence.advice != "" {
 		return p.silence.advice
 	}
@@ -161,7 +167,7 @@ func (p process) replaceServer() string {
 	return fmt.Sprintf("If %s is permanently lost, add another machine if fewer than three would remain, and run %s.", p.server, p.removal())
 }
 
-// df is the command that shows the file systems of directories, or all if those are unknown.
+// df returns the df command for dirs. It leaves out unknown ("") directories, so it may show all file systems.
 func df(option string, dirs ...string) string {
 	command := "df " + option
 	for _, dir := range dirs {

@@ -11,14 +11,14 @@ const RackDown Cause = "rack_down" // at risk: all servers of a rack are down, a
 
 // foldDeadRacks gives each dead rack one main finding. The findings about the rack's servers and their replicas
 // stay for programs and alerts, and are marked as PartOf the rack. It returns the names of those servers.
-func (j *evaluator) foldDeadRacks() (folded []string) {
-	racks := j.byRack()
-	if len(racks) < 2 || j.Leader == "" {
+func (e *evaluator) foldDeadRacks() (folded []string) {
+	racks := e.byRack()
+	if len(racks) < 2 || e.Leader == "" {
 		return nil
 	}
 	for _, name := range slices.SortedFunc(maps.Keys(racks), compareNames) {
-		if name != "" && j.isDeadRack(racks[name]) {
-			folded = append(folded, j.foldRack(name, racks[name])...)
+		if name != "" && e.isDeadRack(racks[name]) {
+			folded = append(folded, e.foldRack(name, racks[name])...)
 		}
 	}
 	return folded
@@ -26,28 +26,38 @@ func (j *evaluator) foldDeadRacks() (folded []string) {
 
 // isDeadRack tells whether the servers of a rack get one finding together: all of them are down, and not all for
 // maintenance.
-func (j *evaluator) isDeadRack(servers []*ServerStatus) bool {
-	planned := true
+func (e *evaluator) isDeadRack(servers []*ServerStatus) bool {
+	allInMaintenance := true
 	for _, s := range servers {
-		n := s.DataNode
-		if n.State != "down" || n.Refused || s.NameNode != nil && (s.NameNode.Reachable || s.NameNode.Conflict) {
+		if s.DataNode.State != "down" || s.DataNode.Refused || s.nameNodeRunsOrConflicts() {
 			return false
 		}
-		planned = planned && !n.MaintenanceUntil.IsZero()
+		if s.DataNode.MaintenanceUntil.IsZero() {
+			allInMaintenance = false
+		}
+	}
+	if allInMaintenance {
+		return false
+	}
+	if len(servers) > 1 {
+		return true
 	}
 	// For a rack with one server, the finding about that server says more. The rack is reported only when that
 	// finding would be a mere notice: the server's chunks are re-replicated, and it has no vote.
-	return !planned && (len(servers) > 1 || servers[0].DataNode.Healed && !servers[0].Votes())
+	return servers[0].DataNode.Healed && !servers[0].Votes()
 }
 
-// foldRack adds the main finding of a dead rack, and returns the names of its servers. Findings about missing
-// replicas become part of it only if no DataNode outside the rack could be their cause.
-func (j *evaluator) foldRack(name string, servers []*ServerStatus) (names []string) {
+// foldRack adds the main finding of a dead rack, and marks the findings that it covers as PartOf the rack. It
+// returns the names of the rack's servers.
+func (e *evaluator) foldRack(name string, servers []*ServerStatus) (names []string) {
 	var nameNodes []string
-	votes, healed := 0, true
+	votes := 0
+	healed := true // the chunks of all its servers are re-replicated
 	for _, s := range servers {
 		names = append(names, s.Name)
-		healed = healed && s.DataNode.Healed
+		if !s.DataNode.Healed {
+			healed = false
+		}
 		if s.NameNode != nil {
 			nameNodes = append(nameNodes, s.NameNode.ID)
 		}
@@ -61,34 +71,46 @@ func (j *evaluator) foldRack(name string, servers []*ServerStatus) (names []stri
 		main.Reason += " Its chunks are fully re-replicated."
 	}
 	if votes > 0 {
-		main.Reason += fmt.Sprintf(" It has %s. %s", counted(votes, "voter", "voters"), j.voteMargin())
+		main.Reason += fmt.Sprintf(" It has %s. %s", counted(votes, "voter", "voters"), e.voteMargin())
 	}
 	main.Advice = []string{
 		fmt.Sprintf("Check the power and the network of rack %s; `dfs nodes` shows when its machines are back.", name),
-		"If they are permanently lost, remove each with " + j.either("`dfs admin server remove NAME`.", "`dfs admin forget NAME`."),
+		"If they are permanently lost, remove each with " + e.either("`dfs admin server remove NAME`.", "`dfs admin forget NAME`."),
 	}
-	onlyThisRack := !slices.ContainsFunc(j.absent(), func(id string) bool { return !slices.Contains(names, id) })
-	for i := range j.found {
-		f := &j.found[i]
-		ofServer := f.Cause == NameNodeDown && slices.Contains(nameNodes, f.Subject) ||
-			slices.Contains(names, f.Subject) && slices.Contains([]Cause{DataNodeDown, DataNodeHealed, Maintenance}, f.Cause)
-		consequence := onlyThisRack && !healed && slices.Contains([]Cause{UnderReplicated, RepairStuck, Partition}, f.Cause) ||
-			f.Cause == Misplaced && f.State == AtRisk
-		if f.PartOf != "" || !ofServer && !consequence { // folded already, or unrelated
+	// The rack explains missing replicas only if no DataNode outside it could be their cause.
+	absentElsewhere := slices.ContainsFunc(e.absent(), func(id string) bool { return !slices.Contains(names, id) })
+	explainsMissingReplicas := !healed && !absentElsewhere
+	for i := range e.found {
+		f := &e.found[i]
+		if f.PartOf != "" { // folded into another rack already
 			continue
 		}
-		f.PartOf = name
+		var aboutServer, consequence bool
+		switch f.Cause {
+		case NameNodeDown:
+			aboutServer = slices.Contains(nameNodes, f.Subject)
+		case DataNodeDown, DataNodeHealed, Maintenance:
+			aboutServer = slices.Contains(names, f.Subject)
+		case UnderReplicated, RepairStuck, Partition:
+			consequence = explainsMissingReplicas
+		case Misplaced:
+			consequence = f.State == AtRisk
+		}
+		if aboutServer || consequence {
+			f.PartOf = name
+		}
 		if consequence {
-			main.include(f, true)
+			main.Reason += " " + f.Reason
+			main.includeAdvice(f)
 		}
 	}
 	// The main finding comes after those that threaten data, and before all that follow from the dead rack.
-	at := slices.IndexFunc(j.found, func(f Finding) bool {
+	at := slices.IndexFunc(e.found, func(f Finding) bool {
 		return !slices.Contains([]Cause{RolledBack, KeyLost, ChunksMissing, RackDown}, f.Cause)
 	})
 	if at < 0 {
-		at = len(j.found)
+		at = len(e.found)
 	}
-	j.found = slices.Insert(j.found, at, main)
+	e.found = slices.Insert(e.found, at, main)
 	return names
 }

@@ -5,54 +5,72 @@ import (
 	"slices"
 )
 
-// foldDeadServers gives each dead server one main finding that says it all. The findings about the server's other
-// roles and its replicas stay for programs and alerts, and are marked as PartOf the server.
-func (j *evaluator) foldDeadServers() {
-	inDeadRacks := j.foldDeadRacks()
-	for i := range j.servers {
-		s := &j.servers[i]
-		if j.isDead(s) && !slices.Contains(inDeadRacks, s.Name) {
-			j.fold(s)
+// foldDeadServers gives each dead server one main finding for people, or one for its whole rack if that is dead. The
+// findings about the server's other roles and its replicas stay for programs and alerts, and are marked with PartOf.
+func (e *evaluator) foldDeadServers() {
+	inDeadRacks := e.foldDeadRacks()
+	for i := range e.servers {
+		s := &e.servers[i]
+		if e.isDead(s) && !slices.Contains(inDeadRacks, s.Name) {
+			e.fold(s)
 		}
 	}
 }
 
-func (j *evaluator) isDead(s *ServerStatus) bool {
+// isDead tells whether a server has gone silent as a whole, so that one finding can cover all its roles.
+func (e *evaluator) isDead(s *ServerStatus) bool {
 	n := s.DataNode
-	if n == nil || n.responds() || n.Refused || n.Service == "drained" || j.ofDataNode(n).server == "" {
+	switch {
+	case n == nil:
+		return false
+	case n.responds() || n.Refused: // it sends heartbeats
+		return false
+	case n.Service == "drained": // it may be shut down
+		return false
+	case e.ofDataNode(n).server == "": // a separate daemon
 		return false
 	}
-	return s.NameNode == nil || !s.NameNode.Reachable && !s.NameNode.Conflict
+	return !s.nameNodeRunsOrConflicts()
 }
 
 // fold makes the first finding about a dead server's NameNode or DataNode the main one, and merges the later ones
 // into it. It also merges the consequences: the server's maintenance and, if no other DataNode is absent, the
 // findings about missing replicas. A finding that is worse than the main one stays separate.
-func (j *evaluator) fold(s *ServerStatus) {
-	alone := slices.Equal(j.absent(), []string{s.Name})
+func (e *evaluator) fold(s *ServerStatus) {
+	noOtherAbsent := slices.Equal(e.absent(), []string{s.Name})
 	var main *Finding
-	for i := range j.found {
-		f := &j.found[i]
-		ofRole := f.Cause == NameNodeDown && s.NameNode != nil && f.Subject == s.NameNode.ID ||
-			f.Subject == s.Name && slices.Contains([]Cause{DataNodeSilent, DataNodeDown, DataNodeHealed}, f.Cause)
-		follows := f.Cause == Maintenance && f.Subject == s.Name || alone && (f.Cause == UnderReplicated || f.Cause == RepairStuck)
+	for i := range e.found {
+		f := &e.found[i]
+		var aboutRole, consequence bool
+		switch f.Cause {
+		case NameNodeDown:
+			aboutRole = s.NameNode != nil && f.Subject == s.NameNode.ID
+		case DataNodeSilent, DataNodeDown, DataNodeHealed:
+			aboutRole = f.Subject == s.Name
+		case Maintenance:
+			consequence = f.Subject == s.Name
+		case UnderReplicated, RepairStuck:
+			consequence = noOtherAbsent
+		}
 		switch {
-		case main == nil && ofRole:
+		case main == nil && aboutRole:
 			main = f
-			main.Reason = j.deathOf(s)
-		case main == nil || f.PartOf != "" || !ofRole && !follows || f.State.rank() > main.State.rank():
-		default:
+			main.Reason = e.deadServerReason(s)
+		case main == nil: // nothing to merge into yet
+		case f.PartOf != "": // merged into another server or a rack already
+		case f.State.rank() > main.State.rank(): // worse than the main finding
+		case aboutRole || consequence:
 			f.PartOf = s.Name
-			main.include(f, follows)
+			if consequence {
+				main.Reason += " " + f.Reason
+			}
+			main.includeAdvice(f)
 		}
 	}
 }
 
-// include takes over the advice of another finding and, if withReason is set, its reason.
-func (f *Finding) include(part *Finding, withReason bool) {
-	if withReason {
-		f.Reason += " " + part.Reason
-	}
+// includeAdvice appends the advice of part to that of f, without duplicates.
+func (f *Finding) includeAdvice(part *Finding) {
 	for _, advice := range part.Advice {
 		if !slices.Contains(f.Advice, advice) {
 			f.Advice = append(f.Advice, advice)
@@ -60,10 +78,10 @@ func (f *Finding) include(part *Finding, withReason bool) {
 	}
 }
 
-// deathOf returns the reason of a dead server's main finding.
-func (j *evaluator) deathOf(s *ServerStatus) string {
+// deadServerReason returns the reason of a dead server's main finding.
+func (e *evaluator) deadServerReason(s *ServerStatus) string {
 	reason := fmt.Sprintf("Server %s is down.", s.Name)
-	switch silence := j.silenceOf(s.NameNode); {
+	switch silence := e.silenceOf(s.NameNode); {
 	case silence.what != "":
 		reason = fmt.Sprintf("Server %s %s", s.Name, silence.what)
 	case s.DataNode.State == "suspect":
@@ -72,8 +90,9 @@ func (j *evaluator) deathOf(s *ServerStatus) string {
 		reason = fmt.Sprintf("Server %s is down, and its chunks are fully re-replicated.", s.Name)
 	}
 	if s.Votes() {
-		reason += " It is a voter. " + j.voteMargin()
-		if j.Votes != nil && j.Votes.Replaceable && s.DataNode.MaintenanceUntil.IsZero() {
+		reason += " It is a voter. " + e.voteMargin()
+		hasSpare := e.Votes != nil && e.Votes.Replaceable
+		if hasSpare && s.DataNode.MaintenanceUntil.IsZero() {
 			reason += " A spare server takes its vote once it has been silent for 5 minutes."
 		}
 	}

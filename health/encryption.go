@@ -32,7 +32,8 @@ type Encryption struct {
 // KeyLost tells whether only the kernel still has the key of the directory, which can therefore be
 // read until its disk is unmounted, and never again.
 func (e Encryption) KeyLost() bool {
-	return e.Method == Fscrypt && e.Key == "" && e.HasMasterKey && !e.ExternalKey
+	nodeShouldKeepKey := e.Method == Fscrypt && e.HasMasterKey && !e.ExternalKey
+	return nodeShouldKeepKey && e.Key == ""
 }
 
 // Encrypted tells whether the directory is known to be encrypted.
@@ -53,7 +54,7 @@ func (s *Status) Directories() []Directory {
 		dirs = append(dirs, Directory{Node: n.ID, Role: "namenode", Dir: n.MetaDir, Encryption: n.Encryption})
 	}
 	for _, n := range s.DataNodes {
-		if n.State == "down" || len(n.Disks) == 0 { // it may come back with other directories
+		if n.State == "down" || len(n.Disks) == 0 { // one entry without Dir: it may come back with other directories
 			dirs = append(dirs, Directory{Node: n.ID, Role: "datanode"})
 			continue
 		}
@@ -78,10 +79,11 @@ func (d Directory) String() string {
 const rescueSection = `"Rescue a directory whose key is lost" in docs/encryption.md`
 
 // LockedOutByReboot says which directories of these nodes could not be unlocked after a reboot.
-// It returns "" if there are none.
+// It returns "" if there are none. Directories whose key is lost take precedence. Without those, it names the last
+// directory whose key file has a problem.
 func (s *Status) LockedOutByReboot(nameNodes, dataNodes []string) string {
 	var lost []string
-	locked := ""
+	keyFileText := ""
 	for _, d := range s.Directories() {
 		nodes := dataNodes
 		if d.Role == "namenode" {
@@ -92,20 +94,20 @@ func (s *Status) LockedOutByReboot(nameNodes, dataNodes []string) string {
 		case d.Encryption.KeyLost():
 			lost = append(lost, d.String())
 		case d.Encryption.KeyFileProblem != "":
-			locked = fmt.Sprintf("%s could not be unlocked again: %s", d, d.Encryption.KeyFileProblem)
+			keyFileText = fmt.Sprintf("%s could not be unlocked again: %s", d, d.Encryption.KeyFileProblem)
 		}
 	}
 	if len(lost) == 0 {
-		return locked
+		return keyFileText
 	}
 	return fmt.Sprintf("a reboot would destroy %s, whose key is lost; stopping only the process does no harm; follow %s", listed(lost), rescueSection)
 }
 
 // lostKeys reports the encrypted directories whose key is lost. Judge calls it early, so that its finding comes
 // first: the next reboot destroys data that can still be saved.
-func (j *evaluator) lostKeys() {
+func (e *evaluator) lostKeys() {
 	var lost []string
-	for _, d := range j.Directories() {
+	for _, d := range e.Directories() {
 		if d.Encryption.KeyLost() {
 			lost = append(lost, d.String())
 		}
@@ -115,23 +117,24 @@ func (j *evaluator) lostKeys() {
 	}
 	reason := fmt.Sprintf("DO NOT REBOOT: %s, and cannot be unlocked again once the disk is unmounted: %s.",
 		counted(len(lost), "encrypted directory has lost its key", "encrypted directories have lost their keys"), listed(lost))
-	j.add(KeyLost, AtRisk, "", reason,
+	e.add(KeyLost, AtRisk, "", reason,
 		"Copy each of these directories into a new encrypted one now, while it can be read: follow "+rescueSection+". `dfs admin encryption status` lists them.")
 }
 
-// keyProblems makes one finding of each kind for a node, about the first directory that has it.
-func (j *evaluator) keyProblems() {
-	noMaster := make(map[string]bool)
-	noCopy := make(map[string]bool)
-	for _, d := range j.Directories() {
-		if problem := d.Encryption.KeyFileProblem; problem != "" && !noMaster[d.Node] {
-			noMaster[d.Node] = true
-			j.add(MasterKeyMissing, AtRisk, d.Node, fmt.Sprintf("The next start cannot unlock %s: %s.", quoted(d.String()), quoted(problem)),
+// keyProblems reports master keys that the next start would not find, and directory keys that lack their second
+// copy. Each of the two is reported once for a node, about the first directory that has the problem.
+func (e *evaluator) keyProblems() {
+	reportedKeyFile := make(map[string]bool) // by node
+	reportedCopy := make(map[string]bool)
+	for _, d := range e.Directories() {
+		if problem := d.Encryption.KeyFileProblem; problem != "" && !reportedKeyFile[d.Node] {
+			reportedKeyFile[d.Node] = true
+			e.add(MasterKeyMissing, AtRisk, d.Node, fmt.Sprintf("The next start cannot unlock %s: %s.", noBackticks(d.String()), noBackticks(problem)),
 				"On "+d.Node+", put the master key "+d.Encryption.Key+" back into its file before the next restart. If that key is gone, follow "+rescueSection+".")
 		}
-		if problem := d.Encryption.CopyProblem; problem != "" && !noCopy[d.Node] {
-			noCopy[d.Node] = true
-			j.add(KeyNotCopied, Healthy, d.Node, fmt.Sprintf("A copy of the key of %s is missing or outdated: %s.", quoted(d.String()), quoted(problem)),
+		if problem := d.Encryption.CopyProblem; problem != "" && !reportedCopy[d.Node] {
+			reportedCopy[d.Node] = true
+			e.add(KeyNotCopied, Healthy, d.Node, fmt.Sprintf("A copy of the key of %s is missing or outdated: %s.", noBackticks(d.String()), noBackticks(problem)),
 				"On "+d.Node+", make that place writable for the user of the daemon, as with `install -d -o dfs -g dfs DIRECTORY`.")
 		}
 	}
@@ -139,12 +142,13 @@ func (j *evaluator) keyProblems() {
 
 // encryption reports plain directories, and master keys on the disk that they protect. It is silent about a cluster
 // in which nobody uses a master key.
-func (j *evaluator) encryption() {
-	dirs := j.Directories()
-	wanted := slices.ContainsFunc(dirs, func(d Directory) bool { return d.Encryption.HasMasterKey || d.Encryption.Key != "" })
+func (e *evaluator) encryption() {
+	dirs := e.Directories()
+	hasMasterKey := func(d Directory) bool { return d.Encryption.HasMasterKey || d.Encryption.Key != "" }
+	clusterEncrypts := slices.ContainsFunc(dirs, hasMasterKey)
 	var plain, exposed []string
 	for _, d := range dirs {
-		if d.Encryption.Method == Plain && wanted {
+		if d.Encryption.Method == Plain && clusterEncrypts {
 			plain = append(plain, d.String())
 		}
 		if d.Encryption.KeyOnSameDisk && !slices.Contains(exposed, d.Node) {
@@ -152,11 +156,11 @@ func (j *evaluator) encryption() {
 		}
 	}
 	if len(plain) > 0 {
-		j.add(DirectoryPlain, Healthy, "", fmt.Sprintf("%s not encrypted: %s.", counted(len(plain), "directory is", "directories are"), listed(plain)),
+		e.add(DirectoryPlain, Healthy, "", fmt.Sprintf("%s not encrypted: %s.", counted(len(plain), "directory is", "directories are"), listed(plain)),
 			"Copy each plain directory into an encrypted one, as docs/encryption.md describes; `dfs admin encryption status` lists them.")
 	}
 	if len(exposed) > 0 {
-		j.add(KeyExposed, Healthy, "", fmt.Sprintf("The master key of %s is on the same disk as a directory that it protects, so whoever gets that disk can read it.", listed(exposed)),
+		e.add(KeyExposed, Healthy, "", fmt.Sprintf("The master key of %s is on the same disk as a directory that it protects, so whoever gets that disk can read it.", listed(exposed)),
 			"Keep the key file on another disk, or fetch it from a key server at boot, as docs/encryption.md describes.")
 	}
 }

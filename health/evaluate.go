@@ -83,55 +83,58 @@ func (s State) rank() int { return slices.Index([]State{Healthy, Repairing, AtRi
 
 // Judge fills in State, Reason, Advice, Findings, Machines and Racks from the other fields.
 func (s *Status) Judge() {
-	j := &evaluator{Status: s, servers: s.ServerList(), found: []Finding{}}
-	j.rolledBack()
-	j.outdated()
+	e := &evaluator{Status: s, servers: s.ServerList(), found: []Finding{}}
+	e.rolledBack()
+	e.outdated()
 	if s.Leader == "" {
-		j.quorum() // what a follower knows of all else may be old
+		e.quorum() // no other topic is judged, because what a follower knows of the cluster may be out of date
 	} else {
-		j.lostKeys()
-		j.lostChunks()
-		j.nameNodes()
-		j.dataNodes()
-		j.gateways()
-		j.freeSpace()
-		j.unresponsiveMounts()
-		j.limits()
-		j.repair()
-		j.pairs()
-		j.belowPolicy()
-		j.webhooks()
-		j.providers()
-		j.clocks()
-		j.clusterTime()
-		j.backups()
-		j.backupLoss()
-		j.offsite()
-		j.versions()
-		j.settings()
-		j.sparedSettings()
-		j.unheard()
-		j.rotation()
-		j.keyProblems()
-		j.encryption()
+		e.lostKeys()
+		e.lostChunks()
+		e.nameNodes()
+		e.dataNodes()
+		e.gateways()
+		e.freeSpace()
+		e.unresponsiveMounts()
+		e.limits()
+		e.repair()
+		e.pairs()
+		e.belowPolicy()
+		e.webhooks()
+		e.providers()
+		e.clocks()
+		e.clusterTime()
+		e.backups()
+		e.backupLoss()
+		e.offsite()
+		e.versions()
+		e.settings()
+		e.sparedSettings()
+		e.unheard()
+		e.rotation()
+		e.keyProblems()
+		e.encryption()
 	}
 	if s.Open {
-		j.add(ClusterOpen, Healthy, "", "The cluster is OPEN: anyone who can reach it can read, change and delete everything.",
+		e.add(ClusterOpen, Healthy, "", "The cluster is OPEN: anyone who can reach it can read, change and delete everything.",
 			"Secure it as described in docs/security.md; `dfs admin secure status` shows what is left to do.")
 	}
-	j.foldDeadServers()
-	slices.SortStableFunc(j.found, func(a, b Finding) int { return cmp.Compare(b.State.rank(), a.State.rank()) })
-	s.Findings, s.Advice = j.found, []string{}
-	s.Machines, s.Racks = j.machines(), j.racks()
+	e.foldDeadServers()
+	slices.SortStableFunc(e.found, func(a, b Finding) int { return cmp.Compare(b.State.rank(), a.State.rank()) })
+	s.Findings = e.found
+	s.Machines = e.machines()
+	s.Racks = e.racks()
 	s.State, s.Reason = Healthy, "Every file has all its replicas."
-	if len(j.found) > 0 && j.found[0].State != Healthy {
-		s.State, s.Reason = j.found[0].State, j.found[0].Reason
+	if len(e.found) > 0 && e.found[0].State != Healthy {
+		s.State, s.Reason = e.found[0].State, e.found[0].Reason
 	}
-	said := make(map[string]bool)
-	for _, finding := range j.found {
+	s.Advice = []string{} // not nil, so that JSON has [] rather than null
+	seen := make(map[string]bool)
+	for _, finding := range e.found {
 		for _, advice := range finding.Advice {
-			if !said[advice] {
-				said[advice], s.Advice = true, append(s.Advice, advice)
+			if !seen[advice] {
+				seen[advice] = true
+				s.Advice = append(s.Advice, advice)
 			}
 		}
 	}
@@ -157,8 +160,8 @@ type evaluator struct {
 
 // add records a finding. The state Healthy makes it a notice, which leaves the cluster's state as it is. The
 // subject is "" for a finding about the whole cluster.
-func (j *evaluator) add(cause Cause, state State, subject, reason string, advice ...string) {
-	j.found = append(j.found, Finding{Cause: cause, State: state, Subject: subject, Reason: reason, Advice: append([]string{}, advice...)})
+func (e *evaluator) add(cause Cause, state State, subject, reason string, advice ...string) {
+	e.found = append(e.found, Finding{Cause: cause, State: state, Subject: subject, Reason: reason, Advice: append([]string{}, advice...)})
 }
 
 // hostOf names the machine of a daemon.
@@ -169,15 +172,16 @@ func hostOf(id, baseURL string) string {
 	return "the machine of " + id
 }
 
-// listed joins a few names as a sentence does.
+// listed joins names as a sentence does: "a, b and c". Over five are shortened to "a, b, c, d and 2 more".
 func listed(names []string) string {
 	const most = 5
-	switch last := len(names) - 1; {
-	case last < 1:
+	switch {
+	case len(names) <= 1:
 		return strings.Join(names, "")
-	case last >= most:
+	case len(names) > most:
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:most-1], ", "), len(names)-most+1)
 	default:
+		last := len(names) - 1
 		return strings.Join(names[:last], ", ") + " and " + names[last]
 	}
 }

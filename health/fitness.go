@@ -11,7 +11,7 @@ import (
 // only if it is fit, which means that it could become the leader. Package eligibility has that rule; this file
 // feeds it from a Status, and turns its result into findings.
 
-// NameNodeUnfit is the cause of a finding about a voter that runs, and does not count.
+// NameNodeUnfit is the cause of a finding about a voter that runs, but is not fit.
 const NameNodeUnfit Cause = "namenode_unfit" // at risk: a voter could not lead: it lacks memory for the namespace, space for two snapshots, or a link to another voter
 
 // Fitness is what a NameNode reports to show whether it is eligible to lead.
@@ -30,11 +30,12 @@ type Fitness struct {
 func (s *Status) Lacks(server *ServerStatus) string {
 	needs := s.needs(nil)
 	if server.NameNode != nil {
-		return s.lacks(needs, server.NameNode)
+		return s.whyUnfit(needs, server.NameNode)
 	}
-	needs.Applied = 0 // it has no log and no links yet
+	needs.Applied = 0 // a server without a NameNode has no log and no Raft links yet
 	needs.Voters = nil
-	return needs.Explain(eligibility.Member{Facts: &eligibility.Facts{StateLimit: server.Report.StateLimit, Free: server.Report.Free}})
+	facts := &eligibility.Facts{StateLimit: server.Report.StateLimit, Free: server.Report.Free}
+	return needs.Explain(eligibility.Member{Facts: facts})
 }
 
 // follows tells whether a NameNode works, and is the leader or hears it.
@@ -43,9 +44,9 @@ func (s *Status) follows(n *NameNode) bool {
 	return n.Reachable && n.Problem == "" && !cutOff
 }
 
-// takesNoConnections tells whether no other NameNode can open a new connection to a voter, although that may still
-// respond on an old one. It needs two other NameNodes as witnesses: with only one, the fault could be on either
-// side.
+// takesNoConnections tells whether no other NameNode can open a new connection to the voter n, although n may
+// still respond on an old connection. At least two other NameNodes must have failed to reach n: with only one, the
+// fault could be on either side.
 func (s *Status) takesNoConnections(n *NameNode) bool {
 	witnesses := 0
 	for _, other := range s.NameNodes {
@@ -57,10 +58,11 @@ func (s *Status) takesNoConnections(n *NameNode) bool {
 		}
 		witnesses++
 	}
-	return witnesses >= 2 && n.Role != "nonvoter"
+	return witnesses >= 2 && n.isVoter()
 }
 
 // needs returns the requirements that a member must meet to be fit, once the NameNodes in stopping have stopped.
+// The working voters set them: a member must keep up with their log and their sizes, and must reach those that stay.
 func (s *Status) needs(stopping []string) (needs eligibility.Needs) {
 	for _, l := range s.Limits {
 		if l.Name == NamespaceMemory {
@@ -69,7 +71,8 @@ func (s *Status) needs(stopping []string) (needs eligibility.Needs) {
 	}
 	for i := range s.NameNodes {
 		n := &s.NameNodes[i]
-		if n.Role == "nonvoter" || !s.follows(n) || n.Conflict {
+		isWorkingVoter := n.isVoter() && s.follows(n) && !n.Conflict
+		if !isWorkingVoter {
 			continue
 		}
 		needs.Include((*eligibility.Facts)(n.Fitness))
@@ -80,17 +83,17 @@ func (s *Status) needs(stopping []string) (needs eligibility.Needs) {
 	return needs
 }
 
-// evaluated returns the inputs of package eligibility for a NameNode. The leader is exempt from the check of its
-// links, because it reaches all NameNodes that follow it.
-func (s *Status) evaluated(needs eligibility.Needs, n *NameNode) (eligibility.Needs, eligibility.Member) {
+// eligibilityInputs returns the needs that apply to a NameNode, and the NameNode as a Member. The leader is exempt
+// from the check of its links, because it reaches all NameNodes that follow it.
+func (s *Status) eligibilityInputs(needs eligibility.Needs, n *NameNode) (eligibility.Needs, eligibility.Member) {
 	if n.ID == s.Leader {
 		needs.Voters = nil
 	}
 	return needs, eligibility.Member{ID: n.ID, Full: n.MetaFull, Facts: (*eligibility.Facts)(n.Fitness)}
 }
 
-// lacks says why a NameNode cannot be counted on; "" if it can.
-func (s *Status) lacks(needs eligibility.Needs, n *NameNode) string {
+// whyUnfit says why a NameNode could not become the leader. It returns "" for a fit NameNode.
+func (s *Status) whyUnfit(needs eligibility.Needs, n *NameNode) string {
 	switch {
 	case !n.Reachable:
 		return "it does not respond"
@@ -103,40 +106,47 @@ func (s *Status) lacks(needs eligibility.Needs, n *NameNode) string {
 	case n.Fitness == nil && n.Lag > maxLag:
 		return fmt.Sprintf("it is %d log entries behind", n.Lag)
 	}
-	needs, member := s.evaluated(needs, n)
+	needs, member := s.eligibilityInputs(needs, n)
 	return needs.Explain(member)
 }
 
-func (s *Status) isEligible(n *NameNode) bool { return s.lacks(s.needs(nil), n) == "" }
+func (s *Status) isFit(n *NameNode) bool { return s.whyUnfit(s.needs(nil), n) == "" }
 
-// ineligible adds a finding if a NameNode that follows the leader is behind, has no vote yet, or is not fit to
-// lead.
-func (j *evaluator) ineligible(n *NameNode) {
-	p := j.ofNameNode(n)
-	needs, member := j.evaluated(j.needs(nil), n)
+// fitness adds a finding if a NameNode that follows the leader is behind, has no vote yet, or is not fit to lead.
+func (e *evaluator) fitness(n *NameNode) {
+	p := e.ofNameNode(n)
+	needs, member := e.eligibilityInputs(e.needs(nil), n)
 	lack := needs.Lack(member)
-	var advice string
+	var advice string // stays "" unless an operator has to remove the lack; a full disk has a finding of its own
 	switch lack {
 	case eligibility.Memory:
 		advice = fmt.Sprintf("On %s, raise %s, and run %s.", p.host, p.setting("memory"), p.systemctl("restart"))
 	case eligibility.SnapshotSpace:
 		advice = p.freeMetaDir(n)
 	case eligibility.Link:
-		advice = fmt.Sprintf("They all run. Check the network and the firewall from %s to %s.", p.host, listed(j.raftAddrs(needs.Unreached(member))))
+		advice = fmt.Sprintf("They all run. Check the network and the firewall from %s to %s.", p.host, listed(e.raftAddrs(needs.Unreached(member))))
 	}
 	switch {
-	// Behind: a voter that lacks progress, or any member beyond maxLag that lacks progress or reports no Fitness.
-	case lack == eligibility.Progress && n.Role != "nonvoter", n.Lag > maxLag && (n.Fitness == nil || lack == eligibility.Progress):
-		j.add(NameNodeBehind, Repairing, n.ID, fmt.Sprintf("NameNode %s is %d log entries behind.", n.ID, n.Lag),
+	case isBehind(n, lack):
+		e.add(NameNodeBehind, Repairing, n.ID, fmt.Sprintf("NameNode %s is %d log entries behind.", n.ID, n.Lag),
 			fmt.Sprintf("It catches up by itself. If the lag in `dfs admin members` does not shrink, check the disk and the network of %s.", p.host))
-	case n.Role == "nonvoter" && advice != "":
-		j.add(NameNodeJoining, Healthy, n.ID, fmt.Sprintf("NameNode %s gets no vote: %s.", n.ID, needs.Explain(member)), advice)
-	case n.Role == "nonvoter":
-		j.add(NameNodeJoining, Healthy, n.ID, fmt.Sprintf("NameNode %s is not a voter yet.", n.ID),
+	case !n.isVoter() && advice != "":
+		e.add(NameNodeJoining, Healthy, n.ID, fmt.Sprintf("NameNode %s gets no vote: %s.", n.ID, needs.Explain(member)), advice)
+	case !n.isVoter():
+		e.add(NameNodeJoining, Healthy, n.ID, fmt.Sprintf("NameNode %s is not a voter yet.", n.ID),
 			"It gets its vote when it has caught up; `dfs admin members` shows its lag.")
 	case advice != "":
-		j.add(NameNodeUnfit, AtRisk, n.ID, fmt.Sprintf("NameNode %s is not fit to lead: %s.", n.ID, needs.Explain(member)), advice)
+		e.add(NameNodeUnfit, AtRisk, n.ID, fmt.Sprintf("NameNode %s is not fit to lead: %s.", n.ID, needs.Explain(member)), advice)
 	}
+}
+
+// isBehind tells whether the lag of a NameNode is worth a finding.
+func isBehind(n *NameNode, lack eligibility.Lack) bool {
+	farBehind := n.Lag > maxLag
+	if lack == eligibility.Progress {
+		return n.isVoter() || farBehind // a new member may lag a little while it catches up
+	}
+	return n.Fitness == nil && farBehind // without a report, only the lag shows its progress
 }
 
 func (s *Status) raftAddrs(ids []string) (addresses []string) {
@@ -148,6 +158,7 @@ func (s *Status) raftAddrs(ids []string) (addresses []string) {
 	return addresses
 }
 
+// freeMetaDir returns the advice to free space on the disk of a NameNode's meta-dir.
 func (p process) freeMetaDir(n *NameNode) string {
 	return fmt.Sprintf("On %s, free some space on the disk that %s shows; delete nothing in the meta-dir.", p.host, df("-h", n.MetaDir))
 }

@@ -15,22 +15,25 @@ const (
 	CertificateExpiring Cause = "certificate_expiring" // notice: a server's certificate for users expires within 14 days
 )
 
-// expiresSoon is less than the 30 days at which the usual ACME clients renew.
+// expiresSoon is how long before its expiry a certificate gets a notice. The usual ACME clients renew at 30 days, so
+// a renewal that works causes none.
 const expiresSoon = 14 * day
 
 // gateways checks what the running servers report. Each cause is found once for a server.
-func (j *evaluator) gateways() {
-	for i := range j.DataNodes {
-		n := &j.DataNodes[i]
+func (e *evaluator) gateways() {
+	for i := range e.DataNodes {
+		n := &e.DataNodes[i]
 		if n.Server != nil && n.responds() {
-			j.gateway(j.ofDataNode(n), n.Server.Gateways)
-			j.gatewayFull(j.ofDataNode(n), n.Server.TurnedAway)
-			j.certificate(j.ofDataNode(n), n.Server.Certificates)
+			p := e.ofDataNode(n)
+			e.gatewaysDown(p, n.Server.Gateways)
+			e.gatewayFull(p, n.Server.TurnedAway)
+			e.certificate(p, n.Server.Certificates)
 		}
 	}
 }
 
-func (j *evaluator) gateway(p process, gateways []Gateway) {
+// gatewaysDown reports all gateways of a server that do not serve in one finding, with the problem of the last.
+func (e *evaluator) gatewaysDown(p process, gateways []Gateway) {
 	var urls []string
 	problem := ""
 	for _, g := range gateways {
@@ -42,21 +45,21 @@ func (j *evaluator) gateway(p process, gateways []Gateway) {
 	if len(urls) == 0 {
 		return
 	}
-	j.add(GatewayDown, AtRisk, p.server, fmt.Sprintf("Server %s does not serve %s: %s.", p.server, listed(urls), quoted(problem)),
+	e.add(GatewayDown, AtRisk, p.server, fmt.Sprintf("Server %s does not serve %s: %s.", p.server, listed(urls), noBackticks(problem)),
 		fmt.Sprintf("On %s, find the cause with %s, remove it, and run %s.", p.host, p.log(), p.systemctl("restart")),
 		"Until then, send its users to another server; `dfs admin server ls` shows which serve.")
 }
 
-func (j *evaluator) gatewayFull(p process, turnedAway int64) {
+func (e *evaluator) gatewayFull(p process, turnedAway int64) {
 	if turnedAway <= 0 {
 		return
 	}
-	j.add(GatewayFull, Healthy, p.server, fmt.Sprintf("The gateway of server %s is full, and has turned clients away %d times.", p.server, turnedAway),
+	e.add(GatewayFull, Healthy, p.server, fmt.Sprintf("The gateway of server %s is full, and has turned clients away %d times.", p.server, turnedAway),
 		fmt.Sprintf("Spread the clients over more servers, or give this one more memory. On %s, %s shows which limit was reached.", p.host, p.log()))
 }
 
 // certificate reports the server's certificate that expires first, if it has expired or will soon.
-func (j *evaluator) certificate(p process, certificates []Certificate) {
+func (e *evaluator) certificate(p process, certificates []Certificate) {
 	known := slices.DeleteFunc(slices.Clone(certificates), func(c Certificate) bool { return c.NotAfter.IsZero() })
 	if len(known) == 0 {
 		return
@@ -66,15 +69,15 @@ func (j *evaluator) certificate(p process, certificates []Certificate) {
 	if first.Managed {
 		advice = fmt.Sprintf("The server has failed to renew it. On %s, find the cause with %s, remove it, and run %s.", p.host, p.log(), p.systemctl("restart"))
 	}
-	subject := fmt.Sprintf("The certificate %s of server %s", quoted(first.File), p.server)
+	subject := fmt.Sprintf("The certificate %s of server %s", noBackticks(first.File), p.server)
 	date := first.NotAfter.UTC().Format(time.DateOnly)
-	switch left := first.NotAfter.Sub(j.Time); {
+	switch left := first.NotAfter.Sub(e.Time); {
 	case left <= 0:
-		j.add(CertificateExpired, AtRisk, p.server, fmt.Sprintf("%s expired on %s, so clients refuse it.", subject, date), advice)
+		e.add(CertificateExpired, AtRisk, p.server, fmt.Sprintf("%s expired on %s, so clients refuse it.", subject, date), advice)
 	case left < expiresSoon:
-		j.add(CertificateExpiring, Healthy, p.server, fmt.Sprintf("%s expires in %s, on %s.", subject, Span(left.Seconds()), date), advice)
+		e.add(CertificateExpiring, Healthy, p.server, fmt.Sprintf("%s expires in %s, on %s.", subject, Span(left.Seconds()), date), advice)
 	}
 }
 
-// quoted replaces the backticks in text from elsewhere, because backticks mark commands in advice.
-func quoted(text string) string { return strings.ReplaceAll(text, "`", "'") }
+// noBackticks replaces the backticks in text from elsewhere, because backticks mark commands in advice.
+func noBackticks(text string) string { return strings.ReplaceAll(text, "`", "'") }

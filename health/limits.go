@@ -21,9 +21,9 @@ const NamespaceMemory = "namespace_memory"
 
 // Percentages of a limit.
 const (
-	memoryForecast = 25 // before that, the mix of files says too little
-	limitNotice    = 75
-	memoryRisk     = 90
+	memoryForecast = 25 // from here on, there are enough files to forecast when the namespace's memory is full
+	limitNotice    = 75 // from here on, any limit gets a notice
+	memoryRisk     = 90 // from here on, the namespace's memory puts the cluster at risk
 )
 
 // Limit is how full a bounded table of the NameNodes is.
@@ -33,31 +33,33 @@ type Limit struct {
 	Max  int64  `json:"max"`
 }
 
-// BackupLoss tells of the namespace backups whose chunks could not all be held back.
+// BackupLoss describes what namespace backups can no longer restore. The cluster keeps the deleted chunks that a
+// backup refers to, but only while there is space.
 type BackupLoss struct {
-	Chunks int64 `json:"chunks"` // that the newest backup may need, and that are deleted
+	Chunks int64 `json:"chunks"` // how many deleted chunks the newest backup may need
 
 	// Until is the time up to which backups may lack chunks. It is zero if that is over a day ago.
 	Until time.Time `json:"until,omitzero"`
 }
 
-func (j *evaluator) backupLoss() {
-	if j.BackupLoss.Chunks == 0 {
+func (e *evaluator) backupLoss() {
+	if e.BackupLoss.Chunks == 0 {
 		return
 	}
-	j.add(BackupIncomplete, AtRisk, "",
-		fmt.Sprintf("The newest namespace backup may not restore files that were changed or deleted since: %s could not be held back for it.", counted(j.BackupLoss.Chunks, "chunk", "chunks")),
+	e.add(BackupIncomplete, AtRisk, "",
+		fmt.Sprintf("The newest namespace backup may not restore files that were changed or deleted since: %s could not be held back for it.", counted(e.BackupLoss.Chunks, "chunk", "chunks")),
 		"Take a new backup with `dfs admin backup FILE`, or wait for the next scheduled one. It stays whole while each DataNode has a fifth of its space free.")
 }
 
-func (j *evaluator) limits() {
-	for _, l := range j.Limits {
+// limits reports the tables of the NameNodes that are near their limit, or at it.
+func (e *evaluator) limits() {
+	for _, l := range e.Limits {
 		if l.Max <= 0 {
 			continue
 		}
 		if 100*l.Used < limitNotice*l.Max {
 			if l.Name == NamespaceMemory {
-				j.memoryBeforeDisks(l)
+				e.memoryBeforeDisks(l)
 			}
 			continue
 		}
@@ -66,15 +68,17 @@ func (j *evaluator) limits() {
 			cause, state = LimitReached, AtRisk
 		}
 		if l.Name == NamespaceMemory {
-			j.memory(l, cause, state)
+			e.memory(l, cause, state)
 			continue
 		}
-		j.add(cause, state, l.Name, fmt.Sprintf("There are %d %s, and the limit is %d.", l.Used, strings.ReplaceAll(l.Name, "_", " "), l.Max),
+		e.add(cause, state, l.Name, fmt.Sprintf("There are %d %s, and the limit is %d.", l.Used, strings.ReplaceAll(l.Name, "_", " "), l.Max),
 			"Remove those that are not needed; docs/limits.md says what happens at each limit.")
 	}
 }
 
-func (j *evaluator) memory(l Limit, cause Cause, state State) {
+// memory reports that the namespace is near or at the limit of its memory. It raises state to AtRisk earlier than
+// for other limits, because all writes fail at this one.
+func (e *evaluator) memory(l Limit, cause Cause, state State) {
 	if 100*l.Used >= memoryRisk*l.Max {
 		state = AtRisk
 	}
@@ -82,19 +86,20 @@ func (j *evaluator) memory(l Limit, cause Cause, state State) {
 	if cause == LimitReached {
 		reason = fmt.Sprintf("The namespace is full: it takes all its %s of memory, and writes fail.", Size(l.Max))
 	}
-	if len(j.MemoryLimitSetBy) > 0 {
-		reason += fmt.Sprintf(" The memory of %s sets the limit.", listed(j.MemoryLimitSetBy))
+	if len(e.MemoryLimitSetBy) > 0 {
+		reason += fmt.Sprintf(" The memory of %s sets the limit.", listed(e.MemoryLimitSetBy))
 	}
-	j.add(cause, state, l.Name, reason, j.withChunkSize("Delete files, versions or snapshots, and run `dfs trash empty --all`.",
-		j.either("Or raise memory under namenode in the config.yaml of those servers, and restart them one at a time.", "Or raise -memory of those NameNodes, and restart them one at a time."))...)
+	e.add(cause, state, l.Name, reason, e.withChunkSize("Delete files, versions or snapshots, and run `dfs trash empty --all`.",
+		e.either("Or raise memory under namenode in the config.yaml of those servers, and restart them one at a time.", "Or raise -memory of those NameNodes, and restart them one at a time."))...)
 }
 
 // withChunkSize appends the advice to use larger chunks, if that would save much of the namespace's memory: there
 // are over four chunks for each name, and the average chunk has 4 MiB or less.
-func (j *evaluator) withChunkSize(advice ...string) []string {
-	const chunksPerName, usualChunk = 4, 4 << 20
-	chunks := int64(j.Totals.Chunks)
-	if chunks <= chunksPerName*int64(j.Totals.Names) || j.Totals.Bytes > chunks*usualChunk {
+func (e *evaluator) withChunkSize(advice ...string) []string {
+	const chunksPerName = 4
+	fewChunks := e.Totals.Chunks <= chunksPerName*e.Totals.Names
+	largeChunks := e.Totals.Bytes > e.Totals.Chunks*usualChunk
+	if fewChunks || largeChunks {
 		return advice
 	}
 	return append(advice, "Most of that memory holds the chunks of large files. After `dfs admin config set chunk-size 16MiB`, new ones have a quarter as many; docs/plan.md says what that costs.")
@@ -102,24 +107,24 @@ func (j *evaluator) withChunkSize(advice ...string) []string {
 
 // memoryBeforeDisks gives a notice if, at the present mix of files, the namespace will be full
 // while the disks have space.
-func (j *evaluator) memoryBeforeDisks(l Limit) {
-	used, free := float64(j.Capacity.RawUsed), float64(j.Capacity.RawFree)
+func (e *evaluator) memoryBeforeDisks(l Limit) {
+	used, free := float64(e.Capacity.RawUsed), float64(e.Capacity.RawFree)
 	if 100*l.Used < memoryForecast*l.Max || free == 0 {
 		return
 	}
 	diskShare := used / (used + free)
 	memoryShare := float64(l.Used) / float64(l.Max)
-	shareThen := diskShare / memoryShare // how full the disks will be when the memory is
-	if shareThen >= NearFullShare {
+	finalDiskShare := diskShare / memoryShare // how full the disks will be when the memory is full
+	if finalDiskShare >= NearFullShare {
 		return
 	}
-	reason := fmt.Sprintf("With files like the present ones, the namespace will fill its %s of memory when the disks are %.0f %% full.", Size(l.Max), 100*shareThen)
-	j.add(LimitNear, Healthy, l.Name, reason, j.withChunkSize("Plan more memory for the NameNodes; docs/limits.md has the sizing.")...)
+	reason := fmt.Sprintf("With files like the present ones, the namespace will fill its %s of memory when the disks are %.0f %% full.", Size(l.Max), 100*finalDiskShare)
+	e.add(LimitNear, Healthy, l.Name, reason, e.withChunkSize("Plan more memory for the NameNodes; docs/limits.md has the sizing.")...)
 }
 
-func (j *evaluator) belowPolicy() {
-	if j.Chunks.BelowPolicy > 0 {
-		j.add(BelowPolicy, AtRisk, "", fmt.Sprintf("Files of %s have fewer replicas than their storage policy, and there is no space for more.", Size(j.Chunks.BelowPolicy)),
-			"Delete files, or add a disk or a "+j.either("machine", "DataNode")+"; `dfs policy show DIR` shows what waits.")
+func (e *evaluator) belowPolicy() {
+	if e.Chunks.BelowPolicy > 0 {
+		e.add(BelowPolicy, AtRisk, "", fmt.Sprintf("Files of %s have fewer replicas than their storage policy, and there is no space for more.", Size(e.Chunks.BelowPolicy)),
+			"Delete files, or add a disk or a "+e.either("machine", "DataNode")+"; `dfs policy show DIR` shows what waits.")
 	}
 }

@@ -36,11 +36,12 @@ func compareNames(a, b string) int {
 			continue
 		}
 		valueA, valueB := strings.TrimLeft(numberA, "0"), strings.TrimLeft(numberB, "0")
-		if valueA != valueB {
+		if valueA != valueB { // without leading zeros, the longer number is the larger
 			return cmp.Or(cmp.Compare(len(valueA), len(valueB)), strings.Compare(valueA, valueB))
 		}
 		restA, restB = restA[len(numberA):], restB[len(numberB):]
 	}
+	// The name that has ended comes first. Names that differ only in leading zeros are ordered as text.
 	return cmp.Or(cmp.Compare(len(restA), len(restB)), strings.Compare(a, b))
 }
 

@@ -4,10 +4,10 @@ import "fmt"
 
 // pairs reports the pairs of shards that are on one disk, or may be. With the setting shards-per-server 2, a
 // DataNode holds two shards of an erasure-coded stripe, and should keep them on different disks.
-func (j *evaluator) pairs() {
+func (e *evaluator) pairs() {
 	var unchecked []string
-	for i := range j.DataNodes {
-		n := &j.DataNodes[i]
+	for i := range e.DataNodes {
+		n := &e.DataNodes[i]
 		if !n.responds() {
 			continue
 		}
@@ -22,10 +22,10 @@ func (j *evaluator) pairs() {
 		if n.Slots < 2 {
 			advice = "It needs a second working disk to separate them: add one with `dfs admin disk add`."
 		}
-		j.add(Misplaced, AtRisk, n.ID, reason, advice, "`dfs fsck` names the files.")
+		e.add(Misplaced, AtRisk, n.ID, reason, advice, "`dfs fsck` names the files.")
 	}
 	if len(unchecked) > 0 {
-		j.add(NotSurveyed, Repairing, "", "The pairs of shards on "+listed(unchecked)+" are not known to be on different disks yet.", "Try again in a moment.")
+		e.add(NotSurveyed, Repairing, "", "The pairs of shards on "+listed(unchecked)+" are not known to be on different disks yet.", "Try again in a moment.")
 	}
 }
 

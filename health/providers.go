@@ -13,10 +13,10 @@ type Provider struct {
 
 // providers reports the identity providers that fail. That is only a notice, because keys and issued credentials go
 // on working.
-func (j *evaluator) providers() {
-	for _, p := range j.Providers {
+func (e *evaluator) providers() {
+	for _, p := range e.Providers {
 		if p.Problem != "" {
-			j.add(ProviderDown, Healthy, p.Name, fmt.Sprintf("Identity provider %s does not respond as it should, so new logins may fail.", p.Name),
+			e.add(ProviderDown, Healthy, p.Name, fmt.Sprintf("Identity provider %s does not respond as it should, so new logins may fail.", p.Name),
 				"`dfs admin oidc ls` shows why.")
 		}
 	}

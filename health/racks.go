@@ -18,11 +18,15 @@ type Rack struct {
 	Down bool `json:"down,omitempty"` // none of its machines responds; the fields above then say that nothing more would be lost
 }
 
-// byRack returns the servers in service by their racks.
-func (j *evaluator) byRack() map[string][]*ServerStatus {
+// byRack groups the servers by rack. It leaves out those without a DataNode, and drained ones that have no vote.
+func (e *evaluator) byRack() map[string][]*ServerStatus {
 	racks := make(map[string][]*ServerStatus)
-	for i := range j.servers {
-		if s := &j.servers[i]; s.DataNode != nil && (s.DataNode.Service != "drained" || s.Votes()) {
+	for i := range e.servers {
+		s := &e.servers[i]
+		if s.DataNode == nil {
+			continue
+		}
+		if s.DataNode.Service != "drained" || s.Votes() {
 			racks[s.DataNode.Rack] = append(racks[s.DataNode.Rack], s)
 		}
 	}
@@ -30,8 +34,8 @@ func (j *evaluator) byRack() map[string][]*ServerStatus {
 }
 
 // downRacks names the racks in which no DataNode responds.
-func (j *evaluator) downRacks() (names []string) {
-	for name, servers := range j.byRack() {
+func (e *evaluator) downRacks() (names []string) {
+	for name, servers := range e.byRack() {
 		if name != "" && !slices.ContainsFunc(servers, func(s *ServerStatus) bool { return s.DataNode.responds() }) {
 			names = append(names, name)
 		}
@@ -40,33 +44,36 @@ func (j *evaluator) downRacks() (names []string) {
 	return names
 }
 
-func (j *evaluator) racks() (racks []Rack) {
-	all := j.byRack()
-	if len(all) < 2 || j.Leader == "" {
+// racks returns the value of Status.Racks.
+func (e *evaluator) racks() (racks []Rack) {
+	all := e.byRack()
+	if len(all) < 2 || e.Leader == "" {
 		return nil
 	}
 	for _, name := range slices.SortedFunc(maps.Keys(all), compareNames) {
-		racks = append(racks, j.rack(name, all[name]))
+		racks = append(racks, e.rack(name, all[name]))
 	}
 	return racks
 }
 
-func (j *evaluator) rack(name string, servers []*ServerStatus) Rack {
+// rack works out what the loss of one rack would do to the quorum and to the files.
+func (e *evaluator) rack(name string, servers []*ServerStatus) Rack {
 	rack := Rack{Name: name}
 	fitVoters := 0
 	for _, s := range servers {
 		rack.Servers = append(rack.Servers, s.Name)
 		if s.Votes() {
 			rack.Votes++
-			if j.isEligible(s.NameNode) {
+			if e.isFit(s.NameNode) {
 				fitVoters++
 			}
 		}
 	}
 	slices.SortFunc(rack.Servers, compareNames)
 	rack.Down = !slices.ContainsFunc(servers, func(s *ServerStatus) bool { return s.DataNode.responds() })
-	rack.KeepsQuorum = fitVoters <= j.spareVotes() // spareVotes: how many more voters may fail
-	rack.KeepsFiles = j.chunksWithout(rack.Servers) == "" || j.spreadOverRacks()
+	rack.KeepsQuorum = fitVoters <= e.spareVotes() // spareVotes: how many more voters may fail
+	noChunkAtRisk := e.chunksWithout(rack.Servers) == ""
+	rack.KeepsFiles = noChunkAtRisk || e.spreadOverRacks()
 	effect := "stops nothing"
 	switch {
 	case !rack.KeepsQuorum:
@@ -74,7 +81,7 @@ func (j *evaluator) rack(name string, servers []*ServerStatus) Rack {
 	case !rack.KeepsFiles:
 		effect = "keeps the quorum, but may leave some files unreadable"
 	}
-	voters, _ := j.voters()
+	voters, _ := e.voters()
 	rack.Loss = fmt.Sprintf("%d of %d votes; its loss %s", rack.Votes, voters, effect)
 	if rack.Down {
 		rack.Loss = fmt.Sprintf("%d of %d votes; it is DOWN", rack.Votes, voters)
@@ -85,8 +92,9 @@ func (j *evaluator) rack(name string, servers []*ServerStatus) Rack {
 // spreadOverRacks tells whether every chunk is known to have live replicas in two racks. It returns false if any
 // data is erasure-coded: a stripe counts as well placed even where there are too few racks for it, so the counts
 // prove nothing about stripes.
-func (j *evaluator) spreadOverRacks() bool {
-	c := &j.Chunks
-	complete := c.Surveyed && c.UnderReplicated+c.Misplaced+c.Draining == 0
-	return complete && j.Totals.Coded == 0 && len(j.downRacks()) == 0 && (j.Margin == nil || *j.Margin > 0)
+func (e *evaluator) spreadOverRacks() bool {
+	c := &e.Chunks
+	allWellPlaced := c.Surveyed && c.UnderReplicated+c.Misplaced+c.Draining == 0
+	noSingleReplica := e.Margin == nil || *e.Margin > 0
+	return allWellPlaced && noSingleReplica && e.Totals.Coded == 0 && len(e.downRacks()) == 0
 }

@@ -19,15 +19,23 @@ type ServerStatus struct {
 }
 
 // Votes tells whether the server counts for the quorum.
-func (s *ServerStatus) Votes() bool { return s.NameNode != nil && s.NameNode.Role != "nonvoter" }
+func (s *ServerStatus) Votes() bool { return s.NameNode != nil && s.NameNode.isVoter() }
 
-// GivesUpVote tells whether the server is a member, and was started with --voters 0.
+// GivesUpVote tells whether the server is a member of the Raft group, and was started with --voters 0.
 func (s *ServerStatus) GivesUpVote() bool {
-	return s.NameNode != nil && s.Report.NameNode != "" && s.Report.Voters == 0 && !s.Report.KeptOut
+	runsMember := s.NameNode != nil && s.Report.NameNode != ""
+	startedWithZero := s.Report.Voters == 0 && !s.Report.KeptOut // a server that is kept out reports 0 too
+	return runsMember && startedWithZero
 }
 
-// ServerList joins DataNodes and NameNodes into servers, by name. Each is in exactly one.
-// It says nothing useful of separate daemons: see Status.Servers.
+// nameNodeRunsOrConflicts tells whether the server has a NameNode that must not be reported as down: it responds,
+// or it has a Conflict, so that the advice to replace it could destroy changes that only it has.
+func (s *ServerStatus) nameNodeRunsOrConflicts() bool {
+	return s.NameNode != nil && (s.NameNode.Reachable || s.NameNode.Conflict)
+}
+
+// ServerList pairs DataNodes with NameNodes into servers, and returns those sorted by name. Every node is in exactly
+// one server. The result is of use only if Status.Servers is set.
 func (s *Status) ServerList() []ServerStatus {
 	list := make([]ServerStatus, len(s.DataNodes))
 	for i := range s.DataNodes {
@@ -37,14 +45,15 @@ func (s *Status) ServerList() []ServerStatus {
 			list[i].Report = *node.Server
 		}
 	}
-	var left []*NameNode
+	var unassigned []*NameNode
 	for i := range s.NameNodes {
-		left = append(left, &s.NameNodes[i])
+		unassigned = append(unassigned, &s.NameNodes[i])
 	}
+	// Try the rules from the most to the least reliable. Each gets the NameNodes that the earlier ones have left.
 	for _, together := range []func(*ServerStatus, *NameNode) bool{reportsIt, sharesID, sharesHost} {
-		left = slices.DeleteFunc(left, func(n *NameNode) bool { return assign(list, n, together) })
+		unassigned = slices.DeleteFunc(unassigned, func(n *NameNode) bool { return assign(list, n, together) })
 	}
-	for _, n := range left {
+	for _, n := range unassigned {
 		list = append(list, ServerStatus{Name: n.ID, Host: hostName(n.URL), NameNode: n})
 	}
 	slices.SortStableFunc(list, func(a, b ServerStatus) int { return strings.Compare(a.Name, b.Name) })
@@ -55,8 +64,8 @@ func reportsIt(s *ServerStatus, n *NameNode) bool { return s.Report.NameNode == 
 
 func sharesID(s *ServerStatus, n *NameNode) bool { return s.Name == n.ID }
 
-// sharesHost matches a NameNode to a server by their host. Nothing better is known for a server that took over
-// separate daemons, and so has other IDs, while it sends no report.
+// sharesHost matches a NameNode to a server by their host. A server that took over separate daemons has
+// different IDs for its two nodes, so only the host shows that they belong together while it sends no report.
 func sharesHost(s *ServerStatus, n *NameNode) bool {
 	return s.DataNode.Server == nil && s.Host != "" && s.Host == hostName(n.URL)
 }

@@ -46,7 +46,7 @@ type Setting struct {
 	Local     []LocalSetting `json:"local,omitempty"`      // the nodes that have a value of their own
 	OnDefault []string       `json:"on_default,omitempty"` // the other nodes, while some have one and the cluster has none
 
-	// Differs says that these disagree. Value is then the one that deletes least, unless PerServer is set.
+	// Differs says that the nodes disagree. Value is then the one that deletes least, unless PerServer is set.
 	Differs bool `json:"differs,omitempty"`
 	// PerServer says that a local value applies on its own node, and nowhere else.
 	PerServer bool `json:"per_server,omitempty"`
@@ -61,7 +61,7 @@ type Setting struct {
 type LocalSetting struct {
 	Node       string `json:"node"`
 	Value      string `json:"value"`
-	Overridden bool   `json:"overridden,omitempty"` // it does not count until it changes
+	Overridden bool   `json:"overridden,omitempty"` // by --override-files: ignored until the node's value changes
 }
 
 // LocalSettings is what the config file, the variables and the flags of a node say about settings
@@ -78,11 +78,12 @@ type SettingValue struct {
 
 // Difference says in words which value is where: "30d on host1 and host2; the default 1d on host3".
 func (s *Setting) Difference() string {
-	var parts, values []string
+	var parts []string
 	if s.Cluster != "" {
 		parts = append(parts, s.Cluster+" in the cluster")
 	}
-	nodes := make(map[string][]string)
+	var values []string                // in the order of their first appearance
+	nodes := make(map[string][]string) // by value
 	for _, local := range s.Local {
 		if local.Overridden {
 			continue
@@ -104,16 +105,17 @@ func (s *Setting) Difference() string {
 // CommandFor returns the command that makes a value apply on all nodes.
 func (s *Setting) CommandFor(value string) string {
 	command := "dfs admin config set " + s.Key + " " + shellWord(value)
-	if slices.ContainsFunc(s.Local, func(local LocalSetting) bool { return !local.Overridden && local.Value != value }) {
+	disagrees := func(local LocalSetting) bool { return !local.Overridden && local.Value != value }
+	if slices.ContainsFunc(s.Local, disagrees) {
 		command += " --override-files"
 	}
 	return command
 }
 
 // settings gives notice of each setting whose values differ.
-func (j *evaluator) settings() {
-	for i := range j.Settings {
-		s := &j.Settings[i]
+func (e *evaluator) settings() {
+	for i := range e.Settings {
+		s := &e.Settings[i]
 		effect := "Until they agree " + s.Value + " applies, which deletes least."
 		switch {
 		case s.PerServer:
@@ -122,31 +124,31 @@ func (j *evaluator) settings() {
 			effect = "Until they agree the largest applies."
 		}
 		advice := fmt.Sprintf("Run `%s`, or that with another value, to give the whole cluster one.", s.CommandFor(s.Value))
-		j.add(SettingDiffers, Healthy, s.Key, fmt.Sprintf("The setting %s differs: %s. %s", s.Key, s.Difference(), effect), advice)
+		e.add(SettingDiffers, Healthy, s.Key, fmt.Sprintf("The setting %s differs: %s. %s", s.Key, s.Difference(), effect), advice)
 	}
 }
 
 // sparedSettings gives notice of each change that can still be taken back.
-func (j *evaluator) sparedSettings() {
-	for _, s := range j.Spared {
-		left := Span(max(0, s.Until.Sub(j.Time).Seconds()))
+func (e *evaluator) sparedSettings() {
+	for _, s := range e.Spared {
+		left := Span(max(0, s.Until.Sub(e.Time).Seconds()))
 		reason := fmt.Sprintf("The setting %s was changed from %s to %s. What is already stored is spared for %s more.", s.Key, s.Earlier, s.Value, left)
 		if s.Loss != "" {
 			reason += " Then " + s.Loss + "."
 		}
-		j.add(SettingSpared, Healthy, s.Key, reason, fmt.Sprintf("To take the change back, run `dfs admin config set %s %s`.", s.Key, shellWord(s.Earlier)))
+		e.add(SettingSpared, Healthy, s.Key, reason, fmt.Sprintf("To take the change back, run `dfs admin config set %s %s`.", s.Key, shellWord(s.Earlier)))
 	}
 }
 
 // unheard gives notice of the NameNodes that have never reported their settings. Such a NameNode may have a longer
 // trash-expiry than the others know of.
-func (j *evaluator) unheard() {
-	for i := range j.NameNodes {
-		n := &j.NameNodes[i]
-		if n.Loading || !slices.Contains(j.Unheard, n.ID) {
+func (e *evaluator) unheard() {
+	for i := range e.NameNodes {
+		n := &e.NameNodes[i]
+		if n.Loading || !slices.Contains(e.Unheard, n.ID) {
 			continue
 		}
-		j.add(SettingsUnheard, Healthy, n.ID, fmt.Sprintf("NameNode %s has not reported its settings. Until it does, the trash does not expire, and no vote moves to a spare.", n.ID),
-			j.ofNameNode(n).start(), "If it is permanently lost and had a longer trash-expiry, give the cluster that value before you remove it.")
+		e.add(SettingsUnheard, Healthy, n.ID, fmt.Sprintf("NameNode %s has not reported its settings. Until it does, the trash does not expire, and no vote moves to a spare.", n.ID),
+			e.ofNameNode(n).startAdvice(), "If it is permanently lost and had a longer trash-expiry, give the cluster that value before you remove it.")
 	}
 }

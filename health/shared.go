@@ -5,7 +5,8 @@ import "slices"
 // Several DataNodes on one machine may keep their chunks on the same file system. Each
 // reports all of it, and the cluster must count it once.
 
-// fileSystems returns one Disk for each file system of the node that has an ID.
+// fileSystems returns the node's disks by the ID of their file system, leaving out those without an ID. Of several
+// disks on one file system, it returns the one that reports the most free space.
 func (n *DataNode) fileSystems() map[string]Disk {
 	found := make(map[string]Disk)
 	for _, d := range n.Disks {
@@ -20,7 +21,8 @@ func (n *DataNode) fileSystems() map[string]Disk {
 // leader, like the server of a killed leader. If other nodes share a file system of exactly such a node's capacity,
 // the node is assumed to be on it too.
 func withSharedDisks(nodes []DataNode) []DataNode {
-	seen, shared := make(map[string]bool), make(map[int64]Disk)
+	seen := make(map[string]bool)  // by the ID of the file system
+	shared := make(map[int64]Disk) // the file systems that several nodes report, by their capacity
 	for i := range nodes {
 		for id, d := range nodes[i].fileSystems() {
 			if seen[id] {
@@ -38,25 +40,25 @@ func withSharedDisks(nodes []DataNode) []DataNode {
 	return nodes
 }
 
-// uncounted returns the capacity of the node without the file systems that are counted
-// already, and marks its own as counted.
-func (n *DataNode) uncounted(counted map[string]bool) int64 {
-	var twice int64
+// countCapacity returns the capacity of the node, less that of the file systems that are in counted already. It
+// adds the node's file systems to counted.
+func (n *DataNode) countCapacity(counted map[string]bool) int64 {
+	var duplicate int64
 	for id, d := range n.fileSystems() {
 		if counted[id] {
-			twice = plus(twice, d.Capacity)
+			duplicate = plus(duplicate, d.Capacity)
 		}
 		counted[id] = true
 	}
-	return max(n.Capacity, twice) - twice
+	return max(n.Capacity, duplicate) - duplicate
 }
 
 // FreeShares returns the free bytes of each DataNode, with those of a shared file system
 // divided evenly among the nodes that take chunks on it.
 func FreeShares(nodes []DataNode) []int64 {
 	nodes = withSharedDisks(nodes)
-	writers := make(map[string]int64)
-	usable := make([]map[string]Disk, len(nodes))
+	writers := make(map[string]int64)             // for each file system, how many nodes take chunks on it
+	usable := make([]map[string]Disk, len(nodes)) // for each node that takes chunks, its file systems
 	for i := range nodes {
 		if n := &nodes[i]; n.State == "up" && n.Writable {
 			usable[i] = n.fileSystems()
@@ -69,13 +71,16 @@ func FreeShares(nodes []DataNode) []int64 {
 	}
 	shares := make([]int64, len(nodes))
 	for i := range nodes {
-		var all, own int64
+		var total, own int64 // the free bytes of the node's file systems, and the node's part of them
 		for id, d := range usable[i] {
-			all, own = plus(all, d.Free), plus(own, d.Free/max(1, writers[id]))
+			total = plus(total, d.Free)
+			own = plus(own, d.Free/max(1, writers[id]))
 		}
-		// As a ratio, because the node's total is from another moment than its disks.
-		if shares[i] = nodes[i].Free; own < all {
-			shares[i] = int64(min(float64(shares[i])*float64(own)/float64(all), 1<<62))
+		shares[i] = nodes[i].Free
+		if own < total {
+			// Scale the node's Free instead of using own, because the disks were measured at another moment.
+			scaled := float64(shares[i]) * float64(own) / float64(total)
+			shares[i] = int64(min(scaled, 1<<62)) // the bound keeps the conversion from overflowing
 		}
 	}
 	return shares

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// NameUnresolved is the cause of a finding about an outage of DNS that the servers bridge.
+// NameUnresolved is the cause of a finding about a DNS outage that the servers survive with cached addresses.
 const NameUnresolved Cause = "name_unresolved" // notice: DNS does not resolve the name of a server, so the others use the address that it had
 
 // silence is the known reason why a NameNode does not respond. The zero value means that no reason is known: a
@@ -15,13 +15,13 @@ type silence struct {
 	advice string
 }
 
-func (j *evaluator) silenceOf(n *NameNode) silence {
+func (e *evaluator) silenceOf(n *NameNode) silence {
 	if n == nil || n.Reachable {
 		return silence{}
 	}
-	asker := j.Leader
+	asker := e.Leader
 	if asker == "" {
-		asker = j.AnsweredBy
+		asker = e.AnsweredBy
 	}
 	host := hostOf(n.ID, n.URL)
 	switch {
@@ -39,10 +39,11 @@ func (j *evaluator) silenceOf(n *NameNode) silence {
 	return silence{}
 }
 
-// unresolvedNames has one finding for all servers, because DNS mostly fails for all.
-func (j *evaluator) unresolvedNames() {
+// unresolvedNames gives notice of the names that DNS does not resolve. All servers share one finding, because DNS
+// mostly fails for all of them.
+func (e *evaluator) unresolvedNames() {
 	var names, servers []string
-	for _, s := range j.servers {
+	for _, s := range e.servers {
 		if len(s.Report.Unresolved) > 0 && s.DataNode.responds() {
 			names = append(names, s.Report.Unresolved...)
 			servers = append(servers, s.Name)
@@ -52,6 +53,6 @@ func (j *evaluator) unresolvedNames() {
 		return
 	}
 	slices.Sort(names)
-	j.add(NameUnresolved, Healthy, "", fmt.Sprintf("DNS does not resolve %s on %s. The servers use the addresses that they remember, but clients may fail.", listed(slices.Compact(names)), listed(servers)),
+	e.add(NameUnresolved, Healthy, "", fmt.Sprintf("DNS does not resolve %s on %s. The servers use the addresses that they remember, but clients may fail.", listed(slices.Compact(names)), listed(servers)),
 		"Repair DNS, or put the names into /etc/hosts on all machines. Change no address meanwhile.")
 }

@@ -20,7 +20,7 @@ type TrashShare struct {
 	Bytes int64  `json:"bytes"`
 }
 
-// TrashOf adds up the bytes that each key has in the trash.
+// TrashOf adds up the bytes that each access key has in the trash, and names the three keys with the most.
 func TrashOf[Key ~string](shares iter.Seq2[Key, int64]) (t Trash) {
 	const named = 3
 	for key, bytes := range shares {

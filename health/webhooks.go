@@ -24,14 +24,14 @@ type Webhook struct {
 
 // webhooks reports webhooks that are behind or have lost events. These are only notices, because no file is at
 // risk.
-func (j *evaluator) webhooks() {
-	for _, w := range j.Webhooks {
-		if age := j.Time.Sub(w.Oldest); w.Queued > 0 && age > webhookDelay {
-			j.add(WebhookBehind, Healthy, w.Name, fmt.Sprintf("Webhook %s has %s waiting, the oldest for %s.", w.Name, counted(w.Queued, "event", "events"), Span(age.Seconds())),
+func (e *evaluator) webhooks() {
+	for _, w := range e.Webhooks {
+		if age := e.Time.Sub(w.Oldest); w.Queued > 0 && age > webhookDelay {
+			e.add(WebhookBehind, Healthy, w.Name, fmt.Sprintf("Webhook %s has %s waiting, the oldest for %s.", w.Name, counted(w.Queued, "event", "events"), Span(age.Seconds())),
 				"`dfs admin webhook ls` shows why deliveries fail.")
 		}
 		if w.Dropped > 0 {
-			j.add(WebhookDropped, Healthy, w.Name, fmt.Sprintf("Webhook %s has missed %s, which did not fit into its queue.", w.Name, counted(w.Dropped, "event", "events")),
+			e.add(WebhookDropped, Healthy, w.Name, fmt.Sprintf("Webhook %s has missed %s, which did not fit into its queue.", w.Name, counted(w.Dropped, "event", "events")),
 				fmt.Sprintf("Have the receiver list its buckets. Adding the webhook again with `dfs admin webhook add %s URL` resets the count.", shellWord(w.Name)))
 		}
 	}
