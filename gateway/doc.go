@@ -8,6 +8,8 @@
 //   - lookups.go: the rate limit on lookups of unknown access key IDs
 //   - fingerprints.go: keys that name the secret of another cluster
 //   - health.go: whether the gateway can serve
+//   - encryption.go: whether the cluster requires encryption at rest
+//   - requests.go: counts of requests, for the cluster's history
 //   - quorum.go: when requests no longer wait for a leader
 //   - exchange.go: the HTTP server, and the bounds of one request
 //   - status.go: the HTTP status of an error

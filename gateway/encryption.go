@@ -8,14 +8,14 @@ import (
 )
 
 // EncryptionRequired tells whether the cluster is known to require encryption at rest. The gateway
-// learns that within quorumInterval. With ask, it asks the leader before it says no.
+// learns that within quorumInterval. If askLeader is set, it asks the leader before it returns false.
 // Errors: those of any call.
-func (g *Gateway) EncryptionRequired(ctx context.Context, ask bool) (bool, error) {
-	if g.encryptionRequired.Load() || !ask {
+func (g *Gateway) EncryptionRequired(ctx context.Context, askLeader bool) (bool, error) {
+	if g.encryptionRequired.Load() || !askLeader {
 		return g.encryptionRequired.Load(), nil
 	}
-	// Any NameNode describes the group, and a follower may lag. A linearizable read finds the
-	// leader, which the client then asks first.
+	// Any NameNode responds to Leader, and a follower may lag. So first call Whoami, a linearizable read: it
+	// finds the leader, to which the client then sends its next call.
 	operator := admin.New(g.Own.Client)
 	if _, err := operator.Whoami(ctx, admin.Current); err != nil {
 		return false, err

@@ -36,7 +36,7 @@ const (
 	maxDocument    = 4 << 20          // bytes of a document, which is a body that is not the content of a file
 	freeDocument   = 32 << 10         // bytes of a document that cost no budget; the limit for a caller without a key
 	documentFactor = 8                // bytes of memory that one byte of a document takes when decoded
-	stopTimeout    = 10 * time.Second // for requests under way
+	stopTimeout    = 10 * time.Second // how long requests under way may go on after the gateway begins to stop
 )
 
 // pace is the minimum speed of bodies and responses. It is lenient, because its clock also runs while the cluster,
@@ -54,22 +54,24 @@ type Protocol interface {
 // Serve serves a protocol until ctx ends, and gives the requests under way ten seconds more.
 func (g *Gateway) Serve(ctx context.Context, listener net.Listener, name string, protocol Protocol) error {
 	return g.serve(ctx, listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		received := r.Host
-		r, err := edge.TrustedProxies(g.config.TrustedProxies).Resolve(w, r)
-		x := &Exchange{Request: r, ReceivedHost: received, serving: ctx, Account: g.budget.Open(admission.Address(r.RemoteAddr)), gateway: g, w: w}
+		receivedHost := r.Host
+		r, proxyErr := edge.TrustedProxies(g.config.TrustedProxies).Resolve(w, r)
+		x := &Exchange{Request: r, ReceivedHost: receivedHost, serving: ctx, gateway: g, w: w}
+		x.Account = g.budget.Open(admission.Address(r.RemoteAddr))
 		x.Record = Record{Protocol: name, Operation: "other", Address: r.RemoteAddr, Subject: r.URL.Path, Began: time.Now()}
 		x.Context, x.ID = dfs.WithTrace(r.Context())
 		defer x.end()
-		x.run(protocol, err)
+		x.run(protocol, proxyErr)
 	}))
 }
 
+// serve runs an HTTP server until ctx ends. It returns only after all handlers have returned.
 func (g *Gateway) serve(ctx context.Context, listener net.Listener, handler http.Handler) error {
-	var serving iolock.Mutex // held for reading by each request
+	var inFlight iolock.Mutex // held for reading by each request
 	server := &http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			serving.RLock()
-			defer serving.RUnlock()
+			inFlight.RLock()
+			defer inFlight.RUnlock()
 			handler.ServeHTTP(w, r)
 		}),
 		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 28 << 10,
@@ -77,7 +79,8 @@ func (g *Gateway) serve(ctx context.Context, listener net.Listener, handler http
 	}
 	g.connections.Watch(server)
 	putConnInContext(server)
-	if listener = g.connections.Listen(corkingListener{listener}); g.config.CertFile != "" {
+	listener = g.connections.Listen(corkingListener{listener})
+	if g.config.CertFile != "" {
 		listener = edge.Listen(listener, &tls.Config{GetCertificate: g.certificate.Get, NextProtos: []string{"http/1.1"}})
 	}
 	group, ctx := errgroup.WithContext(ctx)
@@ -88,8 +91,8 @@ func (g *Gateway) serve(ctx context.Context, listener net.Listener, handler http
 	if server.Shutdown(stopping) != nil {
 		_ = server.Close() // the listener is closed already
 	}
-	serving.Lock() // waits for the handlers that still run
-	defer serving.Unlock()
+	inFlight.Lock() // waits for the handlers that still run
+	defer inFlight.Unlock()
 	if err := group.Wait(); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
@@ -112,13 +115,16 @@ type Exchange struct {
 	cleanup []func()        // see Defer; run in reverse order
 	objects []audit.Object  // see RecordObject
 
-	reading          iolock.Mutex // guards body, bodyErr and Record.In
-	body             admission.Body
-	bodyErr          error
-	expected         bool        // see Expect
-	streams          bool        // see Stream
-	whole, responded atomic.Bool // the whole body has been read; the status has been written
-	stalled          atomic.Bool // the body has not kept the pace
+	largeDocument bool // the body may exceed freeDocument; see Expect
+	fileContent   bool // the body is no document; see Stream
+
+	bodyDone  atomic.Bool // the whole body has been read, or there is none
+	stalled   atomic.Bool // the body has come too slowly
+	responded atomic.Bool // the status has been written
+
+	reading iolock.Mutex // guards body, bodyErr and Record.In
+	body    admission.Body
+	bodyErr error
 
 	writing  iolock.Mutex        // guards what follows, and Record.Out
 	w        http.ResponseWriter // nil after the end
@@ -128,15 +134,7 @@ type Exchange struct {
 // run serves the request and writes the response for any error. If rejection is not nil, it refuses the request
 // with that error instead.
 func (x *Exchange) run(protocol Protocol, rejection error) {
-	var err error
-	// A body gets no size limit and no account here: Read applies both, to documents only.
-	if x.whole.Store(x.Request.ContentLength == 0); !x.whole.Load() {
-		x.body, err = pace.Body(x.w, x.Request, math.MaxInt64-1, nil, 0)
-	} else if x.Request.ProtoAtLeast(1, 1) && strings.EqualFold(x.Request.Header.Get("Expect"), "100-continue") {
-		// net/http sends none for an empty body. botocore then takes the response for that of its next request, too.
-		_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(pace.Idle)) // fails only when the connection is closed
-		x.w.WriteHeader(http.StatusContinue)
-	}
+	err := x.openBody()
 	err = cmp.Or(err, rejection)
 	if err == nil && x.gateway.LocalOnly() && edge.CheckLocal(x.Request, x.gateway.hosts) != nil {
 		err = dfs.Errorf(dfs.Forbidden, "the cluster is not secured, so this gateway serves only programs on its own machine; secure it, or give the gateway --insecure")
@@ -148,7 +146,8 @@ func (x *Exchange) run(protocol Protocol, rejection error) {
 		err = x.BodyErr()
 	}
 	if err != nil {
-		if x.Err = err; x.responded.Load() {
+		x.Err = err
+		if x.responded.Load() {
 			panic(http.ErrAbortHandler) // the response has begun, so only cutting it off shows the failure
 		}
 		// Drop the headers of the failed response, except those that let a browser read the error.
@@ -157,11 +156,37 @@ func (x *Exchange) run(protocol Protocol, rejection error) {
 		})
 		protocol.Refuse(x, err)
 	}
-	if x.WriteHeader(http.StatusOK); !x.whole.Load() {
-		admission.Linger(x.w, x.Request) // reads on briefly, or closing would take the response from the client
+	x.WriteHeader(http.StatusOK) // unless the protocol has written a status
+	if !x.bodyDone.Load() {
+		// Discard the rest of the body for a moment. If the connection were closed while the client still sends,
+		// the client might never see the response.
+		admission.Linger(x.w, x.Request)
 	}
 }
 
+// openBody prepares the body of the request for Read.
+func (x *Exchange) openBody() (err error) {
+	if x.Request.ContentLength != 0 {
+		// The body gets no size limit and no account here: Read applies both, to documents only.
+		x.body, err = pace.Body(x.w, x.Request, math.MaxInt64-1, nil, 0)
+		return err
+	}
+	x.bodyDone.Store(true)
+	if x.Request.ProtoAtLeast(1, 1) && strings.EqualFold(x.Request.Header.Get("Expect"), "100-continue") {
+		// net/http sends no "100 Continue" for an empty body. Without it, botocore takes the final response for
+		// the response to its next request, too.
+		x.renewWriteDeadline()
+		x.w.WriteHeader(http.StatusContinue)
+	}
+	return nil
+}
+
+func (x *Exchange) renewWriteDeadline() {
+	// This fails only when the connection is closed.
+	_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(pace.Idle))
+}
+
+// end makes further writes fail, releases what the exchange holds, and records the request.
 func (x *Exchange) end() {
 	x.reading.Lock()
 	defer x.reading.Unlock()
@@ -185,8 +210,8 @@ func (x *Exchange) RecordObject(bucket, key, version, note string) {
 // Defer has a function called when the exchange ends.
 func (x *Exchange) Defer(undo func()) { x.cleanup = append(x.cleanup, undo) }
 
-// Admit records who has sent the request. The connection of a user with a key is not closed to make room for other
-// connections.
+// Admit records who has sent the request. If the user has a key, or the cluster has no keys, Admit also calls Expect,
+// and keeps the connection from being closed to make room for other connections.
 func (x *Exchange) Admit(user User) {
 	x.Key, x.Person = user.Name, user.Person
 	if x.Key != "" || x.gateway.Keyless() {
@@ -195,9 +220,9 @@ func (x *Exchange) Admit(user User) {
 	}
 }
 
-// Expect allows a document above the small limit for anonymous callers. The protocol calls it when it will read the
-// body only for a user with a key. Admit implies it.
-func (x *Exchange) Expect() { x.expected = true }
+// Expect raises the size limit of a document from freeDocument, which is meant for anonymous callers, to maxDocument.
+// A protocol calls it when it will read the body only for a user with a key.
+func (x *Exchange) Expect() { x.largeDocument = true }
 
 // Private tells whether a password may travel on this connection.
 func (x *Exchange) Private() bool {
@@ -206,7 +231,7 @@ func (x *Exchange) Private() bool {
 
 // Stream declares that the rest of the body is the content of a file. Until then the body is treated as a document,
 // such as XML, which is limited in size and charged to Account.
-func (x *Exchange) Stream() { x.streams = true }
+func (x *Exchange) Stream() { x.fileContent = true }
 
 // Read implements io.Reader. Errors: dfs.Invalid when the body is cut off or too slow, and for a
 // document dfs.TooLarge and dfs.OverLimit.
@@ -216,7 +241,7 @@ func (x *Exchange) Read(p []byte) (int, error) {
 	switch {
 	case x.bodyErr != nil:
 		return 0, x.bodyErr
-	case x.whole.Load():
+	case x.bodyDone.Load():
 		return 0, io.EOF
 	case x.responded.Load():
 		return 0, http.ErrBodyReadAfterClose
@@ -229,8 +254,8 @@ func (x *Exchange) Read(p []byte) (int, error) {
 		x.stalled.Store(true)
 	case err != nil && err != io.EOF:
 		x.bodyErr = dfs.Errorf(dfs.Invalid, "%s", err) // not wrapped: libraries take io.ErrUnexpectedEOF for the end
-	case x.streams || x.In <= freeDocument: // file content and small documents cost no budget
-	case !x.expected: // a larger document from an anonymous caller
+	case x.fileContent || x.In <= freeDocument: // file content and small documents cost no budget
+	case !x.largeDocument: // a larger document from an anonymous caller
 		x.bodyErr = dfs.Errorf(dfs.TooLarge, "without a key, a body may have %d bytes at most", freeDocument)
 	case x.In > maxDocument:
 		x.bodyErr = dfs.Errorf(dfs.TooLarge, "the body of this request may have %d bytes at most", maxDocument)
@@ -238,7 +263,7 @@ func (x *Exchange) Read(p []byte) (int, error) {
 		x.bodyErr = x.Account.Take(x.Context, documentFactor*int64(n))
 	}
 	if x.bodyErr == nil && err == io.EOF {
-		x.whole.Store(true)
+		x.bodyDone.Store(true)
 		x.bodyErr = x.body.Finish(x.w)
 	}
 	return n, cmp.Or(x.bodyErr, err)
@@ -261,15 +286,16 @@ func (x *Exchange) WriteHeader(status int) {
 	if x.w == nil || x.responded.Swap(true) {
 		return
 	}
-	if !x.whole.Load() {
-		admission.TurnAway(x.w)
+	if !x.bodyDone.Load() {
+		admission.TurnAway(x.w) // ends the connection after the response, without waiting for the rest of the body
 	}
 	if status == http.StatusServiceUnavailable {
 		x.Header().Set("Retry-After", "1")
 	}
 	x.Header().Set("X-Content-Type-Options", "nosniff")
-	x.Code, x.response = strconv.Itoa(status), pace.Response(edge.Gathering(x.w, x.Request))
-	_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(pace.Idle)) // fails only when the connection is closed
+	x.Code = strconv.Itoa(status)
+	x.response = pace.Response(edge.Gathering(x.w, x.Request))
+	x.renewWriteDeadline()
 	x.w.WriteHeader(status)
 }
 

@@ -15,6 +15,7 @@ func (g *Gateway) knownFingerprints() []string {
 	return nil
 }
 
+// learnFingerprints asks the cluster for the fingerprints of its secrets, and caches them.
 func (g *Gateway) learnFingerprints() error {
 	all, err := admin.New(g.Own.Client).Fingerprints(g.ctx)
 	if err == nil {
@@ -27,11 +28,14 @@ func (g *Gateway) learnFingerprints() error {
 // cluster that issued it. If that is another cluster, localForm substitutes the current local fingerprint, because
 // this cluster may have been restored from the other's off-site archive, with its keys.
 func (g *Gateway) localForm(key credential.Key) string {
-	isLocal := func() bool { return slices.Contains(g.knownFingerprints(), string(key.CA)) }
-	if !isLocal() && g.HasCredential() && g.learnFingerprints() == nil {
-		if all := g.knownFingerprints(); len(all) > 0 && !isLocal() {
-			key.CA = dfs.Fingerprint(all[0])
-		}
+	if slices.Contains(g.knownFingerprints(), string(key.CA)) || !g.HasCredential() {
+		return key.Text()
+	}
+	if err := g.learnFingerprints(); err != nil { // the cache may be empty or stale
+		return key.Text()
+	}
+	if local := g.knownFingerprints(); len(local) > 0 && !slices.Contains(local, string(key.CA)) {
+		key.CA = dfs.Fingerprint(local[0])
 	}
 	return key.Text()
 }

@@ -34,9 +34,9 @@ import (
 
 // Config says which cluster a gateway serves, and to whom.
 type Config struct {
-	// Client has the gateway's own credential. S3 serves that key, and those that it may change.
+	// Client has the gateway's own credential. S3 accepts signatures of that key, and of the keys that it may change.
 	Client client.Config
-	// Insecure takes passwords without TLS, and opens a cluster that is not secured to other machines.
+	// Insecure accepts passwords without TLS, and opens a cluster that is not secured to other machines.
 	Insecure          bool
 	CertFile, KeyFile string // PEM, for TLS on the same ports; "" for none
 	AuditFile         string // "" for none
@@ -50,7 +50,8 @@ type Config struct {
 	// Starting tells whether another role of this server still starts; nil for never. The gateway serves
 	// meanwhile, but its health checks fail, so that a rolling restart does not go on to the next server.
 	Starting func() bool
-	// Memory is that of the process. It sets how many transfers there may be, and how much they share; 0 gives the minimum.
+	// Memory is the memory of the process. It sets how many transfers there may be, and how much memory they
+	// share; 0 gives the minimum.
 	Memory admission.Memory
 }
 
@@ -71,7 +72,8 @@ type Gateway struct {
 	lookups     singleflight.Group                 // merges lookups of one access key ID
 	lookupSlots *semaphore.Weighted                // bounds the concurrent lookups of keys that are not known yet
 
-	unknownNames, unknownTemporary *rate.Limiter // see lookups.go
+	// Rate limits on lookups that find nothing, for keys and for temporary credentials; see lookups.go.
+	keyMisses, temporaryMisses *rate.Limiter
 
 	fingerprints atomic.Pointer[[]string] // of the cluster's secrets, the current one first
 	trusted      bool                     // the NameNodes believe what the gateway says of a connection; see Vouch
@@ -86,14 +88,14 @@ type Gateway struct {
 	subscriptions *admission.Slots  // for streams of events
 	reserve       *sharedMemory     // see allowance.go
 	shared        *sharedMemory     // likewise
-	turnedAway    atomic.Int64      // requests; the connections count themselves
+	turnedAway    atomic.Int64      // requests refused for overload; connections has its own count
 
 	registry        *prometheus.Registry
 	requests, bytes *prometheus.CounterVec
 	seconds         *prometheus.HistogramVec
 	s3              s3Meter       // counts S3 requests for the cluster's history
 	audit           *audit.Log    // may be nil
-	auditStrangers  *rate.Limiter // limits the audit lines of anonymous requests
+	anonymousAudit  *rate.Limiter // limits the audit lines of anonymous requests
 
 	ctx   context.Context // ends with Close
 	end   context.CancelFunc
@@ -102,18 +104,19 @@ type Gateway struct {
 
 // Open returns a gateway, after asking the cluster whether it is secured. The caller must call Close.
 func Open(ctx context.Context, config Config) (*Gateway, error) {
-	config.Client.Notice, config.Client.Relayed = nil, true
+	config.Client.Notice = nil
+	config.Client.Relayed = true
 	g := &Gateway{
 		Logger: cmp.Or(config.Logger, hclog.NewNullLogger()), config: config, hosts: edge.Hosts(),
-		lookupSlots: semaphore.NewWeighted(maxLookups), auditStrangers: rate.NewLimiter(10, 500),
-		unknownNames: newLookupBudget(), unknownTemporary: newLookupBudget(),
+		lookupSlots: semaphore.NewWeighted(maxLookups), anonymousAudit: rate.NewLimiter(10, 500),
+		keyMisses: newLookupBudget(), temporaryMisses: newLookupBudget(),
 	}
 	g.divide(config.Memory)
 	g.ctx, g.end = context.WithCancel(context.WithoutCancel(ctx))
 	g.users = lru.New(maxUsers, func(_ [sha256.Size]byte, u User) { u.Close() })
 	g.signers = lru.New[string, signers](maxSigners, nil)
 	g.missed = lru.New[string, time.Time](maxSigners, nil)
-	g.register()
+	g.registerMetrics()
 	if err := g.open(ctx); err != nil {
 		g.Close()
 		return nil, err
@@ -134,8 +137,9 @@ func (g *Gateway) divide(memory admission.Memory) {
 	g.shared = newSharedMemory(memory.Transfers())
 }
 
+// open loads the certificate, starts the audit log, makes the gateway's two clients, and learns the cluster's mode.
 func (g *Gateway) open(ctx context.Context) (err error) {
-	if g.config.CertFile+g.config.KeyFile != "" {
+	if g.config.CertFile != "" || g.config.KeyFile != "" {
 		g.certificate, err = edge.LoadCertFiles(g.config.CertFile, g.config.KeyFile)
 		if err != nil {
 			return err
@@ -169,22 +173,32 @@ func (g *Gateway) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	return g.learnMode(ctx)
+}
+
+// learnMode sets g.mode and g.trusted. It asks the cluster, unless Config.Secured gives the answer.
+func (g *Gateway) learnMode(ctx context.Context) error {
 	if g.config.Secured {
 		g.mode, g.trusted = dfs.ModeSecured, true
 		return nil
 	}
 	who, err := admin.New(g.Own.Client).Whoami(ctx, admin.Current)
-	if g.mode = dfs.Mode(who.Mode); errors.Is(err, client.ErrUnauthenticated) && !g.HasCredential() {
-		g.mode, err = dfs.ModeSecured, nil // only a secured cluster refuses a caller without a credential
+	switch {
+	case err == nil:
+		g.mode = dfs.Mode(who.Mode)
+	case errors.Is(err, client.ErrUnauthenticated) && !g.HasCredential():
+		g.mode = dfs.ModeSecured // only a secured cluster refuses a caller without a credential
+	default:
+		return err
 	}
-	if err == nil {
-		g.hearsOfLeader() // so that the first response can say whether objects are encrypted
-	}
-	g.trusted = who.Role != "" || who.Key != nil && slices.Contains(who.Key.Grants, "admin") // the secret, or an admin key
-	if err == nil && g.mode != dfs.ModeSecured && g.config.Insecure {
+	g.hearsOfLeader() // also learns whether objects are encrypted, which the first response must say
+	hasSecret := who.Role != ""
+	hasAdminKey := who.Key != nil && slices.Contains(who.Key.Grants, "admin")
+	g.trusted = hasSecret || hasAdminKey
+	if g.mode != dfs.ModeSecured && g.config.Insecure {
 		edge.LogMode(g.Logger, dfs.ModeOpen)
 	}
-	return err
+	return nil
 }
 
 // Close stops the gateway's background tasks and closes its clients. Call it when no protocol is served any more.
@@ -205,7 +219,7 @@ func (g *Gateway) TransferCount() int { return g.config.Memory.TransferCount() }
 // Keyless tells whether the cluster has no secret. Then everybody is Anonymous, and may do everything.
 func (g *Gateway) Keyless() bool { return !g.mode.HasSecret() }
 
-// LocalOnly tells whether only this machine may be answered.
+// LocalOnly tells whether the gateway may serve only clients on its own machine.
 func (g *Gateway) LocalOnly() bool { return g.mode != dfs.ModeSecured && !g.config.Insecure }
 
 // HasCredential tells whether the gateway has a key or the secret.
@@ -222,7 +236,7 @@ func (g *Gateway) ReloadCertificate() error {
 	return g.certificate.Replace()
 }
 
-func (g *Gateway) register() {
+func (g *Gateway) registerMetrics() {
 	g.requests = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_gateway_requests_total", Help: "Requests served."}, []string{"face", "operation", "code"})
 	g.bytes = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_gateway_bytes_total", Help: "Bytes of bodies, in and out."}, []string{"face", "direction"})
 	g.seconds = prometheus.NewHistogramVec(prometheus.HistogramOpts{
@@ -248,7 +262,7 @@ type Record struct {
 	Code                string // of the response; also a label
 	ID                  string // the trace ID
 	Key                 string // the name of the authenticated key; "" for none
-	Address, Subject    string // of the client; the path that it has named
+	Address, Subject    string // the client's address, and the path that the client has named
 	Began               time.Time
 	In, Out             int64 // bytes
 	Err                 error
@@ -271,17 +285,32 @@ func (g *Gateway) record(r *Record, objects []audit.Object) {
 	g.bytes.WithLabelValues(r.Protocol, "out").Add(float64(r.Out))
 	subject := r.Subject[:min(len(r.Subject), dfs.MaxPathLength)]
 	switch {
-	case r.Err != nil && Status(r.Err) >= http.StatusInternalServerError && !errors.Is(r.Err, context.Canceled) && r.Err != errNoQuorum:
+	case deservesWarning(r.Err):
 		g.Logger.Warn("a request failed", "face", r.Protocol, "operation", r.Operation, "subject", dfs.Printable(subject), "trace", r.ID, "error", r.Err)
 	case g.Logger.IsDebug():
 		g.Logger.Debug("request answered", "face", r.Protocol, "operation", r.Operation, "subject", dfs.Printable(subject), "code", r.Code, "took", time.Since(r.Began), "from", r.Address, "trace", r.ID)
 	}
-	if g.audit.On() && (r.Key != "" || g.Keyless() || g.auditStrangers.Allow()) { // anonymous requests must not flood the log
-		g.audit.Add(audit.Record{
-			Time: time.Now().UTC(), Key: dfs.KeyID(r.Key), Address: r.Address, Route: r.Protocol + " " + r.Operation, Subject: subject, Objects: objects, Code: dfs.Code(r.Code), RequestID: dfs.RequestID(r.ID),
-			Person: r.Person, RoleARN: r.RoleARN, Reason: r.Reason,
-		})
+	if !g.audit.On() {
+		return
 	}
+	anonymous := r.Key == "" && !g.Keyless()
+	if anonymous && !g.anonymousAudit.Allow() { // anonymous requests must not flood the log
+		return
+	}
+	g.audit.Add(audit.Record{
+		Time: time.Now().UTC(), Key: dfs.KeyID(r.Key), Address: r.Address, Route: r.Protocol + " " + r.Operation,
+		Subject: subject, Objects: objects, Code: dfs.Code(r.Code), RequestID: dfs.RequestID(r.ID),
+		Person: r.Person, RoleARN: r.RoleARN, Reason: r.Reason,
+	})
+}
+
+// deservesWarning tells whether a request has failed on the server's side. It leaves out cancelled requests, and
+// requests refused for lack of a quorum, because watchQuorum logs an outage once.
+func deservesWarning(err error) bool {
+	if err == nil || err == errNoQuorum || errors.Is(err, context.Canceled) {
+		return false
+	}
+	return Status(err) >= http.StatusInternalServerError
 }
 
 // ETag returns the ETag of a file, in quotes. A file that was not written through S3 has no MD5, so its ETag is

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	healthTimeout  = 3 * time.Second // outlasts a failover, and not the timeout of a usual probe
+	healthTimeout  = 3 * time.Second // longer than a failover, shorter than the timeout of a usual probe
 	healthCacheTTL = time.Second     // anybody may probe; the cache keeps most probes from the cluster
 )
 
@@ -41,6 +41,7 @@ func (g *Gateway) serveHealth(w http.ResponseWriter, _ *http.Request) {
 // and whether the server of the gateway has finished its start.
 func (g *Gateway) Ready() bool { return g.notReady() == "" }
 
+// notReady returns why the gateway is not Ready, or "".
 func (g *Gateway) notReady() string {
 	if g.config.Starting != nil && g.config.Starting() {
 		return "the NameNode of this server still loads its namespace; see 'dfs status'"
@@ -88,5 +89,7 @@ func (g *Gateway) findProblem() (problem string, cause error) {
 	case g.Keyless():
 		return "the cluster was secured after the gateway started; restart the gateway with a credential", err
 	}
-	return "", nil // it only passes on the keys of its users, and the cluster has responded
+	// A secured cluster has refused a gateway without a credential. That is normal: such a gateway only passes on
+	// the keys of its users.
+	return "", nil
 }

@@ -36,8 +36,11 @@ func (g *Gateway) watchQuorum() {
 			return
 		case <-time.After(quorumInterval):
 		}
-		if g.hearsOfLeader() || g.leaderResponds(timeout) || g.ctx.Err() != nil {
+		if g.hearsOfLeader() || g.leaderResponds(timeout) {
 			continue
+		}
+		if g.ctx.Err() != nil { // the polls have failed because the gateway is closing
+			return
 		}
 		over := make(chan struct{})
 		g.outage.Store(&over)

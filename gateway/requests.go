@@ -18,7 +18,8 @@ type s3Meter struct {
 }
 
 func (m *s3Meter) record(r *Record) {
-	if r.Protocol != "s3" || r.Operation == "Health" || strings.HasPrefix(r.Operation, "Listen") { // probes and streams of events would hide the latency of users
+	// Health probes and streams of events are left out, because they would distort the latency that users see.
+	if r.Protocol != "s3" || r.Operation == "Health" || strings.HasPrefix(r.Operation, "Listen") {
 		return
 	}
 	m.latency.Add(time.Since(r.Began))
@@ -31,7 +32,8 @@ func (m *s3Meter) record(r *Record) {
 }
 
 // isOverload tells whether a request was refused because the gateway was full. Too many lookups do not count:
-// unauthenticated callers can cause them, and more memory would not help.
+// unauthenticated callers can cause them, and more memory would not help. A full table of the NameNodes does not count
+// either.
 func isOverload(err error) bool {
 	return dfs.CodeOf(err) == dfs.OverLimit && !errors.Is(err, errTooManyLookups) && !errors.Is(err, dfs.ErrTableFull)
 }
@@ -39,7 +41,8 @@ func isOverload(err error) bool {
 // TurnedAway returns how many requests and connections the gateway has refused for being full since it was opened.
 func (g *Gateway) TurnedAway() int64 { return g.turnedAway.Load() + int64(g.connections.Refused()) }
 
-// S3Requests returns what the gateway has answered since it was opened.
+// S3Requests returns the latencies and the error counts of all S3 requests since the gateway was opened. The
+// histogram has no empty buckets at its end.
 func (g *Gateway) S3Requests() health.Requests {
 	counts := g.s3.latency.Load()
 	used := counts[:]

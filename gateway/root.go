@@ -12,9 +12,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// plenty is the most free bytes that are reported, and so what a user is told who may not know the real number. If
-// they were told zero, desktop clients would not even try to write.
-const plenty = 1 << 50
+// maxFreeSpace caps the free bytes that are reported. A user who may not know the real number is told this one,
+// because desktop clients that are told zero do not even try to write.
+const maxFreeSpace = 1 << 50
 
 // ChunkRecord is about how many bytes of memory an open file takes for each of its chunks.
 const ChunkRecord = 256
@@ -31,19 +31,24 @@ func ParseRoot(text string) (Root, error) {
 	return Root{dir}, nil
 }
 
+// join returns the path in the cluster for a path of the protocol, without looking at symbolic links.
 func (r Root) join(name string) (dfs.Path, error) {
 	return dfs.ParsePath(path.Join(r.dir.String(), path.Clean("/"+name)))
 }
 
 // Resolve returns the path in the cluster for a path of the protocol. Neither ".." nor a symbolic link leads out of
-// the root; last says whether a link in the last component will be followed. A link that is made just after this
-// call is not seen, so the root is no security boundary: only the grants of the user's key are.
-func (r Root) Resolve(ctx context.Context, user User, name string, last bool) (dfs.Path, error) {
+// the root; followLast says whether a link in the last component will be followed. A link that is made just after
+// this call is not seen, so the root is no security boundary: only the grants of the user's key are.
+func (r Root) Resolve(ctx context.Context, user User, name string, followLast bool) (dfs.Path, error) {
 	full, err := r.join(name)
-	if err != nil || r.dir.IsRoot() || full == r.dir {
+	if err != nil {
 		return full, err
 	}
-	if full, err = user.reach(ctx, full, last); err == nil && !full.Within(r.dir) {
+	if r.dir.IsRoot() || full == r.dir { // no link can lead out
+		return full, nil
+	}
+	full, err = user.reach(ctx, full, followLast)
+	if err == nil && !full.Within(r.dir) {
 		return dfs.Path{}, dfs.Errorf(dfs.Forbidden, "a symbolic link leads from %.200q out of the directory that this gateway serves", name)
 	}
 	return full, err
@@ -51,41 +56,50 @@ func (r Root) Resolve(ctx context.Context, user User, name string, last bool) (d
 
 // Reach is Resolve for a protocol that compares paths. It also resolves symbolic links when the root is "/", where
 // Resolve skips that. If the user may not look at the directories on the way, the links stay in the result.
-func (r Root) Reach(ctx context.Context, user User, name string, last bool) (dfs.Path, error) {
-	full, err := r.Resolve(ctx, user, name, last)
-	if err != nil || !r.dir.IsRoot() || full == r.dir {
+func (r Root) Reach(ctx context.Context, user User, name string, followLast bool) (dfs.Path, error) {
+	full, err := r.Resolve(ctx, user, name, followLast)
+	if err != nil {
 		return full, err
 	}
-	reached, err := user.reach(ctx, full, last)
+	if !r.dir.IsRoot() || full == r.dir { // Resolve has left no link to follow
+		return full, nil
+	}
+	reached, err := user.reach(ctx, full, followLast)
 	if errors.Is(err, fs.ErrPermission) {
 		return full, nil
 	}
 	return reached, err
 }
 
-// ReachFile is Reach for a file that may be about to be created. The result free, which costs no further request,
-// says that the user can see the parent directory and that the name does not exist in it.
-func (r Root) ReachFile(ctx context.Context, user User, name string) (full dfs.Path, free bool, err error) {
+// ReachFile is Reach for a file that may be about to be created; it follows a link in the last component too. If
+// absent is true, the user can see the parent directory, and the name does not exist in it. Behind a symbolic link,
+// absent is always false, because finding out would cost another request.
+func (r Root) ReachFile(ctx context.Context, user User, name string) (full dfs.Path, absent bool, err error) {
 	if full, err = r.join(name); err != nil {
 		return full, false, err
 	}
+	// Most paths have no links, so first try without following any.
 	direct := client.WithoutLinks(ctx)
 	entry, err := user.Lstat(direct, full.String())
 	if errors.Is(err, client.ErrNotFound) {
 		entry, err = user.Lstat(direct, full.Parent().String())
-		free = err == nil && entry.IsDir()
+		absent = err == nil && entry.IsDir()
 	}
-	if dfs.Unanswered(err) || err == nil && entry.Type != client.TypeSymlink { // no response, or no link on the way
-		return full, free, err
+	if dfs.Unanswered(err) {
+		return full, false, err
 	}
-	full, err = r.Reach(ctx, user, name, true)
+	if err == nil && entry.Type != client.TypeSymlink {
+		return full, absent, nil
+	}
+	const followLast = true
+	full, err = r.Reach(ctx, user, name, followLast)
 	return full, false, err
 }
 
-// reach resolves the symbolic links in a path. It follows a link in the last component only if last is set.
-func (u User) reach(ctx context.Context, full dfs.Path, last bool) (dfs.Path, error) {
+// reach resolves the symbolic links in a path. It follows a link in the last component only if followLast is set.
+func (u User) reach(ctx context.Context, full dfs.Path, followLast bool) (dfs.Path, error) {
 	followed, kept := full, ""
-	if !last {
+	if !followLast {
 		followed, kept = full.Parent(), full.Name()
 	}
 	reached, err := u.RealPath(ctx, followed.String())
@@ -106,18 +120,18 @@ func (r Root) Name(full string) string {
 // Is tells whether a path in the cluster is the root.
 func (r Root) Is(full dfs.Path) bool { return full == r.dir }
 
-// ExplainMissing chooses the error for a download that has found nothing. Clients check a path before they upload,
-// so a key that may only upload there is told "not found" for every path. For such a key, ExplainMissing returns
-// the NameNodes' rejection. Otherwise it returns missing.
-func (u User) ExplainMissing(ctx context.Context, path string, missing error) error {
+// ExplainMissing chooses the error for a download that has found nothing. To a key that may only upload, the
+// NameNodes report every path as not found, because clients check a path before they upload. For such a key,
+// ExplainMissing returns the NameNodes' rejection of a read. Otherwise it returns the error notFound.
+func (u User) ExplainMissing(ctx context.Context, path string, notFound error) error {
 	if _, err := u.Usage(ctx, path); errors.Is(err, client.ErrForbidden) {
 		return err
 	}
-	return missing
+	return notFound
 }
 
 // FreeSpace returns how many bytes lie in a directory, and how many more fit.
 func (u User) FreeSpace(ctx context.Context, dir dfs.Path) (used, free int64, err error) {
 	freeSpace, err := u.Client.Room(ctx, dir.String())
-	return freeSpace.UsedBytes, min(freeSpace.FreeBytes, plenty), err
+	return freeSpace.UsedBytes, min(freeSpace.FreeBytes, maxFreeSpace), err
 }

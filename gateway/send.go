@@ -12,7 +12,8 @@ import (
 )
 
 // A download borrows buffers to read ahead while its client is fast. It gives them back as soon as the
-// client turns out slow, and goes on in steps of leanBytes. After each leanRound it may borrow again.
+// client turns out slow, and goes on with a buffer of leanBytes. Every leanRound bytes, it borrows again if the
+// client has become fast.
 const (
 	slowRate   = 1 << 20     // bytes a second
 	rateWindow = time.Second // of waiting for the client, after which its rate is measured
@@ -27,22 +28,22 @@ var errSlowClient = errors.New("the client is slow")
 // be read still gets an error response.
 func (x *Exchange) Send(status int, file *client.File, offset, length int64) error {
 	if length <= dfs.BlockSize { // in one piece, which needs no goroutine to watch it
-		whole := shortBodies.Get().(*bytes.Buffer)
-		defer shortBodies.Put(whole)
-		whole.Reset()
-		if err := file.WriteRange(whole, offset, length, length); err != nil {
-			return replaced(err)
+		body := shortBodies.Get().(*bytes.Buffer)
+		defer shortBodies.Put(body)
+		body.Reset()
+		if err := file.WriteRange(body, offset, length, length); err != nil {
+			return retryableIfGone(err)
 		}
-		return x.sendWhole(status, whole.Bytes())
+		return x.sendWhole(status, body.Bytes())
 	}
 	if err := x.admitDownload(int64(file.Entry().Chunks) * ChunkRecord); err != nil {
 		return err
 	}
 	w := &download{x: x, status: status}
-	defer w.header.Do(func() { w.over = true }) // keeps a late Write from sending the status
+	defer w.start.Do(func() { w.abandoned = true }) // keeps a late Write from sending the status
 	for w.sent < length {
 		if err := w.round(file, offset+w.sent, length-w.sent); err != nil {
-			return replaced(err)
+			return retryableIfGone(err)
 		}
 	}
 	return nil
@@ -65,9 +66,9 @@ func (x *Exchange) admitDownload(layout int64) error {
 	return nil
 }
 
-// replaced turns "not found" during a download into an error that clients retry: the content is gone, but the path
-// may well have a newer file.
-func replaced(err error) error {
+// retryableIfGone turns "not found" during a download into an error that clients retry: the content is gone, but the
+// path may well have a newer file.
+func retryableIfGone(err error) error {
 	if errors.Is(err, client.ErrNotFound) {
 		return dfs.Errorf(dfs.Unavailable, "%w", err)
 	}
@@ -77,20 +78,22 @@ func replaced(err error) error {
 // download is the writer of a response's body. It works in rounds, each of which is one File.WriteRange with a
 // fixed amount of memory. A round that fails may leave a goroutine behind that still calls Write.
 type download struct {
-	x      *Exchange
-	status int
-	header sync.Once
-	over   bool // Send has returned before anything was written
+	x         *Exchange
+	status    int
+	start     sync.Once // either the first Write sends the status, or the end of Send sets abandoned
+	abandoned bool      // Send has returned before anything was written
 
 	sent     int64 // bytes, in all rounds
 	borrowed bool  // this round has more than leanBytes
 	slow     bool  // the client was below slowRate when last measured
 
-	waited time.Duration // for the client, since its rate was last measured
-	taken  int64         // bytes in that time
+	// The current window, in which the client's rate is measured.
+	windowTime  time.Duration // spent waiting for the client
+	windowBytes int64
 }
 
-// round sends some of the bytes that are left.
+// round sends bytes from offset on. With borrowed memory, it sends all that are left, unless the client turns out
+// slow. Otherwise it sends at most leanRound bytes.
 func (w *download) round(file *client.File, offset, left int64) error {
 	memory := int64(leanBytes)
 	if !w.slow {
@@ -109,9 +112,11 @@ func (w *download) round(file *client.File, offset, left int64) error {
 	return err
 }
 
+// Write sends p in pieces, and measures the client's rate. It fails with errSlowClient to make the round give its
+// borrowed memory back.
 func (w *download) Write(p []byte) (written int, _ error) {
-	w.header.Do(func() { w.x.WriteHeader(w.status) })
-	if w.over {
+	w.start.Do(func() { w.x.WriteHeader(w.status) })
+	if w.abandoned {
 		return 0, net.ErrClosed
 	}
 	for written < len(p) {
@@ -125,18 +130,18 @@ func (w *download) Write(p []byte) (written int, _ error) {
 		if err != nil {
 			return written, err
 		}
-		w.evaluate(int64(n), time.Since(began))
+		w.measure(int64(n), time.Since(began))
 	}
 	return written, nil
 }
 
-// evaluate records that the client has received some bytes in some time, and updates w.slow at the end of a window.
-func (w *download) evaluate(bytes int64, took time.Duration) {
-	w.taken += bytes
-	w.waited += took
-	if w.waited >= rateWindow || w.taken >= leanRound {
-		w.slow = float64(w.taken) < slowRate*w.waited.Seconds()
-		w.taken = 0
-		w.waited = 0
+// measure records that the client has received some bytes in some time, and updates w.slow at the end of a window.
+func (w *download) measure(bytes int64, took time.Duration) {
+	w.windowBytes += bytes
+	w.windowTime += took
+	if w.windowTime >= rateWindow || w.windowBytes >= leanRound {
+		w.slow = float64(w.windowBytes) < slowRate*w.windowTime.Seconds()
+		w.windowBytes = 0
+		w.windowTime = 0
 	}
 }

@@ -38,20 +38,23 @@ func putConnInContext(server *http.Server) {
 // sendWhole responds with a short body, whose length the caller has put into the headers. On a connection without
 // TLS, it holds the output back and sends headers and body in one write.
 func (x *Exchange) sendWhole(status int, body []byte) error {
-	conn, plain := x.Context.Value(connKey{}).(*edge.CorkedConn)
-	if plain = plain && x.whole.Load(); plain { // else a reader may write "100 Continue"
+	conn, plainTCP := x.Context.Value(connKey{}).(*edge.CorkedConn)
+	// While the request's body is unread, a goroutine that reads it may write "100 Continue" to the connection.
+	corked := plainTCP && x.bodyDone.Load()
+	if corked {
+		const headerBytes = 1 << 10
 		buffer := shortBodies.Get().(*bytes.Buffer)
 		defer shortBodies.Put(buffer)
 		buffer.Reset()
-		buffer.Grow(len(body) + 1<<10)
+		buffer.Grow(len(body) + headerBytes)
 		conn.Hold(buffer.AvailableBuffer())
 	}
 	x.WriteHeader(status)
 	_, err := x.Write(body)
-	if !plain {
+	if !corked {
 		return err
 	}
-	flushed := http.NewResponseController(x.w).Flush()
-	lost := conn.Release()
-	return clientWriteError(cmp.Or(err, flushed, lost))
+	flushErr := http.NewResponseController(x.w).Flush()
+	releaseErr := conn.Release()
+	return clientWriteError(cmp.Or(err, flushErr, releaseErr))
 }

@@ -16,15 +16,15 @@ import (
 )
 
 // The gateway makes the requests of S3 with its own credential, on behalf of the key that has signed.
-// The NameNodes check that key each time, so a secret that is cached here outlives no removal.
+// The NameNodes check that key each time, so a removed key stops working even while its secret is cached here.
 
 const (
-	// signersFor is how long the secrets of an access key ID are used while signatures match.
-	signersFor = time.Minute
-	// revealedFor is how old the cached secrets may be when a signature matches none of them. So the new secret of
+	// signersTTL is how long the secrets of an access key ID are used while signatures match.
+	signersTTL = time.Minute
+	// mismatchTTL is how old the cached secrets may be when a signature matches none of them. So the new secret of
 	// a renewed key may fail for this long. The old secret stops working at once, since each call shows it to the
 	// NameNodes.
-	revealedFor = time.Second
+	mismatchTTL = time.Second
 )
 
 // Signer is who has signed a request of S3. The zero Signer is nobody.
@@ -47,16 +47,17 @@ type signers struct {
 	at  time.Time
 }
 
-// FindSigner returns the signer whose secret the function signs accepts. An access key ID may have several secrets,
-// and FindSigner tries each. Errors: dfs.NotFound when the ID has no secret, and those of any call.
-func (g *Gateway) FindSigner(accessKey string, signs func(secret string) bool) (_ Signer, found bool, _ error) {
-	for _, age := range []time.Duration{signersFor, revealedFor} { // a key may have been renewed
-		all, err := g.signersOf(accessKey, age)
+// FindSigner calls matches with each secret of an access key ID, which may have several, and returns the signer of
+// the first match. Errors: dfs.NotFound when the ID has no secret, and those of any call.
+func (g *Gateway) FindSigner(accessKey string, matches func(secret string) bool) (_ Signer, found bool, _ error) {
+	// If no cached secret matches, the key may have been renewed. So try again with fresher secrets.
+	for _, maxAge := range []time.Duration{signersTTL, mismatchTTL} {
+		all, err := g.signersOf(accessKey, maxAge)
 		if err != nil {
 			return Signer{}, false, err
 		}
 		for _, signer := range all {
-			if signs(signer.secret) {
+			if matches(signer.secret) {
 				return signer, true, nil
 			}
 		}
@@ -71,10 +72,11 @@ func (g *Gateway) ForgetSigner(accessKey string) { g.signers.Remove(accessKey) }
 // works even if unauthenticated callers have spent the budget for lookups.
 func (g *Gateway) ExpectSigner(accessKey string) { g.signers.Add(accessKey, signers{}) }
 
+// signersOf returns the signers of an access key ID. It looks them up unless the cached ones are younger than maxAge.
 func (g *Gateway) signersOf(accessKey string, maxAge time.Duration) ([]Signer, error) {
-	last, known := g.signers.Get(accessKey)
-	if known && time.Since(last.at) < maxAge {
-		return last.all, nil
+	cached, known := g.signers.Get(accessKey)
+	if known && time.Since(cached.at) < maxAge {
+		return cached.all, nil
 	}
 	if err := dfs.CheckAccessKeyID(accessKey); err != nil {
 		return nil, dfs.Errorf(dfs.NotFound, "%w", err)
@@ -82,7 +84,7 @@ func (g *Gateway) signersOf(accessKey string, maxAge time.Duration) ([]Signer, e
 	if g.staysMissing(accessKey) { // it was not found a moment ago
 		return nil, dfs.Errorf(dfs.NotFound, "there is no key or credential %s", accessKey)
 	}
-	accessKey = strings.Clone(accessKey)
+	accessKey = strings.Clone(accessKey) // so that the caches do not keep the request's whole header in memory
 	all, err, _ := g.lookups.Do(accessKey, func() (any, error) {
 		all, err := g.askSigners(accessKey, known)
 		if err == nil {
@@ -96,9 +98,11 @@ func (g *Gateway) signersOf(accessKey string, maxAge time.Duration) ([]Signer, e
 	return all.([]Signer), err
 }
 
+// askSigners asks the NameNodes for the signers of an access key ID. Unless the ID is known, that is, in the cache,
+// the lookup is rate limited.
 func (g *Gateway) askSigners(accessKey string, known bool) (all []Signer, err error) {
 	if !known {
-		done, rejection := g.admitLookup(accessKey) // limits the rate of lookups of unknown IDs
+		done, rejection := g.admitLookup(accessKey)
 		if rejection != nil {
 			return nil, rejection
 		}
@@ -112,14 +116,16 @@ func (g *Gateway) askSigners(accessKey string, known bool) (all []Signer, err er
 	return withShortSecret(all), err
 }
 
-// withShortSecret adds a signer for the secret that 'dfs admin key show --short' prints. That short secret is the
-// same for all forms of the key, so it is added once. A temporary credential gets none: the short secret would be
-// its S3 secret, usable without the session token.
+// withShortSecret adds a signer for the short secret, which 'dfs admin key show --short' prints. A key has one full
+// secret for each fingerprint of the cluster, the current one first. All yield the same short secret, so it is added
+// once. A temporary credential gets none, because its short secret would work without the session token.
 func withShortSecret(all []Signer) []Signer {
 	for i, signer := range all {
-		if key, err := credential.ParseKey(signer.secret); err == nil && signer.person.Credential == "" {
+		key, err := credential.ParseKey(signer.secret)
+		temporary := signer.person.Credential != ""
+		if err == nil && !temporary {
 			signer.secret = key.S3Secret()
-			return slices.Insert(all, i+1, signer) // before the forms of earlier rotations, which few clients have
+			return slices.Insert(all, i+1, signer) // before the secrets with old fingerprints, which few clients have
 		}
 	}
 	return all
@@ -141,32 +147,35 @@ func (g *Gateway) ActFor(ctx context.Context, signer Signer, facts string) (cont
 	return dfs.OnBehalf(ctx, nobody+facts), User{Client: g.Own.Client}
 }
 
-// Vouch is ActFor for a user whom Login has returned for a password, or for Anonymous: policies then see
-// the remote address, and whether the connection is encrypted. Only a gateway with the secret or an admin
-// key can vouch. Any other goes on with the user's own key, and only says that it is a gateway.
+// Vouch returns the context and the user for the calls of a user from Login, or of Anonymous. It tells policies the
+// remote address, and whether the connection is encrypted: the calls are made as with ActFor. Only a gateway with
+// the secret or an admin key can vouch for a connection. Any other gateway goes on with the user's own key.
 func (g *Gateway) Vouch(ctx context.Context, user User, password, remote string, encrypted bool) (context.Context, User, error) {
-	if g.Keyless() || !g.trusted && user.Name == "" {
+	switch {
+	case g.Keyless():
 		return ctx, user, nil
-	}
-	if !g.trusted {
-		return dfs.OnBehalf(ctx, protocol.Behalf{Key: dfs.KeyID(user.Name)}.String()), user, nil
+	case !g.trusted && user.Name == "":
+		return ctx, user, nil
+	case !g.trusted: // the user acts on its own behalf, which says only that the call comes through a gateway
+		self := protocol.Behalf{Key: dfs.KeyID(user.Name)}
+		return dfs.OnBehalf(ctx, self.String()), user, nil
 	}
 	facts := string(iam.Connection(remote, encrypted))
 	if user.Name == "" {
 		ctx, user = g.ActFor(ctx, Signer{}, facts)
 		return ctx, user, nil
 	}
-	shown, err := credential.ParseKey(credential.Clean(password))
+	presented, err := credential.ParseKey(credential.Clean(password))
 	if err != nil {
 		return ctx, user, err
 	}
-	// Match by the secret alone. The generation in the password proves nothing, while the signer that has
-	// this secret carries the right generation.
-	signer, found, err := g.FindSigner(string(shown.ID), func(text string) bool {
+	// Find the signer by the secret alone. The password also names the generation of that secret, but the user
+	// could have edited that number. The signer carries the true generation.
+	signer, found, err := g.FindSigner(string(presented.ID), func(text string) bool {
 		known, err := credential.ParseKey(text)
-		return err == nil && known.Secret.Equal(shown.Secret)
+		return err == nil && known.Secret.Equal(presented.Secret)
 	})
-	if !found { // with its own key, the user gets the NameNodes' rejection
+	if !found { // go on with the user's own key, and leave it to the NameNodes to reject that key
 		if dfs.CodeOf(err) == dfs.NotFound {
 			err = nil
 		}

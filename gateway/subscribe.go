@@ -29,8 +29,8 @@ func (x *Exchange) Subscribe() (context.Context, error) {
 	return ctx, nil
 }
 
-// Push sends a part of such a response at once. The time between parts does not count against the client.
-// It is safe for concurrent use.
+// Push sends and flushes a part of a response that began with Subscribe. The time between parts does not count
+// against the client's minimum speed. It is safe for concurrent use.
 func (x *Exchange) Push(part []byte) error {
 	x.WriteHeader(http.StatusOK)
 	x.writing.Lock()

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	maxUsers   = 256  // that keep their connections
+	maxUsers   = 256  // users whose clients are cached, with their connections
 	maxSigners = 4096 // access key IDs whose secrets are cached
 )
 
@@ -31,6 +31,7 @@ func (u User) chunkSize() int64 {
 	return u.ChunkSize()
 }
 
+// newUser returns a user with a client of its own, whose client.Config.Credential is proof.
 func (g *Gateway) newUser(name, proof string) (User, error) {
 	config := g.config.Client
 	config.Credential = proof
@@ -69,7 +70,7 @@ func (g *Gateway) Login(ctx context.Context, text string) (User, error) {
 		user.Name = who.Temporary.Key
 		user.Person = PersonOf(*who.Temporary, who.User)
 	}
-	if earlier, there, _ := g.users.PeekOrAdd(hash, user); there {
+	if earlier, found, _ := g.users.PeekOrAdd(hash, user); found { // a concurrent Login was faster
 		user.Close()
 		return earlier, nil
 	}
