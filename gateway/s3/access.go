@@ -19,15 +19,15 @@ import (
 // This file serves the owner of a bucket, its policy, ownership controls, public access block and notifications.
 // The NameNodes store and enforce these settings; the gateway only translates.
 
-// access returns a setting of a bucket; for "", only its owner and ownership.
+// access returns the owner and the ownership of a bucket, and the value of a setting unless setting is "".
 func (b bucket) access(setting iam.Setting) (admin.BucketAccess, error) {
 	found, err := admin.New(b.user.Client).BucketAccess(b.Context, b.dir, string(setting))
-	return found, b.hidden(err)
+	return found, b.explainHidden(err)
 }
 
-// hidden explains a "not found" from a request for a bucket's settings. The result is NoSuchBucket if the bucket is
-// gone, and AccessDenied if it exists, since the caller then may not see the settings.
-func (b bucket) hidden(err error) error {
+// explainHidden translates a "not found" from a request for a bucket's settings. The result is NoSuchBucket if the
+// bucket is gone, and AccessDenied if it exists, since the caller then may not see the settings.
+func (b bucket) explainHidden(err error) error {
 	if missing(err) {
 		_, err = b.entry()
 		err = cmp.Or[error](err, s3err.ErrAccessDenied)
@@ -37,7 +37,8 @@ func (b bucket) hidden(err error) error {
 
 // setAccess replaces a setting of the bucket; "" removes it.
 func (b bucket) setAccess(setting iam.Setting, value string) error {
-	return b.hidden(admin.New(b.user.Client).SetBucketAccess(b.Context, b.dir, string(setting), value))
+	err := admin.New(b.user.Client).SetBucketAccess(b.Context, b.dir, string(setting), value)
+	return b.explainHidden(err)
 }
 
 // owner returns the key that created the bucket. A bucket without a recorded owner is shown as the caller's.
@@ -63,7 +64,7 @@ func (c *request) checkOwner(header, bucket string) error {
 var ownerships = []string{iam.OwnerEnforced, iam.OwnerPreferred, iam.ObjectWriter}
 
 // makeBucket makes the directory of a bucket, with what the headers of CreateBucket say about access.
-// An ACL is ignored unless the bucket is to have ACLs.
+// The headers of an ACL are ignored unless the request or Config.ACLs gives the bucket an ownership.
 func (c *request) makeBucket(attributes client.Attributes) error {
 	ownership := c.header.Get("X-Amz-Object-Ownership")
 	if ownership != "" && !slices.Contains(ownerships, ownership) {
@@ -80,11 +81,13 @@ func (c *request) makeBucket(attributes client.Attributes) error {
 		}
 		acl = bucketACL(requested)
 	}
-	return withOwnership(admin.New(c.user.Client).CreateBucket(c.Context, c.bucket.dir, maps.Collect(attributes.All()), ownership, acl))
+	byName := maps.Collect(attributes.All())
+	err := admin.New(c.user.Client).CreateBucket(c.Context, c.bucket.dir, byName, ownership, acl)
+	return explainACLsDisabled(err)
 }
 
-// withOwnership translates the rejection of an ACL for a bucket whose ownership setting disables ACLs.
-func withOwnership(err error) error {
+// explainACLsDisabled translates the rejection of an ACL for a bucket whose ownership setting disables ACLs.
+func explainACLsDisabled(err error) error {
 	if errors.Is(err, client.ErrACLsDisabled) {
 		return s3err.New(http.StatusBadRequest, "InvalidBucketAclWithObjectOwnership", "Bucket cannot have ACLs set with ObjectOwnership's BucketOwnerEnforced setting")
 	}
@@ -113,8 +116,8 @@ func (c *request) putBucketPolicy() error {
 		return err
 	}
 	policy := string(textfile.TrimMark(text))
-	parsed, err := iam.ParseBucketPolicy(policy, c.bucket.name)
-	if err := cmp.Or(iam.CheckNewBucketPolicy(policy), err); err != nil {
+	parsed, parseErr := iam.ParseBucketPolicy(policy, c.bucket.name)
+	if err := cmp.Or(iam.CheckNewBucketPolicy(policy), parseErr); err != nil {
 		_, bucketErr := c.bucket.entry() // NoSuchBucket takes precedence
 		return cmp.Or[error](bucketErr, s3err.New(http.StatusBadRequest, "MalformedPolicy", err.Error()))
 	}
@@ -145,10 +148,14 @@ func (c *request) getOwnershipControls(found admin.BucketAccess) error {
 }
 
 func (c *request) putOwnershipControls(document s3xml.OwnershipControls) error {
-	if rules := document.Rules; len(rules) != 1 || document.Other != nil || rules[0].Other != nil || !slices.Contains(ownerships, rules[0].ObjectOwnership) {
+	if len(document.Rules) != 1 || document.Other != nil {
 		return s3err.ErrMalformedXML
 	}
-	return withOwnership(c.bucket.setAccess(iam.SettingOwnership, document.Rules[0].ObjectOwnership))
+	rule := document.Rules[0]
+	if rule.Other != nil || !slices.Contains(ownerships, rule.ObjectOwnership) {
+		return s3err.ErrMalformedXML
+	}
+	return explainACLsDisabled(c.bucket.setAccess(iam.SettingOwnership, rule.ObjectOwnership))
 }
 
 func (c *request) getPublicAccessBlock(found admin.BucketAccess) error {

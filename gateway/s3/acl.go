@@ -25,7 +25,10 @@ var groups = map[string]string{
 	"http://acs.amazonaws.com/groups/global/AuthenticatedUsers": iam.AuthenticatedUsers,
 }
 
-var grantHeaders = []struct{ name, permission string }{
+// grantHeader is a header that lists the grantees of one permission.
+type grantHeader struct{ name, permission string }
+
+var grantHeaders = []grantHeader{
 	{"X-Amz-Grant-Read", iam.Read}, {"X-Amz-Grant-Write", iam.Write}, {"X-Amz-Grant-Read-Acp", iam.ReadACL},
 	{"X-Amz-Grant-Write-Acp", iam.WriteACL}, {"X-Amz-Grant-Full-Control", iam.FullControl},
 }
@@ -37,7 +40,8 @@ var (
 
 // grantee returns the name under which a grantee is stored. Its kind is id, uri or emailAddress.
 func grantee(kind, name string) (string, error) {
-	switch kind = strings.ToLower(kind); {
+	kind = strings.ToLower(kind)
+	switch {
 	case kind == "emailaddress":
 		return "", errNoSuchEmail
 	case kind == "uri" && groups[name] != "":
@@ -48,7 +52,7 @@ func grantee(kind, name string) (string, error) {
 	return "", s3err.InvalidArgument("A grantee is the name of a key as id, or the uri of AllUsers or AuthenticatedUsers.", kind, name)
 }
 
-// headerACL returns the ACL that the headers give, and whether they give one.
+// headerACL returns the ACL that the headers give. Without such headers, given is false and the ACL is private.
 func headerACL(h http.Header) (acl iam.ACL, given bool, _ error) {
 	for _, header := range grantHeaders {
 		for _, value := range h[header.name] {
@@ -62,7 +66,8 @@ func headerACL(h http.Header) (acl iam.ACL, given bool, _ error) {
 			}
 		}
 	}
-	switch acl.Canned = strings.Join(h["X-Amz-Acl"], ","); {
+	acl.Canned = strings.Join(h["X-Amz-Acl"], ",")
+	switch {
 	case acl.Canned == "" && acl.Grants == nil:
 		return iam.ACL{Canned: iam.Private}, false, nil
 	case acl.Canned != "" && acl.Grants != nil:
@@ -77,60 +82,75 @@ func headerACL(h http.Header) (acl iam.ACL, given bool, _ error) {
 // bucket has ACLs, and so whether the ACL is kept, ignored or refused. So an invalid ACL is not refused here: it is
 // passed on as a text that describes the mistake.
 func (c *request) addACL(m s3meta.Metadata) {
-	acl, given, bad := headerACL(c.header)
-	if !given || acl.Canned == iam.Private && bad == nil {
-		return
+	acl, given, err := headerACL(c.header)
+	switch {
+	case err != nil:
+		// An ACL is stored as "OWNER:GRANTS". The NameNodes cannot parse these grants, and quote them in their error.
+		named := cmp.Or(c.header.Get("X-Amz-Acl"), "x-amz-grant")
+		m[dfs.AttrACL] = ":" + strings.ToValidUTF8(named, "?") + " (" + s3err.From(err).Message + ")"
+	case given && acl.Canned != iam.Private:
+		m[dfs.AttrACL] = acl.String()
 	}
-	requested := acl.String()
-	if bad != nil {
-		requested = ":" + strings.ToValidUTF8(cmp.Or(c.header.Get("X-Amz-Acl"), "x-amz-grant"), "?") + " (" + s3err.From(bad).Message + ")"
-	}
-	m[dfs.AttrACL] = requested
 }
 
 // requestACL returns the ACL in the headers or the body of PutBucketAcl or PutObjectAcl.
 func (c *request) requestACL() (iam.ACL, error) {
-	text, err := c.document(maxXML)
-	acl, given, bad := headerACL(c.header)
-	switch {
-	case cmp.Or(err, bad) != nil, given && len(text) == 0: // a mistake, or a valid ACL in the headers alone
-		return acl, cmp.Or(err, bad)
-	case given: // both headers and a body
-		return acl, s3err.New(http.StatusBadRequest, "UnexpectedContent", "This request does not support content.")
-	case len(text) == 0: // neither
-		return acl, s3err.New(http.StatusBadRequest, "MissingSecurityHeader", "Your request was missing a required header.").With("MissingHeaderName", "x-amz-acl")
+	text, bodyErr := c.document(maxXML)
+	acl, inHeaders, headerErr := headerACL(c.header)
+	if err := cmp.Or(bodyErr, headerErr); err != nil {
+		return acl, err
 	}
+	inBody := len(text) > 0
+	switch {
+	case inHeaders && inBody:
+		return acl, s3err.New(http.StatusBadRequest, "UnexpectedContent", "This request does not support content.")
+	case inHeaders:
+		return acl, nil
+	case inBody:
+		return parseACLDocument(text, nameOf(c.user))
+	}
+	return acl, s3err.New(http.StatusBadRequest, "MissingSecurityHeader", "Your request was missing a required header.").With("MissingHeaderName", "x-amz-acl")
+}
+
+// parseACLDocument parses an AccessControlPolicy. A document that names no owner is taken to be the caller's.
+func parseACLDocument(text []byte, caller string) (acl iam.ACL, _ error) {
 	var document s3xml.AccessControlPolicy
-	if fault, bad := errors.AsType[s3err.Error](s3xml.Decode(text, &document)); bad {
-		fault.Code = errMalformedACL.Code
-		return acl, fault
+	err := s3xml.Decode(text, &document)
+	if rejection, ok := errors.AsType[s3err.Error](err); ok {
+		rejection.Code = errMalformedACL.Code
+		return acl, rejection
 	}
 	if document.Other != nil || document.List.Other != nil || len(document.List.Grants) > iam.MaxGrants {
 		return acl, errMalformedACL
 	}
-	acl = iam.ACL{}
 	for _, g := range document.List.Grants {
-		who, err := grantee("id", g.Grantee.ID)
-		if g.Grantee.URI != "" {
-			who, err = grantee("uri", g.Grantee.URI)
-		} else if g.Grantee.ID == "" && g.Grantee.EmailAddress != "" {
-			err = errNoSuchEmail
-		}
-		if g.Other != nil || !slices.ContainsFunc(grantHeaders, func(h struct{ name, permission string }) bool { return h.permission == g.Permission }) {
+		known := slices.ContainsFunc(grantHeaders, func(h grantHeader) bool { return h.permission == g.Permission })
+		var who string
+		switch {
+		case g.Other != nil || !known:
 			err = errMalformedACL
+		case g.Grantee.URI != "":
+			who, err = grantee("uri", g.Grantee.URI)
+		case g.Grantee.ID == "" && g.Grantee.EmailAddress != "":
+			err = errNoSuchEmail
+		default:
+			who, err = grantee("id", g.Grantee.ID)
 		}
 		if err != nil {
 			return acl, err
 		}
 		acl.Grants = append(acl.Grants, iam.Grant{Permission: g.Permission, Grantee: who})
 	}
-	if slices.Equal(acl.Grants, []iam.Grant{{Permission: iam.FullControl, Grantee: cmp.Or(document.Owner.ID, nameOf(c.user))}}) {
-		acl = iam.ACL{Canned: iam.Private} // this single grant is how a private ACL is shown
+	// S3 shows a private ACL as a single grant of full control to the owner.
+	ownerGrant := iam.Grant{Permission: iam.FullControl, Grantee: cmp.Or(document.Owner.ID, caller)}
+	if slices.Equal(acl.Grants, []iam.Grant{ownerGrant}) {
+		return iam.ACL{Canned: iam.Private}, nil
 	}
 	return acl, nil
 }
 
-// bucketACL returns the setting for an ACL, which is "" for one that names only the owner.
+// bucketACL returns the text under which the ACL of a bucket is stored. That is "" for a canned ACL that is not
+// public, since such an ACL names only the owner.
 func bucketACL(acl iam.ACL) string {
 	if acl.Canned != "" && !acl.Public() {
 		return ""
@@ -166,11 +186,14 @@ func (c *request) getObjectACL(o client.Object) error {
 // aclOf returns the ACL that counts for an object or an upload, and the owner of its bucket.
 func (b bucket) aclOf(e client.Entry) (acl, bucketOwner string, _ error) {
 	found, err := b.access("")
-	if err != nil && s3err.From(err).Status != http.StatusForbidden && s3err.From(err).Status != http.StatusNotFound {
-		return "", "", err
+	aclCounts := found.Ownership == iam.ObjectWriter || found.Ownership == iam.OwnerPreferred
+	if err != nil {
+		if status := s3err.From(err).Status; status != http.StatusForbidden && status != http.StatusNotFound {
+			return "", "", err
+		}
+		aclCounts = true // the caller may not see the bucket, so only the object is shared with the caller
 	}
-	// A caller whom only the object is shared with does not see the bucket.
-	if err != nil || found.Ownership == iam.ObjectWriter || found.Ownership == iam.OwnerPreferred {
+	if aclCounts {
 		acl = attribute(e, dfs.AttrACL)
 	}
 	return acl, cmp.Or(found.Owner, nameOf(b.user)), nil
@@ -191,9 +214,9 @@ func (out *response) replyACL(text, bucketOwner string) error {
 	w.Account("Owner", ownerIn(text, bucketOwner))
 	w.Begin("AccessControlList")
 	grants := acl.Expand(bucketOwner)
-	for _, group := range []bool{true, false} { // groups first, as clients know it
+	for _, toKeys := range []bool{false, true} { // clients expect the grants to groups before the grants to keys
 		for _, g := range grants {
-			if iam.IsKey(g.Grantee) != group {
+			if iam.IsKey(g.Grantee) == toKeys {
 				writeGrant(&w, g)
 			}
 		}
@@ -202,6 +225,7 @@ func (out *response) replyACL(text, bucketOwner string) error {
 	return out.reply(w, "AccessControlPolicy")
 }
 
+// writeGrant writes one Grant element. It appends raw XML, because the Writer has no method for XML attributes.
 func writeGrant(w *s3xml.Writer, g iam.Grant) {
 	*w = append(*w, `<Grant><Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type=`...)
 	if iam.IsKey(g.Grantee) {

@@ -7,7 +7,7 @@ import (
 
 const (
 	besideBlock  = 128 << 10 // bytes
-	besideBlocks = 3         // of one body that wait for the hash
+	besideBlocks = 3         // how many blocks of one body may wait for the hash
 )
 
 var besideBuffers = sync.Pool{New: func() any { return new([besideBlock]byte) }}
@@ -45,15 +45,18 @@ func (h *besideHash) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// flush hands the current block to a new goroutine. It waits while besideBlocks earlier blocks are not hashed yet.
 func (h *besideHash) flush() {
 	if h.block == nil {
 		return
 	}
-	block, used, before, done := h.block, h.used, h.last, make(chan struct{})
-	h.block, h.used, h.last = nil, 0, done
+	block, used := h.block, h.used
+	h.block, h.used = nil, 0
+	previous, done := h.last, make(chan struct{})
+	h.last = done
 	h.queued <- struct{}{}
 	go func() {
-		<-before
+		<-previous
 		h.inner.Write(block[:used])
 		besideBuffers.Put(block)
 		<-h.queued
@@ -79,6 +82,7 @@ func (h *besideHash) Size() int { return h.inner.Size() }
 // BlockSize implements hash.Hash.
 func (h *besideHash) BlockSize() int { return h.inner.BlockSize() }
 
+// settle waits until all bytes that were written have been hashed.
 func (h *besideHash) settle() {
 	h.flush()
 	<-h.last

@@ -27,9 +27,10 @@ import (
 // bucket is a bucket as one user may use it during one request. Its errors are those of S3.
 type bucket struct {
 	*gateway.Exchange
-	gateway   *gateway.Gateway
-	user      gateway.User
-	name, dir string // in S3, and its path in the cluster
+	gateway *gateway.Gateway
+	user    gateway.User
+	name    string // in S3
+	dir     string // its path in the cluster
 }
 
 func (c *request) bucketNamed(name string) bucket {
@@ -39,22 +40,27 @@ func (c *request) bucketNamed(name string) bucket {
 const maxBuckets = 10000 // of a page
 
 func (c *request) listBuckets() error {
-	limit, prefix, after := maxBuckets, c.query.Get("prefix"), c.query.Get("continuation-token")
+	prefix, after := c.query.Get("prefix"), c.query.Get("continuation-token")
+	limit := maxBuckets
 	if text := c.query.Get("max-buckets"); text != "" {
-		if limit, _ = strconv.Atoi(text); limit < 1 || limit > maxBuckets {
+		limit, _ = strconv.Atoi(text) // what is no number is out of range, too
+		if limit < 1 || limit > maxBuckets {
 			return s3err.InvalidArgument("Argument max-buckets must be an integer between 1 and 10000.", "max-buckets", text)
 		}
 	}
-	w, next := s3xml.NewDocument("ListAllMyBucketsResult", 1<<10), ""
+	next := "" // the continuation token of the response
+	w := s3xml.NewDocument("ListAllMyBucketsResult", 1<<10)
 	w.Account("Owner", nameOf(c.user))
 	w.Begin("Buckets")
-	for e, err := range c.user.List(c.Context, c.bucket.dir) {
+	for e, err := range c.user.List(c.Context, c.bucket.dir) { // the URL names no bucket, so dir is the root
 		if err != nil && !missing(err) {
 			return err
 		}
 		region := c.protocol.regionOf(e)
-		wanted := cmp.Or(c.query.Get("bucket-region"), region) == region
-		if !wanted || !e.IsDir() || !s3meta.IsBucketName(e.Name) || !strings.HasPrefix(e.Name, prefix) || e.Name <= after {
+		isBucket := e.IsDir() && s3meta.IsBucketName(e.Name)
+		inRegion := cmp.Or(c.query.Get("bucket-region"), region) == region
+		inRange := strings.HasPrefix(e.Name, prefix) && e.Name > after
+		if !isBucket || !inRegion || !inRange {
 			continue
 		}
 		if limit == 0 { // the page is full, and another bucket follows
@@ -69,7 +75,8 @@ func (c *request) listBuckets() error {
 		w.Time("CreationDate", s3bucket.Created(e))
 		w.Text("BucketRegion", region)
 		w.End("Bucket")
-		after, limit = e.Name, limit-1
+		after = e.Name
+		limit--
 	}
 	w.End("Buckets")
 	w.Optional("ContinuationToken", next)
@@ -93,7 +100,8 @@ func (c *request) parseCreateBucket() (document bucketConfiguration, _ error) {
 		err = s3xml.Decode(text, &document)
 	}
 	region := document.Region
-	served := s3meta.IsToken(region) && len(region) <= dfs.MaxNameLength && cmp.Or(c.protocol.config.Region, region) == region
+	wellFormed := s3meta.IsToken(region) && len(region) <= dfs.MaxNameLength
+	served := wellFormed && (c.protocol.config.Region == "" || c.protocol.config.Region == region)
 	if err == nil && region != "" && !served {
 		err = s3err.New(http.StatusBadRequest, "InvalidLocationConstraint", "The specified location-constraint is not valid").With("LocationConstraint", region)
 	}
@@ -119,18 +127,21 @@ func (c *request) createBucket() error {
 		return err
 	}
 	c.constraint = document.Region
-	c.enter() // again, so that policies see the location constraint
+	c.actForSigner() // again, so that policies see the location constraint
 	tags, err := s3doc.EncodeTags(document.Tags, s3doc.MaxBucketTags)
 	if err != nil {
 		return err
 	}
-	attributes, err := client.NewAttributes(s3meta.Metadata{dfs.AttrTags: tags, s3meta.AttrRegion: document.Region, s3meta.AttrCreated: dfs.FormatTime(time.Now())}.Stored())
+	m := s3meta.Metadata{dfs.AttrTags: tags, s3meta.AttrRegion: document.Region}
+	m[s3meta.AttrCreated] = dfs.FormatTime(time.Now())
+	attributes, err := client.NewAttributes(m.Stored())
 	if err != nil {
 		return err
 	}
 	c.out.set("Location", "/"+c.bucket.name)
 	c.out.set("x-amz-bucket-arn", "arn:aws:s3:::"+c.bucket.name)
-	switch err = c.makeBucket(attributes); client.CodeOf(err) {
+	err = c.makeBucket(attributes)
+	switch client.CodeOf(err) {
 	case client.ErrExists:
 		if unquote(c.conditions().noneMatch) == "*" {
 			return s3err.PreconditionFailed("If-None-Match")
@@ -153,18 +164,19 @@ func (c *request) deleteBucket() error {
 		return err
 	}
 	err := s3bucket.Remove(c.Context, c.user.Client, c.bucket.dir, c.Account.Take)
-	if !errors.Is(err, s3bucket.ErrHasObjects) && !errors.Is(err, s3bucket.ErrHasVersions) {
-		return c.bucket.denied(err)
+	hasObjects, hasVersions := errors.Is(err, s3bucket.ErrHasObjects), errors.Is(err, s3bucket.ErrHasVersions)
+	if !hasObjects && !hasVersions {
+		return c.bucket.explainNotFound(err)
 	}
 	notEmpty := s3err.New(http.StatusConflict, "BucketNotEmpty", "The bucket you tried to delete is not empty.").With("BucketName", c.bucket.name)
-	if errors.Is(err, s3bucket.ErrHasVersions) {
+	if hasVersions {
 		notEmpty.Message += " You must delete all versions in the bucket."
 	}
 	return notEmpty
 }
 
-func (f *Protocol) regionOf(bucket client.Entry) string {
-	return cmp.Or(f.config.Region, attribute(bucket, s3meta.AttrRegion), signature.DefaultRegion)
+func (p *Protocol) regionOf(bucket client.Entry) string {
+	return cmp.Or(p.config.Region, attribute(bucket, s3meta.AttrRegion), signature.DefaultRegion)
 }
 
 func (c *request) headBucket(bucket client.Entry) error {
@@ -188,20 +200,22 @@ func (c *request) getBucketLocation(bucket client.Entry) error {
 // entry returns the bucket's directory, or NoSuchBucket.
 func (b bucket) entry() (client.Entry, error) {
 	entry, err := b.user.Stat(b.Context, b.dir)
-	if missing(err) || err == nil && !entry.IsDir() {
+	isFile := err == nil && !entry.IsDir()
+	if isFile || missing(err) {
 		err = s3err.ErrNoSuchBucket.With("BucketName", b.name)
 	}
 	return entry, err
 }
 
+// missing tells whether an error means that S3 sees nothing at a path. S3 follows no symbolic links.
 func missing(err error) bool {
 	return errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotDirectory) || errors.Is(err, client.ErrIsSymlink)
 }
 
-// denied explains a "not found" from a change that would have created whatever is missing. Such an error can only
-// mean that the bucket is gone (NoSuchBucket), or that the caller may not see the path (Forbidden). Other errors
+// explainNotFound translates a "not found" from a call that needs nothing but the bucket to exist. Such an error can
+// only mean that the bucket is gone (NoSuchBucket), or that the caller may not see the path (Forbidden). Other errors
 // pass unchanged.
-func (b bucket) denied(err error) error {
+func (b bucket) explainNotFound(err error) error {
 	if !errors.Is(err, client.ErrNotFound) {
 		return err
 	}
@@ -209,12 +223,12 @@ func (b bucket) denied(err error) error {
 	return cmp.Or(bucketErr, dfs.Errorf(dfs.Forbidden, "%w", err))
 }
 
-// setting returns an attribute of the bucket, or the error lacking if the attribute is not set.
-func (b bucket) setting(name string, lacking s3err.Error) (string, error) {
+// setting returns an attribute of the bucket, or the error errUnset if the attribute is not set.
+func (b bucket) setting(name string, errUnset s3err.Error) (string, error) {
 	entry, err := b.entry()
 	value, ok := entry.Attributes.Get(name)
 	if err == nil && !ok {
-		err = lacking.With("BucketName", b.name)
+		err = errUnset.With("BucketName", b.name)
 	}
 	return value, err
 }
@@ -225,7 +239,7 @@ func (b bucket) configure(name, value string) error {
 	if err != nil {
 		return err
 	}
-	return b.denied(b.annotate(bucket, name, value))
+	return b.explainNotFound(b.setAttribute(bucket, name, value))
 }
 
 func (c *request) bucketEntry() (client.Entry, error) { return c.bucket.entry() }

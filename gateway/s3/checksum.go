@@ -25,7 +25,7 @@ func (out *response) tellChecksum(s s3meta.Checksum) {
 
 var errTwoChecksums = s3err.InvalidRequest("Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.")
 
-// algorithmIn reads a header that names an algorithm, or is missing.
+// algorithmIn returns the checksum algorithm that a header names, or "" if the header is missing.
 func algorithmIn(h http.Header, header string) (s3meta.Algorithm, error) {
 	name := h.Get(header)
 	algorithm, ok := s3meta.ParseAlgorithm(name)
@@ -35,7 +35,7 @@ func algorithmIn(h http.Header, header string) (s3meta.Algorithm, error) {
 	return algorithm, nil
 }
 
-// checksumKind reads x-amz-checksum-type.
+// checksumKind returns x-amz-checksum-type: s3meta.Composite, s3meta.FullObject, or "" if the header is missing.
 func checksumKind(h http.Header) (string, error) {
 	kind := strings.ToUpper(h.Get("X-Amz-Checksum-Type"))
 	if kind != "" && kind != s3meta.Composite && kind != s3meta.FullObject {
@@ -64,33 +64,36 @@ func checksumInHeader(h http.Header) (given s3meta.Checksum, _ error) {
 	return given, nil
 }
 
-// promised returns the checksum that the headers promise for the body, or the zero Checksum. If the checksum is
-// announced for the trailer, the result has an algorithm but no value yet.
-func (c *request) promised() (s3meta.Checksum, error) {
-	named, err := algorithmIn(c.header, "X-Amz-Sdk-Checksum-Algorithm") // the algorithm that the SDK says it has used
+// promisedChecksum returns the checksum that the headers promise for the body, or the zero Checksum. If the checksum
+// is announced for the trailer, the result has an algorithm but no value yet.
+func (c *request) promisedChecksum() (s3meta.Checksum, error) {
+	sdkAlgorithm, err := algorithmIn(c.header, "X-Amz-Sdk-Checksum-Algorithm")
 	if err != nil {
 		return s3meta.Checksum{}, err
 	}
 	given, err := checksumInHeader(c.header)
-	switch trailer := c.header.Get("X-Amz-Trailer"); {
-	case err != nil:
+	if err != nil {
 		return given, err
+	}
+	switch trailer := c.header.Get("X-Amz-Trailer"); {
 	case trailer != "" && given.Algorithm != "":
 		return given, errTwoChecksums
 	case strings.EqualFold(trailer, "Content-MD5") && c.signed.Payload.Chunked():
 		given.Algorithm = checksumMD5
 	case trailer != "": // it must name a known checksum, of a chunked body
 		name, prefixed := strings.CutPrefix(strings.ToLower(trailer), checksumPrefix)
-		if given.Algorithm, _ = s3meta.ParseAlgorithm(name); !prefixed || given.Algorithm == "" || !c.signed.Payload.Chunked() {
+		given.Algorithm, _ = s3meta.ParseAlgorithm(name)
+		known := prefixed && given.Algorithm != ""
+		if !known || !c.signed.Payload.Chunked() {
 			return given, s3err.InvalidRequest("The value specified in the x-amz-trailer header is not supported")
 		}
 	case given.Algorithm != "" && !given.Algorithm.Valid(given.Value):
 		return given, badChecksum(given)
-	case given.Algorithm == "" && named == checksumMD5 && c.header.Get("Content-Md5") != "":
+	case given.Algorithm == "" && sdkAlgorithm == checksumMD5 && c.header.Get("Content-Md5") != "":
 		given = s3meta.Checksum{Algorithm: checksumMD5, Value: c.header.Get("Content-Md5")}
 	}
 	switch {
-	case named == "" || named == given.Algorithm: // the SDK's header, if any, agrees
+	case sdkAlgorithm == "" || sdkAlgorithm == given.Algorithm: // the SDK's header, if any, agrees
 		return given, nil
 	case given.Algorithm == "":
 		return given, s3err.InvalidRequest("x-amz-sdk-checksum-algorithm specified, but no corresponding x-amz-checksum-* or x-amz-trailer headers were found.")

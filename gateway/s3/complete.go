@@ -6,9 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/xml"
 	"fmt"
-	"math"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -25,7 +23,7 @@ import (
 // object from their chunks. The type upload in multipart.go says how an upload is stored.
 
 const (
-	minPart   = 5 << 20 // bytes, but for the last one
+	minPart   = 5 << 20 // bytes that every part but the last must have
 	partBytes = 2 << 10 // about the memory that an open part takes
 )
 
@@ -39,6 +37,7 @@ type completion struct {
 	kind     string          // x-amz-checksum-type; "" if it is not given
 }
 
+// namedPart is a part as the request lists it. A field is nil if its element is missing.
 type namedPart struct {
 	PartNumber *int
 	ETag       *string
@@ -48,43 +47,59 @@ type namedPart struct {
 	} `xml:",any"`
 }
 
-func (c *request) parseCompletion() (q completion, err error) {
+func (c *request) parseCompletion() (params completion, err error) {
 	text, err := c.document(maxListXML)
 	if err != nil {
-		return q, err
+		return params, err
 	}
-	if err := s3xml.Decode(text, &q); err != nil || len(q.Parts) == 0 || len(q.Parts) > s3meta.MaxParts {
-		return q, s3err.ErrMalformedXML
+	if err := s3xml.Decode(text, &params); err != nil || len(params.Parts) == 0 || len(params.Parts) > s3meta.MaxParts {
+		return params, s3err.ErrMalformedXML
 	}
-	q.size = -1
+	params.size = -1
 	if text := c.header.Get("X-Amz-Mp-Object-Size"); text != "" {
-		if q.size, err = strconv.ParseInt(text, 10, 64); err != nil {
-			return q, s3err.InvalidRequest("Value for x-amz-mp-object-size header is invalid: '" + text + "'")
-		} else if q.size < 0 {
-			return q, s3err.InvalidRequest("Value for x-amz-mp-object-size header is less than zero: '" + text + "'")
+		params.size, err = strconv.ParseInt(text, 10, 64)
+		if err != nil {
+			return params, s3err.InvalidRequest("Value for x-amz-mp-object-size header is invalid: '" + text + "'")
+		}
+		if params.size < 0 {
+			return params, s3err.InvalidRequest("Value for x-amz-mp-object-size header is less than zero: '" + text + "'")
 		}
 	}
-	if q.checksum, err = checksumInHeader(c.header); err != nil {
-		return q, err
+	if params.checksum, err = checksumInHeader(c.header); err != nil {
+		return params, err
 	}
-	// A composite checksum may end in "-N", the count of parts. CRC64NVME is never composite.
-	if value, count, counted := strings.Cut(q.checksum.Value, "-"); q.checksum.Algorithm != "" {
-		valid := q.checksum.Algorithm.Valid(value)
-		if !valid && !counted {
-			return q, badChecksum(q.checksum)
-		}
-		if _, err := strconv.ParseUint(count, 10, 16); !valid || counted && (err != nil || q.checksum.Algorithm == s3meta.CRC64NVME) {
-			return q, s3err.InvalidHeader(q.checksum.Header())
+	if err := checkChecksumSyntax(params.checksum); err != nil {
+		return params, err
+	}
+	params.kind, err = checksumKind(c.header)
+	return params, err
+}
+
+// checkChecksumSyntax refuses a malformed checksum of a whole object. A composite checksum may end in "-N", the
+// count of parts.
+func checkChecksumSyntax(given s3meta.Checksum) error {
+	if given.Algorithm == "" {
+		return nil
+	}
+	value, count, hasCount := strings.Cut(given.Value, "-")
+	valid := given.Algorithm.Valid(value)
+	if hasCount {
+		_, countErr := strconv.ParseUint(count, 10, 16)
+		neverComposite := given.Algorithm == s3meta.CRC64NVME
+		if !valid || countErr != nil || neverComposite {
+			return s3err.InvalidHeader(given.Header())
 		}
 	}
-	q.kind, err = checksumKind(c.header)
-	return q, err
+	if !valid {
+		return badChecksum(given)
+	}
+	return nil
 }
 
 // etag returns the ETag of the completed object, without quotes. It returns "" if the ETag of a part is not an MD5.
-func (q *completion) etag() string {
+func (params *completion) etag() string {
 	all := md5.New()
-	for _, part := range q.Parts {
+	for _, part := range params.Parts {
 		if part.ETag == nil {
 			return ""
 		}
@@ -94,7 +109,7 @@ func (q *completion) etag() string {
 		}
 		all.Write(raw)
 	}
-	return fmt.Sprintf("%x-%d", all.Sum(nil), len(q.Parts))
+	return fmt.Sprintf("%x-%d", all.Sum(nil), len(params.Parts))
 }
 
 // completeUpload has the object take over the chunks of the parts. One entry of the Raft log publishes the object
@@ -103,23 +118,26 @@ func (q *completion) etag() string {
 // A retry of this request fails at first, because the upload is gone. So after an error completeUpload looks at the
 // object: if that was made from this upload ID and has the expected ETag, the request succeeds.
 func (c *request) completeUpload() error {
-	q, err := c.parseCompletion()
+	params, err := c.parseCompletion()
 	if err != nil {
 		return err
 	}
-	made, err := c.complete(&q)
-	if err != nil { // this may be a retry, also of a request that was still under way
-		if gateway.Status(err) != http.StatusServiceUnavailable {
-			made, _ = c.bucket.stat(c.key, "") // else the first error stands
+	made, err := c.complete(&params)
+	if err != nil { // this may be a retry, even of a request that was still under way
+		if gateway.Status(err) == http.StatusServiceUnavailable {
+			return err
 		}
-		if made.Path == "" || attribute(made.Entry, s3meta.AttrUpload) != c.query.Get("uploadId") || unquote(gateway.ETag(made.Entry)) != q.etag() {
+		made, _ = c.bucket.stat(c.key, "") // if the object cannot be found, the first error stands
+		fromThisUpload := made.Path != "" && attribute(made.Entry, s3meta.AttrUpload) == c.query.Get("uploadId")
+		if !fromThisUpload || unquote(gateway.ETag(made.Entry)) != params.etag() {
 			return err
 		}
 	}
 	c.tellEncryption()
 	c.out.tellNewVersion(made.VersionID)
 	c.tellExpiration(made.Entry)
-	w, sum := s3xml.NewDocument("CompleteMultipartUploadResult", 512), s3meta.ChecksumOf(made.Attributes)
+	sum := s3meta.ChecksumOf(made.Attributes)
+	w := s3xml.NewDocument("CompleteMultipartUploadResult", 512)
 	w.Text("Location", c.location())
 	w.Text("Bucket", c.bucket.name)
 	w.Text("Key", c.key)
@@ -129,12 +147,13 @@ func (c *request) completeUpload() error {
 	return c.out.reply(w, "CompleteMultipartUploadResult")
 }
 
-func (c *request) complete(q *completion) (out client.Object, _ error) {
-	u, err := c.upload()
+// complete checks the parts, and composes the object of them, with the lock and the metadata that the upload has kept.
+func (c *request) complete(params *completion) (out client.Object, _ error) {
+	u, err := c.findUpload()
 	if err != nil {
 		return out, err
 	}
-	if q.kind != "" && q.kind != u.kind() {
+	if params.kind != "" && params.kind != u.kind() {
 		return out, s3err.InvalidRequest("The upload was created using the " + cmp.Or(u.kind(), "null") + " checksum mode. The complete request must use the same checksum mode.")
 	}
 	lock, err := parseLock(func(name string) string { return attribute(u.Entry, name) })
@@ -142,31 +161,37 @@ func (c *request) complete(q *completion) (out client.Object, _ error) {
 		return out, err
 	}
 	want := c.conditions()
-	if want == (conditions{}) { // MinIO checks them at CreateMultipartUpload, so its clients may send them only there
+	if want == (conditions{}) {
+		// Use the conditions of CreateMultipartUpload, which the upload has kept. Clients of MinIO may send
+		// conditions only with that request.
 		for name, value := range want.byHeader() {
 			*value = attribute(u.Entry, name)
 		}
 	}
-	to, err := c.prepare(lock, want)
+	to, err := c.newCommit(lock, want)
 	if err != nil {
 		return out, err
 	}
-	parts, err := c.bucket.openParts(u, q.Parts)
+	parts, err := c.bucket.openParts(u, params.Parts)
 	if err != nil {
 		return out, err
 	}
-	to.Attributes, err = u.describe(q, parts)
+	to.Attributes, err = u.describe(params, parts)
 	if err != nil {
 		return out, err
 	}
 	// If some bytes cannot be shared and must be rewritten, that takes the memory of the largest chunk.
-	largest := slices.MaxFunc(parts, func(a, b client.Part) int { return cmp.Compare(a.File.Entry().ChunkSize, b.File.Entry().ChunkSize) })
-	to.BeforeSending = func() error { return c.reserve(math.MaxInt64, largest.File.Entry().ChunkSize) }
+	var largestChunk int64
+	for _, part := range parts {
+		largestChunk = max(largestChunk, part.File.Entry().ChunkSize)
+	}
+	to.BeforeSending = func() error { return c.reserveBuffer(largestChunk) }
 	to.Consume = u.Path // deletes the upload in the same step
 	made, err := c.bucket.compose(to, parts)
 	if err != nil {
-		_, ended := c.upload() // NoSuchUpload takes precedence
-		return out, cmp.Or(ended, c.explainCommit(to, c.bucket.denied(err)))
+		_, uploadErr := c.findUpload() // NoSuchUpload takes precedence
+		err = c.explainCommit(to, c.bucket.explainNotFound(err))
+		return out, cmp.Or(uploadErr, err)
 	}
 	_ = c.user.Remove(c.Context, c.bucket.uploads()) // fails while the directory holds other uploads
 	return client.Object{Size: made.Size, MTime: time.Now(), Attributes: to.Attributes, VersionID: made.VersionID}, nil
@@ -202,7 +227,9 @@ func (b bucket) openParts(u upload, named []namedPart) (out []client.Part, _ err
 		} else if err != nil {
 			return err
 		}
-		if parts[i] = (client.Part{File: file, Length: file.Size()}); i < len(named)-1 && file.Size() < minPart {
+		parts[i] = client.Part{File: file, Length: file.Size()}
+		isLast := i == len(named)-1
+		if !isLast && file.Size() < minPart {
 			return tooSmall(file.Size(), minPart).With("PartNumber", *named[i].PartNumber)
 		}
 		return u.checkPart(file.Entry(), named[i])
@@ -214,13 +241,14 @@ func (u upload) invalidPart(named namedPart) error {
 		With("UploadId", u.Name).With("PartNumber", *named.PartNumber).With("ETag", *named.ETag)
 }
 
+// checkPart compares the ETag and the checksum that the request gives for a part with those of the stored part.
 func (u upload) checkPart(e client.Entry, named namedPart) error {
 	var given s3meta.Checksum
 	for _, element := range named.Checksums {
 		name, isChecksum := strings.CutPrefix(element.XMLName.Local, "Checksum")
 		algorithm, known := s3meta.ParseAlgorithm(name)
 		switch {
-		case !isChecksum || element.Value == "": // some clients send back all that ListParts has said
+		case !isChecksum || element.Value == "": // skipped: some clients send back all elements of ListParts
 		case !known || given.Algorithm != "" || !algorithm.Valid(element.Value):
 			return s3err.InvalidArgument("Invalid Base64 or multiple checksums present in request", "Checksum", element.Value)
 		default:
@@ -230,31 +258,31 @@ func (u upload) checkPart(e client.Entry, named namedPart) error {
 	switch {
 	case given.Algorithm != "" && u.algorithm() != "" && given.Algorithm != u.algorithm():
 		return s3err.New(http.StatusBadRequest, "BadDigest", fmt.Sprintf("The %s you specified for part %d did not match what we received.", given.Algorithm.Lower(), *named.PartNumber))
-	case unquote(*named.ETag) != unquote(gateway.ETag(e)), given.Algorithm != "" && given != s3meta.ChecksumOf(e.Attributes):
+	case unquote(*named.ETag) != unquote(gateway.ETag(e)):
+		return u.invalidPart(named)
+	case given.Algorithm != "" && given != s3meta.ChecksumOf(e.Attributes):
 		return u.invalidPart(named)
 	}
 	return nil
 }
 
 // describe returns the attributes of the completed object. It fails if the size or the checksum that the request
-// gives does not match the parts. A composite checksum may be given with or without its "-N" count of parts.
-func (u upload) describe(q *completion, parts []client.Part) (out client.Attributes, _ error) {
+// gives does not match the parts.
+func (u upload) describe(params *completion, parts []client.Part) (out client.Attributes, _ error) {
 	sizes, total := make([]int64, len(parts)), int64(0)
 	for i, part := range parts {
-		sizes[i], total = part.Length, total+part.Length
+		sizes[i] = part.Length
+		total += part.Length
 	}
-	if q.size >= 0 && q.size != total {
-		return out, s3err.InvalidRequest(fmt.Sprintf("The provided 'x-amz-mp-object-size' header value %d does not match what was computed: %d", total, q.size))
+	if params.size >= 0 && params.size != total {
+		return out, s3err.InvalidRequest(fmt.Sprintf("The provided 'x-amz-mp-object-size' header value %d does not match what was computed: %d", total, params.size))
 	}
 	sum, ofParts := u.combine(parts)
-	// A given checksum must match in algorithm and value. It is ignored only if the upload has named no algorithm,
-	// and the parts yield no checksum of the given one.
-	if given := q.checksum; given.Algorithm != "" && (given.Algorithm == sum.Algorithm || u.algorithm() != "") &&
-		(given.Algorithm != sum.Algorithm || !strings.HasPrefix(sum.Value+"-", given.Value+"-")) {
-		return out, badChecksum(given)
+	if !u.acceptsChecksum(params.checksum, sum) {
+		return out, badChecksum(params.checksum)
 	}
 	m := s3meta.Given(u.Attributes)
-	m[dfs.AttrETag] = q.etag()
+	m[dfs.AttrETag] = params.etag()
 	m[s3meta.AttrUpload] = u.Name
 	m.SetPartSizes(sizes)
 	if u.algorithm() != "" {
@@ -264,8 +292,20 @@ func (u upload) describe(q *completion, parts []client.Part) (out client.Attribu
 	return client.NewAttributes(m.Stored())
 }
 
+// acceptsChecksum tells whether the checksum that the request gives for the object agrees with the computed one.
+func (u upload) acceptsChecksum(given, computed s3meta.Checksum) bool {
+	switch given.Algorithm {
+	case "":
+		return true
+	case computed.Algorithm: // a composite checksum may be given with or without its "-N" count of parts
+		return strings.HasPrefix(computed.Value+"-", given.Value+"-")
+	}
+	// A checksum of another algorithm cannot be compared. It is ignored only if the upload has named no algorithm.
+	return u.algorithm() == ""
+}
+
 // combine returns the checksum of the object, and those of its parts. An upload that has named no
-// algorithm gets one only if its parts happen to have the same CRC.
+// algorithm gets a checksum only if its parts happen to have the same CRC.
 func (u upload) combine(parts []client.Part) (sum s3meta.Checksum, values []string) {
 	sum = s3meta.ChecksumOf(parts[0].File.Entry().Attributes)
 	for _, part := range parts {

@@ -23,14 +23,16 @@ func unquote(etag string) string { return strings.Trim(etag, `"`) }
 // matchesETag tells whether a header like If-Match names an ETag. Quotes may be left out.
 func matchesETag(list, etag string) bool {
 	for one := range strings.SplitSeq(list, ",") {
-		if one = strings.TrimSpace(one); one == "*" || unquote(strings.TrimPrefix(one, "W/")) == unquote(etag) {
+		one = strings.TrimSpace(one)
+		if one == "*" || unquote(strings.TrimPrefix(one, "W/")) == unquote(etag) {
 			return true
 		}
 	}
 	return false
 }
 
-// pastDate reads a header like If-Modified-Since. S3 ignores one that is no date, or in the future.
+// pastDate returns the date in a header like If-Modified-Since. It returns false if the header is missing, is no
+// date, or lies in the future, since S3 ignores such a header.
 func pastDate(h http.Header, name string) (time.Time, bool) {
 	text := h[name]
 	if text == nil {
@@ -62,13 +64,13 @@ func checkRead(h http.Header, e client.Entry, prefix string) error {
 	if prefix != "" {
 		return s3err.PreconditionFailed(prefix + failed)
 	}
-	response := s3err.ErrNotModified.WithHeader("ETag", gateway.ETag(e)).WithHeader("Last-Modified", modifiedAt(e).UTC().Format(http.TimeFormat))
+	notModified := s3err.ErrNotModified.WithHeader("ETag", gateway.ETag(e)).WithHeader("Last-Modified", lastModified(e))
 	for _, name := range []string{s3meta.AttrCache, s3meta.AttrExpires} {
 		if value := attribute(e, name); value != "" {
-			response = response.WithHeader(s3meta.Headers[name], value)
+			notModified = notModified.WithHeader(s3meta.Headers[name], value)
 		}
 	}
-	return response
+	return notModified
 }
 
 // oneETag reduces a header like If-Match to the single ETag that the NameNodes are to compare. From a list, it
@@ -83,10 +85,11 @@ func (b bucket) oneETag(key, version, list string) (string, error) {
 			return unquote(etag), nil
 		}
 	}
-	return cmp.Or(unquote(strings.TrimPrefix(strings.TrimSpace(list), "W/")), list), nil
+	bare := unquote(strings.TrimPrefix(strings.TrimSpace(list), "W/"))
+	return cmp.Or(bare, list), nil // an empty ETag keeps its quotes, because an empty result means "no condition"
 }
 
-// conditions are those of a request that changes an object.
+// conditions holds the conditional headers of a request that changes an object. A missing header is "".
 type conditions struct{ match, noneMatch, unmodifiedSince, modified, size string }
 
 // byHeader returns the fields by the names of their headers. A multipart upload has attributes of the same names.
@@ -112,10 +115,11 @@ type expectation struct {
 	optimistic bool // the expectation is the state that the gateway has seen, not one that the request names
 }
 
-// forExisting returns the expectation for a change that has no effect on an absent object.
+// forExisting returns the match for a delete or an update, which can apply only to an existing object. If the object
+// is expected to be absent, that is a match that every existing object fails.
 func (e expectation) forExisting() client.ObjectMatch {
 	if e.absent {
-		return client.ObjectMatch{ETag: `"`} // no object has it
+		return client.ObjectMatch{ETag: `"`} // no object has this ETag
 	}
 	return e.ObjectMatch
 }
@@ -128,9 +132,11 @@ func (b bucket) expect(key, version string, want conditions) (out expectation, e
 		return out, err
 	}
 	out.absent = unquote(want.noneMatch) == "*"
-	since, err := signature.ParseDate(want.unmodifiedSince)
-	dated := err == nil && want.match == "" // else RFC 9110 has the header ignored
-	if out.absent || want.noneMatch == "" && !dated {
+	since, dateErr := signature.ParseDate(want.unmodifiedSince)
+	checkDate := dateErr == nil && want.match == "" // RFC 9110 ignores If-Unmodified-Since beside If-Match
+	checkETags := want.noneMatch != ""
+	needsLookup := !out.absent && (checkDate || checkETags)
+	if !needsLookup {
 		return out, nil
 	}
 	out.optimistic = true
@@ -138,11 +144,11 @@ func (b bucket) expect(key, version string, want conditions) (out expectation, e
 	switch {
 	case errors.Is(err, s3err.ErrNoSuchKey), errors.Is(err, client.ErrNoSuchVersion): // it must still be absent
 		out.absent = true
-	case err != nil && !found.DeleteMarker:
+	case err != nil && !found.DeleteMarker: // stat fails for a named delete marker, but conditions apply to it
 		return out, err
-	case dated && modifiedAt(found.Entry).After(since):
+	case checkDate && modifiedAt(found.Entry).After(since):
 		return out, s3err.PreconditionFailed("If-Unmodified-Since")
-	case want.noneMatch != "" && matchesETag(want.noneMatch, gateway.ETag(found.Entry)):
+	case checkETags && matchesETag(want.noneMatch, gateway.ETag(found.Entry)):
 		return out, s3err.PreconditionFailed("If-None-Match")
 	default:
 		out.Version = found.Version
@@ -159,12 +165,16 @@ func (b bucket) parseMatch(key, version string, want conditions) (out client.Obj
 	}
 	if want.size != "" {
 		bytes, err := strconv.ParseInt(want.size, 10, 64)
-		if out.Size = &bytes; err != nil {
+		if err != nil {
 			return out, s3err.InvalidArgument("The size of a condition cannot be read.", "x-amz-if-match-size", want.size)
 		}
+		out.Size = &bytes
 	}
-	if out.ETag, err = b.oneETag(key, version, want.match); err != nil || want.modified == "" {
+	if out.ETag, err = b.oneETag(key, version, want.match); err != nil {
 		return out, err
+	}
+	if want.modified == "" {
+		return out, nil
 	}
 	// The NameNodes would compare the file's own time, which may differ from S3's Last-Modified. So compare the
 	// time here, and give them the content version that has it.
@@ -175,13 +185,15 @@ func (b bucket) parseMatch(key, version string, want conditions) (out client.Obj
 	if found.LastModified().Unix() != out.MTime.Unix() {
 		return out, s3err.PreconditionFailed("If-Match-Last-Mod-Time")
 	}
-	out.MTime, out.Version = time.Time{}, found.Version
+	out.MTime = time.Time{}
+	out.Version = found.Version
 	return out, nil
 }
 
 var errChangedMeanwhile = s3err.New(http.StatusConflict, "ConditionalRequestConflict", "The object was changed during this conditional write. Try again.")
 
-// failedCondition names the part of a refused expectation that does not hold.
+// failedCondition returns the error for a change that the NameNodes have refused because of its expectation. It looks
+// at the object again, to name the condition that does not hold.
 func (b bucket) failedCondition(key, version string, e expectation) error {
 	if e.absent && !e.optimistic {
 		return s3err.PreconditionFailed("If-None-Match")

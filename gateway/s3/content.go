@@ -48,7 +48,7 @@ func (b rawBody) Read(p []byte) (int, error) {
 	return n, incomplete(err)
 }
 
-// incomplete names the error of a body that was cut off.
+// incomplete turns the error of a body that was cut off into IncompleteBody. Other errors pass unchanged.
 func incomplete(err error) error {
 	if err != nil && err != io.EOF && dfs.CodeOf(err) == dfs.Invalid {
 		return s3err.New(http.StatusBadRequest, "IncompleteBody", err.Error())
@@ -68,10 +68,10 @@ type content struct {
 
 	md5, sha256, sum    hash.Hash       // the last two may be nil
 	wantMD5, wantSHA256 string          // base64 and hex; "" if the request gives none
-	checksum            s3meta.Checksum // has its value after the end
+	checksum            s3meta.Checksum // the promised one; verify fills in the value if none was promised
 }
 
-// newContent computes the MD5, and a checksum if one is promised.
+// newContent returns a reader of r that computes the MD5, and a checksum if promised has an algorithm.
 func newContent(r io.Reader, size int64, promised s3meta.Checksum) *content {
 	c := &content{source: r, size: size, most: max(size, s3meta.MaxPut), md5: md5.New(), checksum: promised}
 	if promised.Algorithm != "" {
@@ -80,11 +80,12 @@ func newContent(r io.Reader, size int64, promised s3meta.Checksum) *content {
 	return c
 }
 
-// verified returns content that must also have the digests in the headers.
-func (c *request) verified(r io.Reader, size int64, promised s3meta.Checksum) (*content, error) {
+// verifiedContent is newContent, but the bytes must also match the request's Content-MD5 and its signed SHA-256.
+func (c *request) verifiedContent(r io.Reader, size int64, promised s3meta.Checksum) (*content, error) {
 	body := newContent(r, size, promised)
 	if values := c.header["Content-Md5"]; values != nil {
-		if body.wantMD5 = strings.Join(values, ","); !checksumMD5.Valid(body.wantMD5) {
+		body.wantMD5 = strings.Join(values, ",")
+		if !checksumMD5.Valid(body.wantMD5) {
 			return nil, s3err.New(http.StatusBadRequest, "InvalidDigest", "The Content-Md5 you specified is not valid.").With("Content-MD5", body.wantMD5)
 		}
 	}
@@ -98,7 +99,7 @@ func (c *request) verified(r io.Reader, size int64, promised s3meta.Checksum) (*
 // checksum, one is computed with the algorithm fallback, or with CRC64NVME if that is "".
 func (c *request) content(promised s3meta.Checksum, fallback s3meta.Algorithm) (*content, error) {
 	var source io.Reader = rawBody{c.Exchange}
-	var trailing *signature.ChunkReader
+	var trailing *signature.ChunkReader // set if the checksum comes in the trailer
 	size := c.Request.ContentLength
 	if c.signed.Payload.Chunked() {
 		decoded, err := strconv.ParseUint(c.header.Get("X-Amz-Decoded-Content-Length"), 10, 63)
@@ -117,7 +118,7 @@ func (c *request) content(promised s3meta.Checksum, fallback s3meta.Algorithm) (
 		return nil, tooLarge(size, s3meta.MaxPut)
 	}
 	promised.Algorithm = cmp.Or(promised.Algorithm, fallback, s3meta.CRC64NVME)
-	body, err := c.verified(source, size, promised)
+	body, err := c.verifiedContent(source, size, promised)
 	if err == nil {
 		body.chunks = trailing
 	}
@@ -142,7 +143,8 @@ func (c *content) Read(p []byte) (int, error) {
 			h.Write(p[:n])
 		}
 	}
-	switch c.count += int64(n); {
+	c.count += int64(n)
+	switch {
 	case err != nil && err != io.EOF: // a read error stands
 	case c.size >= 0 && c.count > c.size:
 		err = errWrongLength
@@ -155,6 +157,7 @@ func (c *content) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// verify checks the length and the digests of content that was read to its end.
 func (c *content) verify() error {
 	switch {
 	case c.count < c.size:
@@ -169,7 +172,8 @@ func (c *content) verify() error {
 		}
 	}
 	if c.wantMD5 != "" {
-		if want, _ := base64.StdEncoding.DecodeString(c.wantMD5); !bytes.Equal(want, c.md5.Sum(nil)) { // it was found valid
+		want, _ := base64.StdEncoding.DecodeString(c.wantMD5) // verifiedContent has validated it
+		if !bytes.Equal(want, c.md5.Sum(nil)) {
 			return s3err.New(http.StatusBadRequest, "BadDigest", "The Content-MD5 you specified did not match what we received.").
 				With("CalculatedDigest", s3meta.EncodeDigest(c.md5)).With("ExpectedDigest", hex.EncodeToString(want))
 		}
@@ -178,12 +182,14 @@ func (c *content) verify() error {
 		return nil
 	}
 	if c.chunks != nil {
-		if c.checksum.Value = c.chunks.Value; !c.checksum.Algorithm.Valid(c.checksum.Value) {
+		c.checksum.Value = c.chunks.Value
+		if !c.checksum.Algorithm.Valid(c.checksum.Value) {
 			return s3err.InvalidRequest("Value for " + c.checksum.Header() + " trailing header is invalid.")
 		}
 	}
 	got := s3meta.EncodeDigest(c.sum)
-	if c.checksum.Value = cmp.Or(c.checksum.Value, got); c.checksum.Value != got {
+	c.checksum.Value = cmp.Or(c.checksum.Value, got) // if no value was promised, keep the computed one
+	if c.checksum.Value != got {
 		return badChecksum(c.checksum)
 	}
 	return nil
@@ -199,7 +205,7 @@ func (c *content) describe(m s3meta.Metadata) (client.Attributes, error) {
 	return client.NewAttributes(m.Stored())
 }
 
-// document returns the whole body, once it has the digests that the request gives.
+// document returns the whole body, of at most limit bytes. It verifies the digests that the request gives.
 func (c *request) document(limit int) ([]byte, error) {
 	tooLong := s3err.New(http.StatusBadRequest, "MaxMessageLengthExceeded", "Your request was too big.").With("MaxMessageLengthBytes", limit)
 	if c.Request.ContentLength > int64(limit) {
@@ -208,26 +214,28 @@ func (c *request) document(limit int) ([]byte, error) {
 	var promised s3meta.Checksum
 	if c.op.name != "CompleteMultipartUpload" { // whose checksum header describes the object, not the body
 		var err error
-		if promised, err = c.promised(); err != nil {
+		if promised, err = c.promisedChecksum(); err != nil {
 			return nil, err
 		}
 	}
-	body, err := c.verified(rawBody{c.Exchange}, c.Request.ContentLength, promised)
+	body, err := c.verifiedContent(rawBody{c.Exchange}, c.Request.ContentLength, promised)
 	if err != nil {
 		return nil, err
 	}
+	hasDigest := promised.Algorithm != "" || body.wantMD5 != ""
 	text, err := io.ReadAll(io.LimitReader(body, int64(limit)+1))
 	switch {
 	case err != nil:
 		return nil, err
 	case len(text) > limit:
 		return nil, tooLong
-	case c.op.flags&needsDigest != 0 && len(text) > 0 && promised.Algorithm == "" && body.wantMD5 == "":
+	case c.op.flags&needsDigest != 0 && len(text) > 0 && !hasDigest:
 		return nil, s3err.InvalidRequest("Missing required header for this request: Content-MD5 OR x-amz-checksum-*")
 	}
 	return text, nil
 }
 
+// readXML decodes the body, which must not be empty.
 func (c *request) readXML(limit int, into any) error {
 	text, err := c.document(limit)
 	if err != nil {

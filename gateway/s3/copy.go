@@ -25,14 +25,15 @@ import (
 // copySource is what x-amz-copy-source names.
 type copySource struct{ bucket, key, version string }
 
-func (f *Protocol) parseCopySource(header string) (s copySource, _ error) {
+func (p *Protocol) parseCopySource(header string) (s copySource, _ error) {
 	name, version, _ := strings.Cut(header, "?versionId=") // a question mark in the key is escaped
-	name, bad := url.QueryUnescape(name)
-	version, worse := url.QueryUnescape(version)
+	name, nameErr := url.QueryUnescape(name)
+	version, versionErr := url.QueryUnescape(version)
 	s.bucket, s.key, _ = strings.Cut(strings.TrimPrefix(name, "/"), "/")
-	s.key = f.objectKey(s.key)
-	switch s.version = version; {
-	case bad != nil || worse != nil:
+	s.key = p.objectKey(s.key)
+	s.version = version
+	switch {
+	case nameErr != nil || versionErr != nil:
 		return s, s3err.InvalidArgument("Invalid copy source encoding", "x-amz-copy-source", header)
 	case !s3meta.IsBucketName(s.bucket):
 		return s, s3err.InvalidArgument("Invalid copy source bucket name", "x-amz-copy-source", header)
@@ -54,14 +55,14 @@ func (c *request) parseCopy() (copySource, error) {
 	return s, c.checkOwner("X-Amz-Source-Expected-Bucket-Owner", s.bucket)
 }
 
-// source opens a range of the source of a copy, if the source meets the x-amz-copy-source-if conditions. For the
-// whole object, ranges is "".
-func (c *request) source(s copySource, ranges string) (object, span, error) {
+// openSource opens the source of a copy, if it meets the x-amz-copy-source-if conditions, and returns the bytes to
+// copy. rangeHeader is x-amz-copy-source-range, or "" for the whole object.
+func (c *request) openSource(s copySource, rangeHeader string) (object, span, error) {
 	needed := func(e client.Entry) (span, error) {
 		if err := checkRead(c.header, e, "X-Amz-Copy-Source-"); err != nil {
 			return span{}, err
 		}
-		return parseCopyRange(ranges, e.Size)
+		return parseCopyRange(rangeHeader, e.Size)
 	}
 	sourceBucket := c.bucketNamed(s.bucket)
 	from, err := sourceBucket.open(s.key, s.version, needed)
@@ -78,31 +79,34 @@ func (c *request) source(s copySource, ranges string) (object, span, error) {
 	if err != nil {
 		return from, span{}, err
 	}
-	bytes, err := needed(from.Entry)
-	return from, bytes, err
+	wanted, err := needed(from.Entry) // again, because open reports neither the range nor its error
+	return from, wanted, err
 }
 
 // digestOf reads a range of an object for its MD5 and a checksum.
 func digestOf(o object, offset, length int64, algorithm s3meta.Algorithm) (out *content, err error) {
-	out = newContent(io.NewSectionReader(o.file, offset, length), length, s3meta.Checksum{Algorithm: cmp.Or(algorithm, s3meta.CRC64NVME)})
-	for buffer := make([]byte, min(length+1, 1<<20)); err == nil; {
+	section := io.NewSectionReader(o.file, offset, length)
+	out = newContent(section, length, s3meta.Checksum{Algorithm: cmp.Or(algorithm, s3meta.CRC64NVME)})
+	buffer := make([]byte, min(length+1, 1<<20)) // never empty
+	for err == nil {
 		_, err = out.Read(buffer)
 	}
 	switch {
 	case err == io.EOF:
 		return out, nil
-	case errors.Is(err, client.ErrNotFound): // the key may well have a newer object
+	case errors.Is(err, client.ErrNotFound): // the source was replaced or deleted meanwhile, so the client is to retry
 		return out, dfs.Errorf(dfs.Unavailable, "%w", err)
 	}
 	return out, err
 }
 
-// reserve takes the memory of one chunk, for the data that a copy has to read or rewrite. Only the first call of a
-// request has an effect.
-func (c *request) reserve(size, chunkSize int64) (err error) {
-	if !c.reserved {
-		err = c.ReserveCopy(min(size, chunkSize))
+// reserveBuffer takes the memory for the one chunk at a time that a copy has to read or rewrite. Only the first call
+// of a request has an effect.
+func (c *request) reserveBuffer(bytes int64) error {
+	if c.reserved {
+		return nil
 	}
+	err := c.ReserveCopy(bytes)
 	c.reserved = true
 	return err
 }
@@ -113,7 +117,7 @@ func (c *request) share(to commit, from object, offset, length int64) (client.Up
 	if length > 0 {
 		parts = append(parts, client.Part{File: from.file, Offset: offset, Length: length})
 	}
-	to.BeforeSending = func() error { return c.reserve(length, from.ChunkSize) }
+	to.BeforeSending = func() error { return c.reserveBuffer(min(length, from.ChunkSize)) }
 	made, err := c.bucket.compose(to, parts)
 	if err == nil {
 		c.out.set("x-amz-copy-source-version-id", from.VersionID)
@@ -130,7 +134,7 @@ type copyRequest struct {
 	lock                         client.ObjectLock
 }
 
-// replaces reads x-amz-metadata-directive or x-amz-tagging-directive.
+// replaces tells whether the header x-amz-WHAT-directive says REPLACE. WHAT is "metadata" or "tagging".
 func replaces(h http.Header, what string) (bool, error) {
 	name := "x-amz-" + what + "-directive"
 	value := h.Get(name)
@@ -141,28 +145,29 @@ func replaces(h http.Header, what string) (bool, error) {
 }
 
 func (c *request) copyObject() error {
-	var q copyRequest
+	var params copyRequest
 	var errs [6]error
-	q.source, errs[0] = c.parseCopy()
-	q.given, errs[1] = c.newMetadata()
-	q.replaceMetadata, errs[2] = replaces(c.header, "metadata")
-	q.replaceTags, errs[3] = replaces(c.header, "tagging")
-	q.algorithm, errs[4] = algorithmIn(c.header, "X-Amz-Checksum-Algorithm")
-	q.lock, errs[5] = newLock(c.header)
+	params.source, errs[0] = c.parseCopy()
+	params.given, errs[1] = c.newMetadata()
+	params.replaceMetadata, errs[2] = replaces(c.header, "metadata")
+	params.replaceTags, errs[3] = replaces(c.header, "tagging")
+	params.algorithm, errs[4] = algorithmIn(c.header, "X-Amz-Checksum-Algorithm")
+	params.lock, errs[5] = newLock(c.header)
 	if err := cmp.Or(errs[:]...); err != nil {
 		return err
 	}
 	var made client.Entry
 	err := retry(func() (err error) { // repeats the copy if another writer comes between
-		made, err = c.copy(&q)
+		made, err = c.copy(&params)
 		return err
 	})
 	if err != nil {
-		return c.bucket.denied(err)
+		return c.bucket.explainNotFound(err)
 	}
 	c.tellEncryption()
 	c.tellExpiration(made)
-	w, sum := s3xml.NewDocument("CopyObjectResult", 256), s3meta.ChecksumOf(made.Attributes)
+	sum := s3meta.ChecksumOf(made.Attributes)
+	w := s3xml.NewDocument("CopyObjectResult", 256)
 	w.Time("LastModified", time.Now())
 	w.Text("ETag", gateway.ETag(made))
 	w.Checksum(sum)
@@ -171,38 +176,44 @@ func (c *request) copyObject() error {
 }
 
 // copy makes one attempt at CopyObject. As at Amazon, a copy of an object onto itself must change something.
-func (c *request) copy(q *copyRequest) (out client.Entry, _ error) {
-	from, wanted, err := c.source(q.source, c.header.Get("X-Amz-Copy-Source-Range"))
+func (c *request) copy(params *copyRequest) (out client.Entry, _ error) {
+	from, wanted, err := c.openSource(params.source, c.header.Get("X-Amz-Copy-Source-Range"))
 	if err != nil {
 		return out, err
 	}
 	if wanted.length != from.Size {
 		return out, s3err.NotImplemented("A part of the source in CopyObject")
 	}
-	to, err := c.prepare(q.lock, c.conditions())
+	to, err := c.newCommit(params.lock, c.conditions())
 	if err != nil {
 		return out, err
 	}
-	// A copy onto itself names the same key, with no version, or with "null" in a bucket without versions.
-	if q.source == (copySource{bucket: c.bucket.name, key: c.key}) || q.source == (copySource{c.bucket.name, c.key, nullVersion}) && from.VersionID == "" {
+	sameKey := params.source.bucket == c.bucket.name && params.source.key == c.key
+	unversioned := params.source.version == nullVersion && from.VersionID == "" // "null" in a bucket without versions
+	ontoItself := sameKey && (params.source.version == "" || unversioned)
+	if ontoItself {
 		namesOtherClass := cmp.Or(c.header.Get("X-Amz-Storage-Class"), storageClass) != storageClass
-		if !q.replaceMetadata && !q.replaceTags && !namesOtherClass && c.header.Get(encryptionHeader) == "" {
+		namesEncryption := c.header.Get(encryptionHeader) != ""
+		changesSomething := params.replaceMetadata || params.replaceTags || namesOtherClass || namesEncryption
+		if !changesSomething {
 			return out, s3err.InvalidRequest("This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 		}
 		to.Match.Version = from.Version // else the copy could undo a concurrent write
-	} else if !q.replaceTags {
-		c.requestTags(attribute(from.Entry, dfs.AttrTags))
+	} else if !params.replaceTags {
+		c.restateTags(attribute(from.Entry, dfs.AttrTags)) // the target gets the tags of the source
 	}
-	m, sum := q.metadata(from.Entry), s3meta.ChecksumOf(from.Attributes)
-	if q.algorithm != "" && q.algorithm != sum.Algorithm {
-		if err := c.reserve(from.Size, from.ChunkSize); err != nil {
+	m := params.metadata(from.Entry)
+	sum := s3meta.ChecksumOf(from.Attributes)
+	if params.algorithm != "" && params.algorithm != sum.Algorithm {
+		if err := c.reserveBuffer(min(from.Size, from.ChunkSize)); err != nil {
 			return out, err
 		}
-		read, err := digestOf(from, 0, from.Size, q.algorithm)
+		digests, err := digestOf(from, 0, from.Size, params.algorithm)
 		if err != nil {
 			return out, err
 		}
-		sum, m[s3meta.AttrPartSums] = read.checksum, "" // the parts' checksums are of the old algorithm
+		sum = digests.checksum
+		m[s3meta.AttrPartSums] = "" // the parts' checksums are of the old algorithm
 	}
 	m.SetChecksum(sum)
 	if to.Attributes, err = client.NewAttributes(m.Stored()); err != nil {
@@ -214,60 +225,63 @@ func (c *request) copy(q *copyRequest) (out client.Entry, _ error) {
 }
 
 // metadata returns the metadata of the copy, except for its checksum.
-func (q *copyRequest) metadata(from client.Entry) s3meta.Metadata {
+func (params *copyRequest) metadata(from client.Entry) s3meta.Metadata {
 	m := s3meta.Given(from.Attributes)
-	if q.replaceMetadata {
-		m = maps.Clone(q.given)
+	if params.replaceMetadata {
+		m = maps.Clone(params.given)
 	}
-	m[dfs.AttrACL] = q.given[dfs.AttrACL]
-	m[s3meta.AttrRedirect], m[dfs.AttrTags] = q.given[s3meta.AttrRedirect], attribute(from, dfs.AttrTags)
-	if q.replaceTags {
-		m[dfs.AttrTags] = q.given[dfs.AttrTags]
+	// S3 never copies the ACL or the website redirect.
+	m[dfs.AttrACL] = params.given[dfs.AttrACL]
+	m[s3meta.AttrRedirect] = params.given[s3meta.AttrRedirect]
+	m[dfs.AttrTags] = attribute(from, dfs.AttrTags)
+	if params.replaceTags {
+		m[dfs.AttrTags] = params.given[dfs.AttrTags]
 	}
-	for _, name := range []string{dfs.AttrETag, s3meta.AttrParts, s3meta.AttrPartSums} {
+	for _, name := range []string{dfs.AttrETag, s3meta.AttrParts, s3meta.AttrPartSums} { // they describe the bytes
 		m[name] = attribute(from, name)
 	}
 	return m
 }
 
-// uploadPartCopy reads the range for its checksums, and writes only the chunks at its ends.
+// uploadPartCopy stores a range of an object as a part. It reads the whole range to compute the part's checksums, but
+// writes only the partial chunks at the ends of the range, and shares the others.
 func (c *request) uploadPartCopy() error {
-	source, bad := c.parseCopy()
-	number, worse := partNumber(c.query)
-	if err := cmp.Or(bad, worse); err != nil {
+	source, sourceErr := c.parseCopy()
+	number, numberErr := partNumber(c.query)
+	if err := cmp.Or(sourceErr, numberErr); err != nil {
 		return err
 	}
-	u, err := c.upload()
+	u, err := c.findUpload()
 	if err != nil {
 		return err
 	}
-	from, s, err := c.source(source, c.header.Get("X-Amz-Copy-Source-Range"))
+	from, wanted, err := c.openSource(source, c.header.Get("X-Amz-Copy-Source-Range"))
 	if err != nil {
 		return err
 	}
-	if s.length > s3meta.MaxPut {
+	if wanted.length > s3meta.MaxPut {
 		return s3err.InvalidRequest("The specified copy source is larger than the maximum allowable size for a copy source: " + strconv.Itoa(s3meta.MaxPut))
 	}
-	if err := c.reserve(s.length, from.ChunkSize); err != nil {
+	if err := c.reserveBuffer(min(wanted.length, from.ChunkSize)); err != nil {
 		return err
 	}
-	read, err := digestOf(from, s.offset, s.length, u.algorithm())
+	digests, err := digestOf(from, wanted.offset, wanted.length, u.algorithm())
 	if err != nil {
 		return err
 	}
 	to := u.part(number)
-	if to.Attributes, err = read.describe(s3meta.Metadata{}); err != nil {
+	if to.Attributes, err = digests.describe(s3meta.Metadata{}); err != nil {
 		return err
 	}
-	if _, err := c.share(to, from, s.offset, s.length); err != nil {
+	if _, err := c.share(to, from, wanted.offset, wanted.length); err != nil {
 		return u.explainGone(err)
 	}
 	c.tellEncryption()
 	w := s3xml.NewDocument("CopyPartResult", 256)
 	w.Time("LastModified", time.Now())
-	w.Text("ETag", read.etag())
+	w.Text("ETag", digests.etag())
 	if u.algorithm() != "" {
-		w.Checksum(read.checksum)
+		w.Checksum(digests.checksum)
 	}
 	return c.out.reply(w, "CopyPartResult")
 }

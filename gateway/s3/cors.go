@@ -43,16 +43,22 @@ func (c *request) getBucketCors() error {
 // corsRules returns the CORS rules of the bucket. If it has none, the result is one rule for Config.CORSOrigins, if
 // that is set.
 func (c *request) corsRules() ([]s3meta.CORSRule, error) {
-	rules, err := c.ownCORSRules()
-	if origins := c.protocol.config.CORSOrigins; err != nil && origins != "" && s3err.From(err).Status < http.StatusInternalServerError {
+	rules, err := c.storedCORSRules()
+	if origins := c.protocol.config.CORSOrigins; origins != "" && meansNoRules(err) {
 		return []s3meta.CORSRule{s3doc.AllowOrigins(strings.Split(origins, ","), s3doc.CORSMethods)}, nil
 	}
 	return rules, err
 }
 
-// ownCORSRules reads the bucket's rules with the gateway's own key, because a browser's preflight request has no
+// meansNoRules tells whether reading CORS rules has failed because there are none, as for a missing bucket, and not
+// because of a fault of the cluster.
+func meansNoRules(err error) bool {
+	return err != nil && s3err.From(err).Status < http.StatusInternalServerError
+}
+
+// storedCORSRules reads the bucket's rules with the gateway's own key, because a browser's preflight request has no
 // key.
-func (c *request) ownCORSRules() ([]s3meta.CORSRule, error) {
+func (c *request) storedCORSRules() ([]s3meta.CORSRule, error) {
 	if !s3meta.IsBucketName(c.bucket.name) {
 		return nil, s3err.ErrInvalidBucketName.With("BucketName", c.bucket.name)
 	}
@@ -84,27 +90,40 @@ func parseCORSRequest(h http.Header, method string) (corsRequest, error) {
 	return r, nil
 }
 
-// matchesWildcard takes a pattern with at most one *.
+// matchesWildcard tells whether a text matches a pattern that has at most one *.
 func matchesWildcard(pattern, text string) bool {
-	before, after, wild := strings.Cut(pattern, "*")
-	return pattern == text || wild && len(text) >= len(before)+len(after) && strings.HasPrefix(text, before) && strings.HasSuffix(text, after)
+	before, after, hasStar := strings.Cut(pattern, "*")
+	if !hasStar {
+		return pattern == text
+	}
+	rest, hasPrefix := strings.CutPrefix(text, before)
+	return hasPrefix && strings.HasSuffix(rest, after)
 }
 
-// grantOrigin gives the response the headers of the first rule that allows a request.
+// allowsHeaders tells whether a rule allows all of these request headers, whose names are in lower case.
+func allowsHeaders(rule s3meta.CORSRule, names []string) bool {
+	for _, name := range names {
+		matches := func(pattern string) bool { return matchesWildcard(strings.ToLower(pattern), name) }
+		if !slices.ContainsFunc(rule.Headers, matches) {
+			return false
+		}
+	}
+	return true
+}
+
+// grantOrigin gives the response the headers of the first rule that allows a request, and tells whether there is one.
 func (out *response) grantOrigin(rules []s3meta.CORSRule, r corsRequest) bool {
 	for _, rule := range rules {
 		at := slices.IndexFunc(rule.Origins, func(pattern string) bool { return matchesWildcard(pattern, r.origin) })
-		forbidden := func(name string) bool {
-			return !slices.ContainsFunc(rule.Headers, func(pattern string) bool { return matchesWildcard(strings.ToLower(pattern), name) })
-		}
-		if at < 0 || !slices.Contains(rule.Methods, r.method) || slices.ContainsFunc(r.headers, forbidden) {
+		allowed := at >= 0 && slices.Contains(rule.Methods, r.method) && allowsHeaders(rule, r.headers)
+		if !allowed {
 			continue
 		}
 		if rule.Origins[at] == "*" {
 			r.origin = "*"
 		}
 		if !slices.ContainsFunc(rule.Exposed, func(name string) bool { return name == "*" || strings.EqualFold(name, "ETag") }) {
-			rule.Exposed = append(rule.Exposed, "ETag") // no multipart upload can do without
+			rule.Exposed = append(rule.Exposed, "ETag") // a web page needs the ETags of parts to complete an upload
 		}
 		out.set("Access-Control-Allow-Origin", r.origin)
 		out.set("Access-Control-Allow-Credentials", strconv.FormatBool(r.origin != "*"))
@@ -135,15 +154,16 @@ func (c *request) allowOrigin() error {
 	}
 	method := c.header.Get("Access-Control-Request-Method")
 	if method == "" {
-		if method = c.Request.Method; !slices.Contains(s3doc.CORSMethods, method) {
+		method = c.Request.Method
+		if !slices.Contains(s3doc.CORSMethods, method) {
 			return nil
 		}
 	}
 	rules, err := c.corsRules()
+	if meansNoRules(err) {
+		return nil
+	}
 	if err != nil {
-		if s3err.From(err).Status < http.StatusInternalServerError {
-			return nil // there are none
-		}
 		return err
 	}
 	r, err := parseCORSRequest(c.header, method)
@@ -153,6 +173,7 @@ func (c *request) allowOrigin() error {
 	return err
 }
 
+// preflight serves OPTIONS, by which a browser asks whether it may send a request.
 func (c *request) preflight() error {
 	if c.header.Get("Origin") == "" {
 		return s3err.New(http.StatusBadRequest, "BadRequest", "Insufficient information. Origin request header needed.")

@@ -22,7 +22,7 @@ type deleteItem struct {
 	Key                          string
 	VersionID                    string `xml:"VersionId"`
 	ETag, LastModifiedTime, Size string
-	Other                        s3xml.Unknown `xml:",any"` // a condition that is overlooked would delete too much
+	Other                        s3xml.Unknown `xml:",any"` // refused, since it might be an unknown condition
 }
 
 // remove deletes one object or version, for DeleteObject and DeleteObjects. The version may be "" for the current
@@ -36,10 +36,12 @@ func (c *request) remove(ctx context.Context, key, version string, want conditio
 	if err != nil {
 		return out, err
 	}
-	out, err = c.bucket.objects().Delete(ctx, key, client.DeleteObjectOptions{VersionID: version, Match: expected.forExisting(), BypassGovernance: bypassesGovernance(c.header)})
+	out, err = c.bucket.objects().Delete(ctx, key, client.DeleteObjectOptions{
+		VersionID: version, Match: expected.forExisting(), BypassGovernance: bypassesGovernance(c.header),
+	})
 	switch {
 	case errors.Is(err, client.ErrNoSuchKey), errors.Is(err, client.ErrNoSuchVersion):
-		if want.match == "" { // S3 deletes with success what is not there
+		if want.match == "" { // without If-Match, deleting a missing object succeeds
 			return out, nil
 		}
 	case errors.Is(err, client.ErrConflict) && expected != expectation{}: // a condition has failed
@@ -47,7 +49,7 @@ func (c *request) remove(ctx context.Context, key, version string, want conditio
 	case errors.Is(err, client.ErrIsSymlink):
 		return out, s3err.ErrNoSuchBucket.With("BucketName", c.bucket.name)
 	}
-	return out, c.bucket.denied(err)
+	return out, c.bucket.explainNotFound(err)
 }
 
 func (c *request) deleteObject() error {
@@ -101,15 +103,17 @@ func (c *request) deleteObjects() error {
 	if _, err := c.bucket.entry(); err != nil {
 		return err
 	}
-	deleted, failures := make([]client.DeletedObject, len(list.Objects)), slices.Repeat([]error{errNotTried}, len(list.Objects))
-	err := each(len(list.Objects), func(i int) error { // concurrently; an error stops the rest
-		var err error
-		deleted[i], err = c.removeItem(list.Objects[i])
-		if failures[i] = err; err != nil && gateway.Status(err) == http.StatusServiceUnavailable {
-			return err // each of the others would wait as long
-		}
-		if dfs.CodeOf(err) == dfs.Unauthenticated {
-			return err // the credential has ended, for the others too
+	deleted := make([]client.DeletedObject, len(list.Objects))
+	failures := slices.Repeat([]error{errNotTried}, len(list.Objects))
+	// The failure of an item is reported in the response. Only two kinds of failure end the whole request.
+	err := each(len(list.Objects), func(i int) error {
+		deleted[i], failures[i] = c.removeItem(list.Objects[i])
+		switch err := failures[i]; {
+		case err == nil:
+		case gateway.Status(err) == http.StatusServiceUnavailable: // each other item would wait as long
+			return err
+		case dfs.CodeOf(err) == dfs.Unauthenticated: // the credential has ended, for the other items too
+			return err
 		}
 		return nil
 	})
@@ -125,19 +129,19 @@ func (c *request) deleteObjects() error {
 	}
 	w := s3xml.NewDocument("DeleteResult", 64*len(failures))
 	for i, o := range list.Objects {
-		element := "Error"
-		if failures[i] == nil {
-			if element = "Deleted"; list.Quiet {
-				continue
-			}
+		element := "Deleted"
+		if failures[i] != nil {
+			element = "Error"
+		} else if list.Quiet {
+			continue
 		}
 		w.Begin(element)
 		w.Text("Key", o.Key)
 		w.Optional("VersionId", o.VersionID)
 		if failures[i] != nil {
-			response := s3err.From(failures[i])
-			w.Text("Code", response.Code)
-			w.Text("Message", response.Message)
+			rejection := s3err.From(failures[i])
+			w.Text("Code", rejection.Code)
+			w.Text("Message", rejection.Message)
 		} else if deleted[i].DeleteMarker {
 			w.Flag("DeleteMarker", true)
 			w.Text("DeleteMarkerVersionId", deleted[i].VersionID)

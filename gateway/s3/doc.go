@@ -2,9 +2,10 @@
 // what S3 knows of either lies in attributes. It translates; the NameNodes decide.
 // docs/connect/s3.md has the mapping.
 //
-// A key is an object's name in S3's sense, or else a user's credential in the cluster's; an access key ID names the
-// latter. Facts are the properties of a request that conditions of policies may test. A method tellX sets the
-// response headers about X. Account.Take charges memory to the request, and fails when the gateway has too little.
+// "Key" has two meanings: in S3 it is the name of an object, and in the cluster it is a user's credential, which an
+// access key ID names. Facts are the properties of a request that conditions of policies may test. A method tellX
+// sets the response headers about X. A method explainX translates an error into the one that S3 clients expect.
+// Account.Take charges memory to the request, and fails when the gateway has too little.
 //
 // A request goes through these files in order:
 //

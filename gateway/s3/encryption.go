@@ -28,7 +28,8 @@ func (c *request) needEncryption(rejection error) error {
 	if c.protocol.config.DisksEncrypted {
 		return nil
 	}
-	required, err := c.protocol.gateway.EncryptionRequired(c.Context, true) // true: ask the leader before saying no
+	const askLeader = true
+	required, err := c.protocol.gateway.EncryptionRequired(c.Context, askLeader)
 	if err == nil && !required {
 		return rejection
 	}
@@ -47,7 +48,7 @@ func (c *request) checkEncryptionHeaders() error {
 			continue
 		}
 		if c.op.name == "PutObject" {
-			if err := c.user.Preflight(c.Context).PutObject(c.bucket.dir, c.key, true); errors.Is(err, client.ErrForbidden) {
+			if err := c.checkPut(); errors.Is(err, client.ErrForbidden) {
 				return err
 			}
 		}
@@ -64,12 +65,14 @@ func (c *request) checkEncryption(name, value string) error {
 	case name != encryptionHeader:
 		return s3err.NotImplemented("Encryption with a key of the customer (SSE-C) or of KMS")
 	case (c.op.name == "GetObject" || c.op.name == "HeadObject") && c.isEncryptionRequired():
-		// As at Amazon. With --disks-encrypted alone, clients may rely on its being accepted.
+		// Amazon refuses this header in a read. A gateway that has only --disks-encrypted accepts it, because
+		// clients may rely on that.
 		return s3err.InvalidArgument("The header x-amz-server-side-encryption is only for writes", "x-amz-server-side-encryption", value)
 	}
 	return c.checkCipher(value)
 }
 
+// checkCipher accepts only AES256, and only if data is encrypted at rest.
 func (c *request) checkCipher(name string) error {
 	switch {
 	case name == "aws:kms" || name == "aws:kms:dsse":
@@ -80,9 +83,10 @@ func (c *request) checkCipher(name string) error {
 	return c.needEncryption(errNotEncrypted)
 }
 
-// isEncryptionRequired tells what the gateway has last heard of its cluster.
+// isEncryptionRequired tells whether the cluster requires encryption, as far as the gateway has heard.
 func (c *request) isEncryptionRequired() bool {
-	required, _ := c.protocol.gateway.EncryptionRequired(c.Context, false) // it fails only when it asks
+	const askLeader = false
+	required, _ := c.protocol.gateway.EncryptionRequired(c.Context, askLeader) // it fails only when it asks
 	return required
 }
 
@@ -113,7 +117,7 @@ func (c *request) getBucketEncryption() error {
 	if _, err := c.bucket.setting(s3meta.AttrEncryption, none); err != nil {
 		return err
 	}
-	if err := c.needEncryption(none); err != nil { // the bucket may come from a cluster that has it
+	if err := c.needEncryption(none); err != nil { // the setting may have been copied from an encrypted cluster
 		return err
 	}
 	return c.out.replyXML(s3xml.EncryptionConfiguration{Rules: []s3xml.EncryptionRule{{Algorithm: aes256}}})

@@ -10,37 +10,37 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
 )
 
-// A request that asks for protection, a condition or another resource is served or refused: to ignore
-// that would mislead. Other headers and parameters that are unknown here are ignored, as at Amazon.
+// A header or a parameter that asks for protection, a condition or another resource is either honored or refused,
+// because ignoring it would mislead the client. Other unknown headers and parameters are ignored, as at Amazon.
 // TestEveryFeatureOfTheSDKIsServedOrRefused compares these tables with the model of the AWS SDK.
 
 var (
-	makeObjects   = []string{"PutObject", "PostObject", "CopyObject", "CreateMultipartUpload"}
-	changeObjects = append(slices.Clip(makeObjects), "CompleteMultipartUpload", "DeleteObject",
+	creatingOps = []string{"PutObject", "PostObject", "CopyObject", "CreateMultipartUpload"}
+	changingOps = append(slices.Clip(creatingOps), "CompleteMultipartUpload", "DeleteObject",
 		"PutObjectTagging", "DeleteObjectTagging", "PutObjectAcl", "PutObjectRetention", "PutObjectLegalHold")
 	// A client may send the conditions of a multipart copy also with its first request.
-	copyObjects = []string{"CopyObject", "UploadPartCopy", "CreateMultipartUpload"}
+	copyingOps = []string{"CopyObject", "UploadPartCopy", "CreateMultipartUpload"}
 )
 
 // bindingHeaders are the headers that must not be ignored, each with the writing operations that honor it. Any
 // other writing operation is refused if it has such a header.
 var bindingHeaders = map[string][]string{
-	"If-Match":                          changeObjects,
-	"If-None-Match":                     append(slices.Clip(changeObjects), "CreateBucket"),
-	"If-Unmodified-Since":               append(slices.Clip(changeObjects), "DeleteObjects"),
-	"X-Amz-If-Match-Last-Modified-Time": changeObjects,
-	"X-Amz-If-Match-Size":               changeObjects,
+	"If-Match":                          changingOps,
+	"If-None-Match":                     append(slices.Clip(changingOps), "CreateBucket"),
+	"If-Unmodified-Since":               append(slices.Clip(changingOps), "DeleteObjects"),
+	"X-Amz-If-Match-Last-Modified-Time": changingOps,
+	"X-Amz-If-Match-Size":               changingOps,
 	"X-Amz-If-Match-Initiated-Time":     {"AbortMultipartUpload"},
 
-	"X-Amz-Copy-Source-If-Match":            copyObjects,
-	"X-Amz-Copy-Source-If-None-Match":       copyObjects,
-	"X-Amz-Copy-Source-If-Modified-Since":   copyObjects,
-	"X-Amz-Copy-Source-If-Unmodified-Since": copyObjects,
+	"X-Amz-Copy-Source-If-Match":            copyingOps,
+	"X-Amz-Copy-Source-If-None-Match":       copyingOps,
+	"X-Amz-Copy-Source-If-Modified-Since":   copyingOps,
+	"X-Amz-Copy-Source-If-Unmodified-Since": copyingOps,
 	"X-Amz-Copy-Source-Range":               {"UploadPartCopy", "CopyObject"},
 
-	"X-Amz-Object-Lock-Mode":              makeObjects,
-	"X-Amz-Object-Lock-Retain-Until-Date": makeObjects,
-	"X-Amz-Object-Lock-Legal-Hold":        makeObjects,
+	"X-Amz-Object-Lock-Mode":              creatingOps,
+	"X-Amz-Object-Lock-Retain-Until-Date": creatingOps,
+	"X-Amz-Object-Lock-Legal-Hold":        creatingOps,
 }
 
 // unsupportedHeaders change what a request means, at Amazon or MinIO.
@@ -67,13 +67,14 @@ func (op *operation) refusesHeader(name, value string) bool {
 		return value != "false"
 	case name == "Content-Range": // the part would replace the whole object
 		return op.name == "PutObject" && isPartial(value)
-	case value == "", value == "OFF" && strings.HasSuffix(name, "-Hold"): // it asks for nothing
+	case value == "", value == "OFF" && strings.HasSuffix(name, "-Hold"): // the header asks for nothing
 		return false
 	case !known:
 		return isLockOrCondition(name) && value != "false"
 	case op.method == http.MethodGet, op.method == http.MethodHead: // the table restricts only writes
 		return false
-	case op.sub == "uploadId" && slices.Contains(servedBy, "CreateMultipartUpload"): // clients repeat the headers of an upload
+	case op.sub == "uploadId" && slices.Contains(servedBy, "CreateMultipartUpload"):
+		// Clients repeat the headers of CreateMultipartUpload in the later requests of the upload.
 		return false
 	}
 	return !slices.Contains(servedBy, op.name)
@@ -83,7 +84,9 @@ func (op *operation) refusesHeader(name, value string) bool {
 func isPartial(contentRange string) bool {
 	var first, last, size int64
 	parsed, _ := fmt.Sscanf(contentRange, "bytes %d-%d/%d", &first, &last, &size) // the size may be "*"
-	return parsed >= 2 && first > 0 || parsed == 3 && last+1 < size               // it begins late, or ends early
+	beginsLate := parsed >= 2 && first > 0
+	endsEarly := parsed == 3 && last+1 < size
+	return beginsLate || endsEarly
 }
 
 // checkFeatures refuses a request whose operation, headers or parameters ask for something that is not implemented.
@@ -102,8 +105,9 @@ func (c *request) checkFeatures() error {
 	return c.checkParameters()
 }
 
-// checkParameters refuses a query that asks for more than the operation does. Amazon reads an x-amz-
-// parameter as a header. Here it becomes one only in a presigned URL.
+// checkParameters refuses a query that asks for more than the operation does. Amazon reads every x-amz-
+// parameter as a header, but this gateway does so only in a presigned URL. Elsewhere it refuses such a parameter if
+// ignoring it would mislead the client.
 func (c *request) checkParameters() error {
 	if id := c.query.Get("x-id"); isUnservedRead(id) {
 		return s3err.NotImplemented(id)
@@ -113,8 +117,10 @@ func (c *request) checkParameters() error {
 			continue
 		}
 		name := http.CanonicalHeaderKey(parameter)
-		binds := isLockOrCondition(name) || unsupportedHeaders[name] || strings.HasPrefix(name, encryptionHeader) || strings.HasPrefix(name, "X-Amz-Copy-Source")
-		if binds && values[0] != "" && c.header[name] == nil {
+		mustNotIgnore := isLockOrCondition(name) || unsupportedHeaders[name] ||
+			strings.HasPrefix(name, encryptionHeader) || strings.HasPrefix(name, "X-Amz-Copy-Source")
+		ignored := values[0] != "" && c.header[name] == nil
+		if mustNotIgnore && ignored {
 			return s3err.NotImplemented("The parameter " + parameter + " outside a presigned URL")
 		}
 	}
@@ -124,7 +130,8 @@ func (c *request) checkParameters() error {
 // isUnservedRead tells whether the parameter x-id, by which SDKs name the operation, names an unknown read. Without
 // x-id, the read of a new subresource would look like a plain GET with a parameter that only defeats a cache.
 func isUnservedRead(id string) bool {
-	if !strings.HasPrefix(id, "Get") && !strings.HasPrefix(id, "List") || id == "ListObjectsV2" {
+	isRead := strings.HasPrefix(id, "Get") || strings.HasPrefix(id, "List")
+	if !isRead || id == "ListObjectsV2" { // the entry ListObjects serves both versions
 		return false
 	}
 	return !slices.ContainsFunc(operations, func(op operation) bool { return op.name == id })

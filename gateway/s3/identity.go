@@ -15,7 +15,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// authenticate verifies the signature, whichever kind it is.
+// authenticate verifies the signature, whichever kind it is, and sets c.signed and c.header. For PostObject it first
+// reads the fields of the form, and takes the object's key from them.
 func (c *request) authenticate() (err error) {
 	c.signed = signature.Request{
 		Verifier: c.protocol.verifier, HTTP: c.Request, Query: c.query, Bucket: c.bucket.name, Subresource: c.op.sub,
@@ -31,12 +32,13 @@ func (c *request) authenticate() (err error) {
 	} else {
 		err = c.signed.Verify()
 	}
-	// An anonymous caller may neither upload nor use the operations that name no bucket.
-	if err == nil && c.anonymous() && (c.op.flags&streams != 0 || c.op.on == onService) {
-		return s3err.ErrAccessDenied // before it sends a body
+	isUpload := c.op.flags&streams != 0
+	needsKey := isUpload || c.op.on == onService
+	if err == nil && needsKey && c.anonymous() {
+		return s3err.ErrAccessDenied // refused here, before the caller sends a body
 	}
 	c.header = c.signed.Header
-	return cmp.Or(err, c.signed.CheckChunked(c.op.flags&streams != 0))
+	return cmp.Or(err, c.signed.CheckChunked(isUpload))
 }
 
 // nameOf returns the name of the caller's key.
@@ -45,21 +47,21 @@ func nameOf(user gateway.User) string { return cmp.Or(user.Name, string(dfs.Anon
 // anonymous tells whether the request lacks a signature in a cluster that has keys.
 func (c *request) anonymous() bool { return c.signed.AccessKey == "" && !c.protocol.gateway.Keyless() }
 
-// enter sets c.user, c.Context and c.bucket so that all further calls act for the signer, with the current facts.
-func (c *request) enter() {
+// actForSigner sets c.user, c.Context and c.bucket so that further calls act for the signer, with the current facts.
+func (c *request) actForSigner() {
 	c.Context, c.user = c.protocol.gateway.ActFor(c.Context, c.signed.Signer, string(c.facts()))
 	c.bucket = c.bucketNamed(c.bucket.name)
 }
 
-// restate makes policies evaluate the rest of the request as if it had a header with this value.
-func (c *request) restate(header, value string) {
+// restateHeader makes policies evaluate the rest of the request as if it had a header with this value.
+func (c *request) restateHeader(header, value string) {
 	c.header = c.header.Clone()
 	c.header.Set(header, value)
-	c.enter()
+	c.actForSigner()
 }
 
-// requestTags makes policies see the tags that the object really gets, whatever x-amz-tagging says.
-func (c *request) requestTags(tags string) { c.restate("X-Amz-Tagging", tags) }
+// restateTags makes policies see the tags that the object really gets, whatever x-amz-tagging says.
+func (c *request) restateTags(tags string) { c.restateHeader("X-Amz-Tagging", tags) }
 
 // policyHeaders are iam.Headers as net/http spells them.
 var policyHeaders = func() (all []string) {
@@ -72,7 +74,8 @@ var policyHeaders = func() (all []string) {
 // facts returns the properties of the request that conditions of policies may test. Requests with the same facts
 // can share a batch of calls to the NameNodes.
 func (c *request) facts() iam.Context {
-	// Revision "2" says that this gateway tells the facts of feature level 8.
+	// iam.Revision is the version of this list of facts. By "2", the NameNodes know that a fact that is missing
+	// is absent from the request, and was not just left out by an older gateway.
 	all := iam.Context("").With(iam.Address, dfs.HostOf(c.Request.RemoteAddr)).With(iam.Secure, strconv.FormatBool(c.Request.TLS != nil)).
 		With(iam.Operation, c.op.name).With(iam.Revision, "2").
 		With(iam.AuthType, c.signed.AuthType).With(iam.SignatureVersion, c.signed.Algorithm).
@@ -89,12 +92,13 @@ func (c *request) facts() iam.Context {
 	for i, header := range policyHeaders {
 		value := strings.Join(c.header[header], ",")
 		switch {
-		case header == "X-Amz-Copy-Source" && value != "": // it has many spellings
-			source, _ := c.protocol.parseCopySource(c.header.Get(header)) // the handler refuses one that is wrong
+		case header == "X-Amz-Copy-Source" && value != "": // policies see one spelling of the source
+			source, _ := c.protocol.parseCopySource(c.header.Get(header)) // the handler refuses an invalid source
 			value = source.bucket + "/" + source.key
 		case header == "If-None-Match" && c.op.method != http.MethodGet && c.op.method != http.MethodHead:
-			// Policies take this header for a promise to replace nothing, which a list of ETags is not.
-			if value = unquote(value); value != "*" {
+			// To a policy, this header promises that the write replaces nothing. Only "*" promises that.
+			value = unquote(value)
+			if value != "*" {
 				value = ""
 			}
 		case header == "X-Amz-Content-Sha256":

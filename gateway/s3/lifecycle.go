@@ -65,14 +65,18 @@ func (c *request) putBucketLifecycle(bucket client.Entry) error {
 		return s3err.InvalidHeader(transitionHeader)
 	}
 	defer c.protocol.lifecycles.Remove(c.bucket.name)
-	// The default is stored as "", which removes the attribute.
 	if minimum != transitionMinimum(bucket) {
-		if err := c.bucket.annotate(bucket, s3meta.AttrTransitionMinimum, strings.TrimPrefix(minimum, transitionDefault)); err != nil {
-			return c.bucket.denied(err)
+		stored := minimum
+		if minimum == transitionDefault {
+			stored = "" // removes the attribute
+		}
+		if err := c.bucket.setAttribute(bucket, s3meta.AttrTransitionMinimum, stored); err != nil {
+			return c.bucket.explainNotFound(err)
 		}
 	}
 	c.out.set(transitionHeader, minimum)
-	return c.bucket.denied(c.bucket.annotate(bucket, dfs.AttrLifecycle, s3meta.EncodeLifecycle(bucket.Inode, rules)))
+	err = c.bucket.setAttribute(bucket, dfs.AttrLifecycle, s3meta.EncodeLifecycle(bucket.Inode, rules))
+	return c.bucket.explainNotFound(err)
 }
 
 func (c *request) deleteBucketLifecycle() error {
@@ -83,36 +87,36 @@ func (c *request) deleteBucketLifecycle() error {
 // rulesOf returns the cached lifecycle rules of a bucket. It reads them with the gateway's own key, because a
 // reader of objects may have no right to see the bucket. The header x-amz-expiration is only advisory, so after a
 // failure the last known rules stay.
-func (f *Protocol) rulesOf(ctx context.Context, b bucket) []dfs.LifecycleRule {
-	cached, _ := f.lifecycles.Get(b.name)
+func (p *Protocol) rulesOf(ctx context.Context, b bucket) []dfs.LifecycleRule {
+	cached, _ := p.lifecycles.Get(b.name)
 	if time.Since(cached.read) < rulesTTL {
 		return cached.rules
 	}
 	ctx, cancel := context.WithTimeout(client.WithoutLinks(ctx), rulesTimeout)
 	defer cancel()
-	if dir, err := f.gateway.Own.Stat(ctx, b.dir); err == nil {
+	if dir, err := p.gateway.Own.Stat(ctx, b.dir); err == nil {
 		cached.rules = s3bucket.Lifecycle(dir)
 	}
-	f.lifecycles.Add(strings.Clone(b.name), cachedRules{cached.rules, time.Now()})
+	p.lifecycles.Add(strings.Clone(b.name), cachedRules{cached.rules, time.Now()})
 	return cached.rules
 }
 
-// tellExpiration names the rule that expires the current version of the key first.
+// tellExpiration sets x-amz-expiration to the earliest date at which a lifecycle rule expires the object, if any does.
 func (c *request) tellExpiration(e client.Entry) {
 	rules := c.protocol.rulesOf(c.Request.Context(), c.bucket)
 	if len(rules) == 0 || e.IsDir() {
 		return
 	}
-	tags, _ := dfs.NewAttributes(map[string]string{dfs.AttrTags: attribute(e, dfs.AttrTags)}) // they are stored
-	var first time.Time
+	tags, _ := dfs.NewAttributes(map[string]string{dfs.AttrTags: attribute(e, dfs.AttrTags)}) // stored tags are valid
+	var earliest time.Time
 	for _, rule := range rules {
 		at := time.Unix(rule.Date, 0)
 		if rule.Days > 0 {
 			at = e.MTime.Add(time.Duration(rule.Days) * 24 * time.Hour)
 		}
 		expires := (rule.Days > 0 || rule.Date > 0) && rule.Covers(c.key, e.Size, tags)
-		if expires && (first.IsZero() || at.Before(first)) {
-			first = at
+		if expires && (earliest.IsZero() || at.Before(earliest)) {
+			earliest = at
 			c.out.set("x-amz-expiration", fmt.Sprintf(`expiry-date="%s", rule-id="%s"`, at.UTC().Format(http.TimeFormat), url.PathEscape(rule.ID)))
 		}
 	}

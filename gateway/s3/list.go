@@ -18,35 +18,36 @@ const (
 	maxPageKeys = 512 << 10 // bytes of the keys of a page
 )
 
-// listing is what all listings by key ask for.
+// listing holds the parameters that the listings of objects, of versions and of uploads have in common.
 type listing struct {
 	prefix, delimiter string
 	limit             int
 	encoded           bool // keys are to be escaped as in a URL
 }
 
-func (f *Protocol) parseListing(query url.Values, limitName string) (l listing, err error) {
-	l.prefix, l.delimiter = f.keyPrefix(query.Get("prefix")), query.Get("delimiter")
+func (p *Protocol) parseListing(query url.Values, limitName string) (l listing, err error) {
+	l.prefix, l.delimiter = p.keyPrefix(query.Get("prefix")), query.Get("delimiter")
 	encoding := query.Get("encoding-type")
-	if l.encoded = encoding == "url"; encoding != "" && !l.encoded {
+	l.encoded = encoding == "url"
+	if encoding != "" && !l.encoded {
 		return l, s3err.InvalidArgument("Invalid Encoding Method specified in Request", "encoding-type", encoding)
 	}
 	l.limit, err = pageSize(query, limitName)
 	return l, err
 }
 
-// shown writes a key as the caller has asked for it.
-func (l listing) shown(key string) string {
+// encode returns a key as the response shows it: escaped, if the caller has asked for that.
+func (l listing) encode(key string) string {
 	if l.encoded {
 		return signature.EscapePath(key)
 	}
 	return key
 }
 
-// echo writes the parameters into the result, but for the limit.
-func (l listing) echo(w *s3xml.Writer) {
-	w.Text("Prefix", l.shown(l.prefix))
-	w.Optional("Delimiter", l.shown(l.delimiter))
+// writeParameters repeats the parameters in the response, except for the limit.
+func (l listing) writeParameters(w *s3xml.Writer) {
+	w.Text("Prefix", l.encode(l.prefix))
+	w.Optional("Delimiter", l.encode(l.delimiter))
 	if l.encoded {
 		w.Text("EncodingType", "url")
 	}
@@ -55,7 +56,7 @@ func (l listing) echo(w *s3xml.Writer) {
 func (l listing) writePrefixes(w *s3xml.Writer, prefixes []string) {
 	for _, prefix := range prefixes {
 		w.Begin("CommonPrefixes")
-		w.Text("Prefix", l.shown(prefix))
+		w.Text("Prefix", l.encode(prefix))
 		w.End("CommonPrefixes")
 	}
 }
@@ -76,24 +77,29 @@ func (p *page) size() int { return p.bytes + 340*len(p.objects) + 56*len(p.prefi
 
 // list returns a page. The options say where it begins, and whether it has versions.
 func (b bucket) list(l listing, options client.ListObjectsOptions) (out page, _ error) {
-	options.Prefix, options.Delimiter, options.Page = l.prefix, l.delimiter, l.limit+1 // one more shows whether more follow
+	options.Prefix, options.Delimiter = l.prefix, l.delimiter
+	options.Page = l.limit + 1 // the extra entry shows whether more follow
 	var last client.Object
 	for o, err := range b.objects().List(b.Context, options) {
-		if err != nil || l.limit == 0 { // a limit of 0 only checks the right to list
-			return out, b.unlisted(l.prefix, err)
+		if err != nil {
+			return out, b.explainListing(l.prefix, err)
+		}
+		if l.limit == 0 { // the call has only checked the right to list
+			return out, nil
 		}
 		if out.count() == l.limit || out.bytes > maxPageKeys {
 			out.next, out.nextVersion = last.Key, last.VersionID
 			break
 		}
-		last, out.bytes = o, out.bytes+len(o.Key)
+		last = o
+		out.bytes += len(o.Key)
 		if err := b.Account.Take(b.Context, listedBytes+4*int64(len(o.Key))); err != nil {
 			return out, err
 		}
 		if o.Prefix {
 			out.prefixes = append(out.prefixes, o.Key)
 		} else {
-			out.objects = append(out.objects, dated(o)) // with S3's Last-Modified
+			out.objects = append(out.objects, withS3Time(o))
 		}
 	}
 	return out, nil
@@ -107,9 +113,9 @@ func (b bucket) hasAny(options client.ListObjectsOptions) func(listing) (bool, e
 	}
 }
 
-// unlisted translates the error of a listing into an error of S3. It returns nil for nil.
-func (b bucket) unlisted(prefix string, err error) error {
-	rejection := b.notFound(client.Object{}, "", b.denied(err))
+// explainListing translates the error of a listing into an error of S3. It returns nil for nil.
+func (b bucket) explainListing(prefix string, err error) error {
+	rejection := b.explainLookup(client.Object{}, "", b.explainNotFound(err))
 	if dfs.CodeOf(rejection) == dfs.Forbidden {
 		return dfs.Errorf(dfs.Forbidden, "this key may not list bucket %s with the prefix '%s'; give a prefix that it may read, up to its slash (%w)", b.name, prefix, rejection)
 	}
@@ -136,7 +142,8 @@ func (c *request) listObjects() error {
 	if err != nil {
 		return err
 	}
-	isV2, marker, owner := c.query.Get("list-type") == "2", c.query.Get("marker"), nameOf(c.user)
+	isV2 := c.query.Get("list-type") == "2"
+	marker := c.query.Get("marker")
 	if isV2 {
 		c.Operation = "ListObjectsV2"
 		marker = c.query.Get("start-after")
@@ -151,9 +158,11 @@ func (c *request) listObjects() error {
 		if err != nil {
 			return s3err.InvalidArgument("The continuation token provided is incorrect", "continuation-token", token)
 		}
-		if after = max(after, last); !strings.EqualFold(c.query.Get("fetch-owner"), "true") {
-			owner = ""
-		}
+		after = max(after, last) // the token is the last key of the previous page
+	}
+	owner := nameOf(c.user)
+	if isV2 && !strings.EqualFold(c.query.Get("fetch-owner"), "true") {
+		owner = ""
 	}
 	p, err := c.bucket.list(l, client.ListObjectsOptions{After: after})
 	if err != nil {
@@ -161,23 +170,23 @@ func (c *request) listObjects() error {
 	}
 	w := s3xml.NewDocument("ListBucketResult", p.size())
 	w.Text("Name", c.bucket.name)
-	l.echo(&w)
+	l.writeParameters(&w)
 	if isV2 {
 		if c.query.Has("continuation-token") {
 			w.Text("ContinuationToken", token)
 		}
 		w.Optional("NextContinuationToken", signature.EscapePath(p.next))
-		w.Optional("StartAfter", l.shown(marker))
+		w.Optional("StartAfter", l.encode(marker))
 		w.Number("KeyCount", int64(p.count()))
 	} else {
-		w.Text("Marker", l.shown(marker))
-		w.Optional("NextMarker", l.shown(p.next))
+		w.Text("Marker", l.encode(marker))
+		w.Optional("NextMarker", l.encode(p.next))
 	}
 	w.Number("MaxKeys", int64(l.limit))
 	w.Flag("IsTruncated", p.next != "")
 	for _, o := range p.objects {
 		w.Begin("Contents")
-		w.Text("Key", l.shown(o.Key))
+		w.Text("Key", l.encode(o.Key))
 		w.Time("LastModified", modifiedAt(o.Entry))
 		writeObject(&w, o.Entry, owner)
 		w.End("Contents")

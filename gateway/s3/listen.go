@@ -35,6 +35,8 @@ func (c *request) listen() error {
 	return c.relayEvents(ctx, options)
 }
 
+// relayEvents sends the events until the listener goes, or until ctx ends because the gateway stops. It sends a ping
+// after pingInterval without a line.
 func (c *request) relayEvents(ctx context.Context, options admin.ListenOptions) error {
 	var lastLine time.Time
 	for records, err := range admin.New(c.user.Client).Listen(ctx, options) {

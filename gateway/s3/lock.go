@@ -24,18 +24,21 @@ const (
 
 var errNoLock = s3err.New(http.StatusNotFound, "NoSuchObjectLockConfiguration", "The specified object does not have a ObjectLock configuration.")
 
-// parseLock reads the three headers of a write, or the attributes in which an upload has kept them.
+// parseLock returns the lock that the three headers above describe. The function get looks a header up: in a
+// request, or in the attributes in which a multipart upload has kept it.
 func parseLock(get func(name string) string) (lock client.ObjectLock, err error) {
 	mode, until, hold := get(modeHeader), get(untilHeader), get(holdHeader)
 	const both = untilHeader + " and " + modeHeader + " must both be supplied."
-	switch lock.Mode, lock.Hold = s3xml.LockModes[mode], hold == "ON"; {
+	lock.Mode = s3xml.LockModes[mode] // "" for an unknown mode
+	lock.Hold = hold == "ON"
+	switch {
 	case mode == "" && until != "":
 		return lock, s3err.InvalidArgument(both, modeHeader, "")
 	case mode != "" && until == "":
 		return lock, s3err.InvalidArgument(both, untilHeader, "")
 	case mode != "" && lock.Mode == "":
 		return lock, s3err.InvalidArgument("Unknown wormMode directive.", modeHeader, mode)
-	case hold != "" && hold != "OFF" && !lock.Hold:
+	case hold != "" && hold != "ON" && hold != "OFF":
 		return lock, s3err.InvalidArgument("Legal Hold must be either of 'ON' or 'OFF'", holdHeader, hold)
 	case until != "":
 		if lock.Until, err = time.Parse(time.RFC3339Nano, until); err != nil {
@@ -65,8 +68,10 @@ func newLock(h http.Header) (client.ObjectLock, error) {
 func (c *request) requireObjectLock() error {
 	config, err := c.bucket.config()
 	switch {
-	case err != nil || config.ObjectLock:
+	case err != nil:
 		return err
+	case config.ObjectLock:
+		return nil
 	case c.op.sub == "retention" || c.op.sub == "legal-hold":
 		return s3err.InvalidRequest("Bucket is missing Object Lock Configuration")
 	}
@@ -113,7 +118,7 @@ func (c *request) lockNewBucket() error {
 	if removeErr := c.user.Remove(c.Context, c.bucket.dir); removeErr != nil {
 		return dfs.Errorf(dfs.CodeOf(err), "the bucket was made, and may have no object lock: %w", err)
 	}
-	return c.bucket.stateError(err)
+	return c.bucket.explainState(err)
 }
 
 func (c *request) asksForBucketLock() bool {
@@ -145,13 +150,13 @@ func (c *request) putObjectLockConfiguration(document s3xml.LockConfiguration) e
 	if err != nil {
 		return err
 	}
-	return c.bucket.stateError(c.bucket.objects().SetObjectLock(c.Context, retention))
+	return c.bucket.explainState(c.bucket.objects().SetObjectLock(c.Context, retention))
 }
 
 // lockOfVersion returns the lock of the version that the URL names. It fails in a bucket without object lock.
 func (c *request) lockOfVersion() (client.ObjectLock, error) {
-	o, err := c.version()
-	if err == nil && o.Lock == (client.ObjectLock{}) {
+	o, err := c.statVersion()
+	if err == nil && o.Lock == (client.ObjectLock{}) { // for a locked version, the bucket needs no check
 		err = c.requireObjectLock()
 	}
 	return o.Lock, err
@@ -164,20 +169,23 @@ func (c *request) getObjectRetention(lock client.ObjectLock) error {
 	return c.out.replyXML(s3xml.Retention{Mode: strings.ToUpper(lock.Mode), RetainUntilDate: new(s3xml.Timestamp(lock.Until))})
 }
 
-// putObjectRetention takes an empty document for the removal of the retention.
+// putObjectRetention sets the retention of a version. An empty document removes the retention.
 func (c *request) putObjectRetention(document s3xml.Retention) error {
 	var next client.Retention
-	switch next.Mode = s3xml.LockModes[document.Mode]; {
-	// Refused: unknown elements, a mode without a date or the reverse, and an unknown mode.
-	case len(document.Other) > 0, (document.Mode == "") != (document.RetainUntilDate == nil), document.Mode != "" && next.Mode == "":
+	next.Mode = s3xml.LockModes[document.Mode]
+	hasMode, hasDate := document.Mode != "", document.RetainUntilDate != nil
+	unknownMode := hasMode && next.Mode == ""
+	if len(document.Other) > 0 || hasMode != hasDate || unknownMode {
 		return s3err.ErrMalformedXML
-	case next.Mode != "":
+	}
+	if next.Mode != "" {
 		next.Until = time.Time(*document.RetainUntilDate)
 		if err := checkFuture(next.Until, "RetainUntilDate"); err != nil {
 			return err
 		}
 	}
-	return c.explainLock(c.update(client.ObjectChange{Retention: &next, BypassGovernance: bypassesGovernance(c.header)}))
+	err := c.update(client.ObjectChange{Retention: &next, BypassGovernance: bypassesGovernance(c.header)})
+	return c.explainLock(err)
 }
 
 func (c *request) getObjectLegalHold(lock client.ObjectLock) error {
@@ -188,7 +196,8 @@ func (c *request) getObjectLegalHold(lock client.ObjectLock) error {
 }
 
 func (c *request) putObjectLegalHold(document s3xml.LegalHold) error {
-	if document.Status != "ON" && document.Status != "OFF" || len(document.Other) > 0 {
+	knownStatus := document.Status == "ON" || document.Status == "OFF"
+	if !knownStatus || len(document.Other) > 0 {
 		return s3err.ErrMalformedXML
 	}
 	return c.explainLock(c.update(client.ObjectChange{Hold: new(document.Status == "ON")}))

@@ -35,11 +35,14 @@ func (c *request) newMetadata() (s3meta.Metadata, error) {
 	if size > maxUserMetadata {
 		return nil, s3err.New(http.StatusBadRequest, "MetadataTooLarge", "Your metadata headers exceed the maximum allowed metadata size").With("Size", size).With("MaxSizeAllowed", maxUserMetadata)
 	}
-	if to := m[s3meta.AttrRedirect]; to != "" && !strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "http://") && !strings.HasPrefix(to, "https://") {
+	to := m[s3meta.AttrRedirect]
+	absolute := strings.HasPrefix(to, "/") || strings.HasPrefix(to, "http://") || strings.HasPrefix(to, "https://")
+	if to != "" && !absolute {
 		return nil, s3err.New(http.StatusBadRequest, "InvalidRedirectLocation", "The website redirect location must have a prefix of 'http://' or 'https://' or '/'.")
 	}
 	if strings.Contains(m[s3meta.AttrEncoding], "aws-chunked") { // this encoding belongs to the request, not to the object
-		kept := slices.DeleteFunc(strings.Split(m[s3meta.AttrEncoding], ","), func(one string) bool { return strings.TrimSpace(one) == "aws-chunked" })
+		encodings := strings.Split(m[s3meta.AttrEncoding], ",")
+		kept := slices.DeleteFunc(encodings, func(one string) bool { return strings.TrimSpace(one) == "aws-chunked" })
 		m[s3meta.AttrEncoding] = strings.TrimSpace(strings.Join(kept, ","))
 	}
 	tags, err := s3xml.ParseTagHeader(c.header.Get("X-Amz-Tagging"))
@@ -68,19 +71,21 @@ func (out *response) tellMetadata(e client.Entry) {
 	}
 }
 
+// attribute returns an attribute of an entry, or "" if it is not set.
 func attribute(e client.Entry, name string) string {
 	value, _ := e.Attributes.Get(name)
 	return value
 }
 
-// annotate sets one attribute; "" removes it.
-func (b bucket) annotate(e client.Entry, name, value string) error {
+// setAttribute sets one attribute of an entry; "" removes it.
+func (b bucket) setAttribute(e client.Entry, name, value string) error {
 	set, err := client.NewAttributes(s3meta.Metadata{name: value}.Stored())
 	if err != nil {
 		return err
 	}
+	// Remove applies before Set, and Set is empty for "".
 	return b.user.SetAttributes(b.Context, e.Path, client.AttributeChange{Set: set, Remove: []string{name}, Inode: e.Inode})
 }
 
-// modifiedAt is in whole seconds, like the times that it is compared with.
+// modifiedAt returns the time of modification in whole seconds, like the HTTP dates that it is compared with.
 func modifiedAt(e client.Entry) time.Time { return e.MTime.Truncate(time.Second) }

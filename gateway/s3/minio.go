@@ -14,26 +14,27 @@ import (
 // This file has what clients of MinIO expect beyond S3; listen.go has their stream of events.
 
 // keyPrefix returns a prefix of keys without its leading slashes, if Config.TrimLeadingSlash is set.
-func (f *Protocol) keyPrefix(given string) string {
-	if f.config.TrimLeadingSlash {
+func (p *Protocol) keyPrefix(given string) string {
+	if p.config.TrimLeadingSlash {
 		return strings.TrimLeft(given, "/")
 	}
 	return given
 }
 
-// objectKey is keyPrefix for a key. A key of only slashes stays as it is: an empty key would address the bucket.
-func (f *Protocol) objectKey(given string) string { return cmp.Or(f.keyPrefix(given), given) }
+// objectKey trims a key as keyPrefix does. A key of only slashes stays as it is: an empty key would name the bucket.
+func (p *Protocol) objectKey(given string) string { return cmp.Or(p.keyPrefix(given), given) }
 
-// marker is objectKey for the key after which a listing begins. A listing without a prefix also shows keys
-// that were stored with a slash at their start. If hasAny finds one, the marker may be such a key, and
-// stays as it is: trimmed, it would skip the keys in between.
-func (f *Protocol) marker(l listing, given string, hasAny func(listing) (bool, error)) (string, error) {
-	trimmed := f.objectKey(given)
+// marker returns the key after which a listing begins. It trims the given marker as objectKey does, with one
+// exception. A listing without a prefix also shows keys that were stored with a leading slash. If the bucket has such
+// keys, the marker may be one of them, and trimming it would skip keys. The function hasAny tells whether a listing
+// has any entry.
+func (p *Protocol) marker(l listing, given string, hasAny func(listing) (bool, error)) (string, error) {
+	trimmed := p.objectKey(given)
 	if trimmed == given || l.prefix != "" {
 		return trimmed, nil
 	}
 	found, err := hasAny(listing{prefix: "/", limit: 1})
-	if found || dfs.CodeOf(err) == dfs.Forbidden { // the listing itself says whether it is allowed
+	if found || dfs.CodeOf(err) == dfs.Forbidden { // leave a rejection to the listing that the caller wants
 		return given, nil
 	}
 	return trimmed, err
@@ -60,8 +61,8 @@ func (c *request) serveHealth() error {
 	return nil
 }
 
-// adminJobs has our command for each group of routes of MinIO's admin API. A route belongs to the first
-// group that has a word of its name.
+// adminJobs maps the routes of MinIO's admin API to the commands of DFS-Go that do the same job. The first entry
+// applies that has one of its space-separated words in the name of the route.
 var adminJobs = []struct{ words, command string }{
 	{"iam", "dfs admin key import"},
 	{"service-account service-accounts access-key access-keys", "dfs admin key import, or dfs admin credential"},
@@ -94,7 +95,7 @@ func adminCommand(key string) string {
 	if len(parts) < 3 || parts[0] != "admin" || !slices.Contains([]string{"v2", "v3", "v4"}, parts[1]) {
 		return ""
 	}
-	name := "-" + strings.ReplaceAll(parts[2], "/", "-") + "-"
+	name := "-" + strings.ReplaceAll(parts[2], "/", "-") + "-" // every word between dashes, to match whole words
 	for _, job := range adminJobs {
 		for word := range strings.FieldsSeq(job.words) {
 			if strings.Contains(name, "-"+word+"-") {
@@ -105,10 +106,13 @@ func adminCommand(key string) string {
 	return ""
 }
 
-// isMinIOAdmin recognizes a request of 'mc admin' and its libraries. As one for an object in a bucket
-// named minio, it could succeed and do nothing.
+// isMinIOAdmin recognizes a request of 'mc admin' and its libraries. If such a request were taken for a request
+// for an object in a bucket named minio, it could succeed without doing its job.
 func (c *request) isMinIOAdmin() bool {
-	return c.bucket.name == "minio" && !c.hostStyle && (adminCommand(c.key) != "" || strings.Contains(c.Request.UserAgent(), "madmin-go"))
+	if c.bucket.name != "minio" || c.hostStyle {
+		return false
+	}
+	return adminCommand(c.key) != "" || strings.Contains(c.Request.UserAgent(), "madmin-go")
 }
 
 func (c *request) refuseMinIOAdmin() error {

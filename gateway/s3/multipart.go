@@ -52,8 +52,8 @@ func (u upload) explainGone(err error) error {
 // uploads returns the directory that holds the bucket's multipart uploads.
 func (b bucket) uploads() string { return b.dir + "/" + dfs.MultipartDir }
 
-// upload finds the multipart upload that the URL names.
-func (c *request) upload() (upload, error) {
+// findUpload returns the multipart upload that the URL names. An upload to another key counts as missing.
+func (c *request) findUpload() (upload, error) {
 	id := c.query.Get("uploadId")
 	gone := s3err.ErrNoSuchUpload.With("UploadId", id)
 	if !dfs.IsRandomHex(id) {
@@ -65,7 +65,8 @@ func (c *request) upload() (upload, error) {
 		return upload{e}, nil
 	case err == nil, missing(err):
 		return upload{}, gone
-	case errors.Is(err, client.ErrForbidden): // whoever may write the key would see an upload to it
+	case errors.Is(err, client.ErrForbidden):
+		// A caller who may write the key may also see the uploads to it. For such a caller, the upload is gone.
 		return upload{}, cmp.Or[error](c.checkPut(), gone)
 	}
 	return upload{}, err
@@ -80,13 +81,16 @@ func partNumber(query url.Values) (int, error) {
 	return number, nil
 }
 
-// uploadChecksum reads how the object of a new upload is to get its checksum.
+// uploadChecksum returns the checksum algorithm and the checksum type of a new upload, or "" twice for none.
 func uploadChecksum(h http.Header) (s3meta.Algorithm, string, error) {
-	algorithm, bad := algorithmIn(h, "X-Amz-Checksum-Algorithm")
-	kind, worse := checksumKind(h)
-	switch err := cmp.Or(bad, worse); {
-	case err != nil, algorithm == "" && kind == "":
+	algorithm, algorithmErr := algorithmIn(h, "X-Amz-Checksum-Algorithm")
+	kind, kindErr := checksumKind(h)
+	if err := cmp.Or(algorithmErr, kindErr); err != nil {
 		return "", "", err
+	}
+	switch {
+	case algorithm == "" && kind == "":
+		return "", "", nil
 	case algorithm == "":
 		return "", "", s3err.InvalidRequest("The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.")
 	case kind == s3meta.FullObject && !algorithm.IsCRC(), kind == s3meta.Composite && algorithm == s3meta.CRC64NVME:
@@ -97,11 +101,13 @@ func uploadChecksum(h http.Header) (s3meta.Algorithm, string, error) {
 	return algorithm, cmp.Or(kind, s3meta.Composite), nil
 }
 
+// createUpload makes the directory of an upload. Its attributes keep the metadata, the lock and the conditions of the
+// request, which CompleteMultipartUpload applies.
 func (c *request) createUpload() error {
-	m, bad := c.newMetadata()
-	lock, badLock := newLock(c.header)
-	algorithm, kind, worse := uploadChecksum(c.header)
-	if err := cmp.Or(bad, badLock, worse); err != nil {
+	m, metadataErr := c.newMetadata()
+	lock, lockErr := newLock(c.header)
+	algorithm, kind, checksumErr := uploadChecksum(c.header)
+	if err := cmp.Or(metadataErr, lockErr, checksumErr); err != nil {
 		return err
 	}
 	if lock != (client.ObjectLock{}) {
@@ -113,9 +119,13 @@ func (c *request) createUpload() error {
 		}
 	}
 	now := time.Now()
-	m[dfs.AttrUploadKey], m[s3meta.AttrCreated], m[s3meta.AttrChecksumAlgorithm], m[s3meta.AttrChecksumType] = c.key, dfs.FormatTime(now), string(algorithm), kind
+	m[dfs.AttrUploadKey] = c.key
 	m[dfs.AttrInitiator] = nameOf(c.user)
-	for name, value := range new(c.conditions()).byHeader() {
+	m[s3meta.AttrCreated] = dfs.FormatTime(now)
+	m[s3meta.AttrChecksumAlgorithm] = string(algorithm)
+	m[s3meta.AttrChecksumType] = kind
+	want := c.conditions()
+	for name, value := range want.byHeader() {
 		m[name] = *value
 	}
 	attributes, err := client.NewAttributes(m.Stored())
@@ -125,7 +135,7 @@ func (c *request) createUpload() error {
 	id := fmt.Sprintf("%016x%.16s", now.UnixNano(), dfs.RandomHex()) // the time comes first, because S3 lists uploads by age
 	// Anchor 2 requires the bucket, two levels up, to exist.
 	if err := c.user.MkdirWith(c.Context, c.bucket.uploads()+"/"+id, client.MkdirOptions{Parents: true, Anchor: 2, Attributes: attributes}); err != nil {
-		return c.bucket.denied(err)
+		return c.bucket.explainNotFound(err)
 	}
 	c.out.set("x-amz-checksum-algorithm", string(algorithm))
 	c.out.set("x-amz-checksum-type", kind)
@@ -138,26 +148,30 @@ func (c *request) createUpload() error {
 }
 
 func (c *request) uploadPart() error {
-	number, bad := partNumber(c.query)
-	promised, worse := c.promised()
-	if err := cmp.Or(bad, worse); err != nil {
+	number, numberErr := partNumber(c.query)
+	promised, checksumErr := c.promisedChecksum()
+	if err := cmp.Or(numberErr, checksumErr); err != nil {
 		return err
 	}
-	u, err := c.upload()
+	u, err := c.findUpload()
 	if err != nil {
 		return err
 	}
-	// A part must not promise another algorithm than its upload's. If the checksum is composite, it must promise
-	// that one.
-	if wanted := u.algorithm(); wanted != "" && wanted != promised.Algorithm && (promised.Algorithm != "" || u.kind() == s3meta.Composite) {
+	// A part must promise the algorithm of its upload. It may promise none, unless the checksum is composite.
+	wanted := u.algorithm()
+	differs := wanted != "" && wanted != promised.Algorithm
+	mayOmit := promised.Algorithm == "" && u.kind() != s3meta.Composite
+	if differs && !mayOmit {
 		return s3err.InvalidRequest(fmt.Sprintf("Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s", wanted, cmp.Or(promised.Algorithm, "null")))
 	}
 	body, err := c.content(promised, u.algorithm())
 	if err != nil {
 		return err
 	}
-	// All parts together must not have more chunks than a file may.
-	if _, err := c.receive(u.part(number), body, s3meta.Metadata{}, min(body.size/(dfs.MaxChunksPerFile/s3meta.MaxParts)+1, maxPartChunk)); err != nil {
+	// The chunks must be so large that the most parts that S3 allows have no more chunks than one file may.
+	const chunksPerPart = dfs.MaxChunksPerFile / s3meta.MaxParts
+	minChunk := min(body.size/chunksPerPart+1, maxPartChunk)
+	if _, err := c.receive(u.part(number), body, s3meta.Metadata{}, minChunk); err != nil {
 		return u.explainGone(err)
 	}
 	c.out.set("ETag", body.etag())
@@ -187,12 +201,12 @@ func writeUpload(w *s3xml.Writer, u upload, bucketOwner string) {
 }
 
 func (c *request) listParts() error {
-	after, bad := number("part-number-marker", c.query.Get("part-number-marker"), 0)
-	limit, worse := pageSize(c.query, "max-parts")
-	if err := cmp.Or(bad, worse); err != nil {
+	after, markerErr := parseCount("part-number-marker", c.query.Get("part-number-marker"), 0)
+	limit, limitErr := pageSize(c.query, "max-parts")
+	if err := cmp.Or(markerErr, limitErr); err != nil {
 		return err
 	}
-	u, err := c.upload()
+	u, err := c.findUpload()
 	if err != nil {
 		return err
 	}
@@ -207,7 +221,8 @@ func (c *request) listParts() error {
 	w.Number("PartNumberMarker", int64(after))
 	w.Number("MaxParts", int64(limit))
 	last, truncated := 0, false
-	for e, err := range c.user.Walk(c.Context, u.Path, client.WalkOptions{After: fmt.Sprintf("%05d", min(after, s3meta.MaxParts))}) {
+	afterName := fmt.Sprintf("%05d", min(after, s3meta.MaxParts)) // as upload.part names the files
+	for e, err := range c.user.Walk(c.Context, u.Path, client.WalkOptions{After: afterName}) {
 		if err := cmp.Or(err, c.Account.Take(c.Context, listedBytes)); err != nil {
 			return u.explainGone(err)
 		}
@@ -215,7 +230,8 @@ func (c *request) listParts() error {
 		if err != nil {
 			continue // not a part: another protocol has put it there
 		}
-		if truncated = limit == 0; truncated {
+		if limit == 0 {
+			truncated = true
 			break
 		}
 		w.Begin("Part")
@@ -227,7 +243,8 @@ func (c *request) listParts() error {
 			w.Checksum(s3meta.ChecksumOf(e.Attributes))
 		}
 		w.End("Part")
-		last, limit = number, limit-1
+		last = number
+		limit--
 	}
 	w.Number("NextPartNumberMarker", int64(last))
 	w.Flag("IsTruncated", truncated)
@@ -252,10 +269,11 @@ func (c *request) listUploads() error {
 	if _, err := c.bucket.entry(); err != nil {
 		return err
 	}
-	after, err := c.protocol.marker(l, marker.key, func(l listing) (bool, error) {
-		first, err := c.bucket.firstUploads(l, listedUpload{})
+	hasAny := func(probe listing) (bool, error) {
+		first, err := c.bucket.firstUploads(probe, listedUpload{})
 		return len(first) > 0, err
-	})
+	}
+	after, err := c.protocol.marker(l, marker.key, hasAny)
 	if err != nil {
 		return err
 	}
@@ -267,14 +285,14 @@ func (c *request) listUploads() error {
 	first = first[:min(len(first), l.limit)]
 	w := s3xml.NewDocument("ListMultipartUploadsResult", 512*len(first))
 	w.Text("Bucket", c.bucket.name)
-	l.echo(&w)
-	w.Text("KeyMarker", l.shown(marker.key))
+	l.writeParameters(&w)
+	w.Text("KeyMarker", l.encode(marker.key))
 	w.Text("UploadIdMarker", marker.id)
 	var next listedUpload
 	if truncated {
 		next = first[len(first)-1]
 	}
-	w.Text("NextKeyMarker", l.shown(next.key))
+	w.Text("NextKeyMarker", l.encode(next.key))
 	w.Text("NextUploadIdMarker", next.id)
 	w.Number("MaxUploads", int64(l.limit))
 	w.Flag("IsTruncated", truncated)
@@ -289,7 +307,7 @@ func (c *request) listUploads() error {
 			continue
 		}
 		w.Begin("Upload")
-		w.Text("Key", l.shown(u.key))
+		w.Text("Key", l.encode(u.key))
 		writeUpload(&w, u.upload, owner)
 		w.Time("Initiated", s3bucket.Created(u.upload.Entry))
 		w.End("Upload")
@@ -302,9 +320,9 @@ func (c *request) listUploads() error {
 // Uploads are stored by ID, so it has to scan all that the caller may list. The extra entry shows that the page is
 // truncated.
 func (b bucket) firstUploads(l listing, marker listedUpload) (first []listedUpload, _ error) {
-	order := func(a, b listedUpload) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.id, b.id)) }
-	marker.id = cmp.Or(marker.id, "\xff") // above every ID
-	found := false
+	order := func(x, y listedUpload) int { return cmp.Or(cmp.Compare(x.key, y.key), cmp.Compare(x.id, y.id)) }
+	marker.id = cmp.Or(marker.id, "\xff") // above every ID, so a marker without an ID skips all uploads to its key
+	found := false                        // some upload has the prefix
 	for e, err := range b.user.List(b.Context, b.uploads()) {
 		if err != nil && !missing(err) && !errors.Is(err, client.ErrForbidden) {
 			return nil, err
@@ -317,15 +335,17 @@ func (b bucket) firstUploads(l listing, marker listedUpload) (first []listedUplo
 		if common := dfs.CommonPrefix(u.key, l.prefix, l.delimiter); common != "" {
 			u = listedUpload{key: common}
 		}
-		if at, there := slices.BinarySearchFunc(first, u, order); !there && order(u, marker) > 0 {
-			first = slices.Insert(first, at, u)[:min(len(first), l.limit)+1] // keeps at most limit+1
+		at, duplicate := slices.BinarySearchFunc(first, u, order)
+		if !duplicate && order(u, marker) > 0 {
+			first = slices.Insert(first, at, u)
+			first = first[:min(len(first), l.limit+1)]
 		}
 	}
 	if found {
 		return first, nil
 	}
-	// A listing that is forbidden must not look empty. So make a listing of no objects, only for its error: the
-	// NameNodes authorize it as a listing of uploads.
+	// A forbidden listing must not look empty. So list objects with a limit of 0, only to get the error. The facts
+	// name this request's operation, so the NameNodes check the right to list uploads.
 	_, err := b.list(listing{prefix: l.prefix, delimiter: l.delimiter}, client.ListObjectsOptions{})
 	return nil, err
 }

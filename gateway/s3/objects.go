@@ -23,9 +23,9 @@ func checkVersionID(name, text string) error {
 	return nil
 }
 
-// dated replaces an object's MTime with the Last-Modified that S3 shows. The results of stat, open and list have
+// withS3Time replaces an object's MTime with the Last-Modified that S3 shows. The results of stat, open and list have
 // all been through it.
-func dated(o client.Object) client.Object {
+func withS3Time(o client.Object) client.Object {
 	o.MTime = o.LastModified()
 	return o
 }
@@ -36,7 +36,7 @@ func (b bucket) stat(key, version string) (client.Object, error) {
 		return client.Object{}, err
 	}
 	o, err := b.objects().Stat(b.Context, key, version)
-	return dated(o), b.notFound(o, version, err)
+	return withS3Time(o), b.explainLookup(o, version, err)
 }
 
 // object is an object that stays open until the end of the request.
@@ -51,21 +51,22 @@ func (b bucket) open(key, version string, needed func(client.Entry) (span, error
 	if err := checkVersionID("versionId", version); err != nil {
 		return object{}, err
 	}
-	file, o, err := b.objects().OpenWith(b.Context, key, version, client.OpenOptions{Range: func(e client.Entry) client.Range {
+	rangeOf := func(e client.Entry) client.Range {
 		s, err := needed(e)
 		if err != nil {
 			return client.Range{}
 		}
 		return client.Range{Offset: s.offset, Length: s.length}
-	}})
+	}
+	file, o, err := b.objects().OpenWith(b.Context, key, version, client.OpenOptions{Range: rangeOf})
 	if file != nil {
 		b.Defer(func() { _ = file.Close() }) // only read from
 	}
-	return object{dated(o), file}, b.notFound(o, version, err)
+	return object{withS3Time(o), file}, b.explainLookup(o, version, err)
 }
 
-// notFound puts the result of a lookup into the words of S3.
-func (b bucket) notFound(o client.Object, version string, err error) error {
+// explainLookup returns the S3 error for the result of a lookup. A delete marker is an error too, even if err is nil.
+func (b bucket) explainLookup(o client.Object, version string, err error) error {
 	absent := s3err.ErrNoSuchKey
 	absent.BucketExists = true
 	switch {
@@ -98,16 +99,17 @@ func (c *request) update(change client.ObjectChange) error {
 	if conditional && errors.Is(err, client.ErrConflict) {
 		return c.bucket.failedCondition(c.key, change.VersionID, expected)
 	}
-	if errors.Is(err, client.ErrNoSuchKey) || errors.Is(err, client.ErrNoSuchVersion) { // or a delete marker
+	if errors.Is(err, client.ErrNoSuchKey) || errors.Is(err, client.ErrNoSuchVersion) {
+		// The version may be a delete marker, for which stat has the right error and headers.
 		_, statErr := c.bucket.stat(c.key, change.VersionID)
 		return cmp.Or(statErr, err)
 	}
 	c.out.tellVersion(version)
-	return c.bucket.denied(err)
+	return c.bucket.explainNotFound(err)
 }
 
-// version finds the version of the object that the URL names.
-func (c *request) version() (client.Object, error) {
+// statVersion finds the version of the object that the URL names.
+func (c *request) statVersion() (client.Object, error) {
 	return c.bucket.stat(c.key, c.query.Get("versionId"))
 }
 
@@ -126,7 +128,7 @@ func (c *request) putObjectTagging(document s3xml.Tagging) error {
 
 // tagObject replaces the tags of the version that the URL names; "" removes them.
 func (c *request) tagObject(tags string) error {
-	c.requestTags(tags)
+	c.restateTags(tags)
 	set, err := client.NewAttributes(s3meta.Metadata{dfs.AttrTags: tags}.Stored())
 	if err != nil {
 		return err

@@ -60,7 +60,7 @@ var operations = []operation{
 	{"UploadPart", "PUT", onObject, "uploadId", (*request).uploadPart, streams},
 	{"UploadPartCopy", "PUT", onObject, "uploadId", (*request).uploadPartCopy, copies},
 	{"CompleteMultipartUpload", "POST", onObject, "uploadId", (*request).completeUpload, 0},
-	{"AbortMultipartUpload", "DELETE", onObject, "uploadId", with((*request).upload, (*request).abortUpload), noContent},
+	{"AbortMultipartUpload", "DELETE", onObject, "uploadId", with((*request).findUpload, (*request).abortUpload), noContent},
 	{"ListParts", "GET", onObject, "uploadId", (*request).listParts, 0},
 	{"ListMultipartUploads", "GET", onBucket, "uploads", (*request).listUploads, 0},
 
@@ -70,20 +70,20 @@ var operations = []operation{
 	{"DeleteBucket", "DELETE", onBucket, "", (*request).deleteBucket, noContent},
 	{"GetBucketLocation", "GET", onBucket, "location", with((*request).bucketEntry, (*request).getBucketLocation), anyRegion},
 
-	{"GetObjectTagging", "GET", onObject, "tagging", with((*request).version, (*request).getObjectTagging), 0},
+	{"GetObjectTagging", "GET", onObject, "tagging", with((*request).statVersion, (*request).getObjectTagging), 0},
 	{"PutObjectTagging", "PUT", onObject, "tagging", withXML((*request).putObjectTagging), 0},
 	{"DeleteObjectTagging", "DELETE", onObject, "tagging", func(c *request) error { return c.tagObject("") }, noContent},
 	{"GetBucketTagging", "GET", onBucket, "tagging", (*request).getBucketTagging, 0},
 	{"PutBucketTagging", "PUT", onBucket, "tagging", withXML((*request).putBucketTagging), noContent},
-	{"DeleteBucketTagging", "DELETE", onBucket, "tagging", unset(dfs.AttrTags), noContent},
+	{"DeleteBucketTagging", "DELETE", onBucket, "tagging", removeAttribute(dfs.AttrTags), noContent},
 
 	{"GetBucketCors", "GET", onBucket, "cors", (*request).getBucketCors, 0},
 	{"PutBucketCors", "PUT", onBucket, "cors", (*request).putBucketCors, 0},
-	{"DeleteBucketCors", "DELETE", onBucket, "cors", unset(dfs.AttrCORS), noContent},
+	{"DeleteBucketCors", "DELETE", onBucket, "cors", removeAttribute(dfs.AttrCORS), noContent},
 
 	{"GetBucketEncryption", "GET", onBucket, "encryption", (*request).getBucketEncryption, 0},
 	{"PutBucketEncryption", "PUT", onBucket, "encryption", withXML((*request).putBucketEncryption), 0},
-	{"DeleteBucketEncryption", "DELETE", onBucket, "encryption", unset(s3meta.AttrEncryption), noContent},
+	{"DeleteBucketEncryption", "DELETE", onBucket, "encryption", removeAttribute(s3meta.AttrEncryption), noContent},
 
 	{"ListObjectVersions", "GET", onBucket, "versions", (*request).listObjectVersions, 0},
 	{"GetBucketVersioning", "GET", onBucket, "versioning", (*request).getBucketVersioning, 0},
@@ -98,7 +98,7 @@ var operations = []operation{
 	{"PutBucketLifecycleConfiguration", "PUT", onBucket, "lifecycle", with((*request).bucketEntry, (*request).putBucketLifecycle), 0},
 	{"DeleteBucketLifecycle", "DELETE", onBucket, "lifecycle", (*request).deleteBucketLifecycle, noContent},
 
-	{"GetObjectAcl", "GET", onObject, "acl", with((*request).version, (*request).getObjectACL), 0},
+	{"GetObjectAcl", "GET", onObject, "acl", with((*request).statVersion, (*request).getObjectACL), 0},
 	{"PutObjectAcl", "PUT", onObject, "acl", with((*request).requestACL, (*request).putObjectACL), 0},
 	{"GetBucketAcl", "GET", onBucket, "acl", withAccess(iam.SettingACL, (*request).getBucketACL), 0},
 	{"PutBucketAcl", "PUT", onBucket, "acl", with((*request).requestACL, (*request).putBucketACL), 0},
@@ -117,11 +117,11 @@ var operations = []operation{
 	{"ListenBucketNotification", "GET", onBucket, "events", (*request).listen, 0},
 	{"ListenNotification", "GET", onService, "events", (*request).listen, anyRegion},
 
-	{"GetBucketReplication", "GET", onBucket, "replication", lacks("ReplicationConfigurationNotFoundError", "The bucket has no replication configuration."), 0},
-	{"GetBucketWebsite", "GET", onBucket, "website", lacks("NoSuchWebsiteConfiguration", "The bucket has no website configuration."), 0},
-	{"GetBucketLogging", "GET", onBucket, "logging", fixed("BucketLoggingStatus", "", ""), 0},
-	{"GetBucketAccelerateConfiguration", "GET", onBucket, "accelerate", fixed("AccelerateConfiguration", "", ""), 0},
-	{"GetBucketRequestPayment", "GET", onBucket, "requestPayment", fixed("RequestPaymentConfiguration", "Payer", "BucketOwner"), 0},
+	{"GetBucketReplication", "GET", onBucket, "replication", neverConfigured("ReplicationConfigurationNotFoundError", "The bucket has no replication configuration."), 0},
+	{"GetBucketWebsite", "GET", onBucket, "website", neverConfigured("NoSuchWebsiteConfiguration", "The bucket has no website configuration."), 0},
+	{"GetBucketLogging", "GET", onBucket, "logging", fixedConfig("BucketLoggingStatus", "", ""), 0},
+	{"GetBucketAccelerateConfiguration", "GET", onBucket, "accelerate", fixedConfig("AccelerateConfiguration", "", ""), 0},
+	{"GetBucketRequestPayment", "GET", onBucket, "requestPayment", fixedConfig("RequestPaymentConfiguration", "Payer", "BucketOwner"), 0},
 
 	{"BucketAbac", "", onBucket, "abac", nil, 0},
 	{"BucketAccelerateConfiguration", "", onBucket, "accelerate", nil, 0},
@@ -149,7 +149,7 @@ var operations = []operation{
 	{"BucketReplicationResetStatus", "", onBucket, "replication-reset-status", nil, 0},
 }
 
-// with returns a handler that first loads what the operation is about.
+// with returns a handler that calls load, and passes the result to handle.
 func with[T any](load func(*request) (T, error), handle func(*request, T) error) func(*request) error {
 	return func(c *request) error {
 		loaded, err := load(c)
@@ -160,7 +160,7 @@ func with[T any](load func(*request) (T, error), handle func(*request, T) error)
 	}
 }
 
-// withXML is with for an operation whose body is an XML document.
+// withXML returns a handler that decodes the body as an XML document, and passes it to handle.
 func withXML[T any](handle func(*request, T) error) func(*request) error {
 	return with(func(c *request) (document T, err error) {
 		err = c.readXML(maxXML, &document)
@@ -168,30 +168,31 @@ func withXML[T any](handle func(*request, T) error) func(*request) error {
 	}, handle)
 }
 
-// withAccess is with for an operation that reads an access setting of the bucket.
+// withAccess returns a handler that reads an access setting of the bucket, and passes it to handle.
 func withAccess(setting iam.Setting, handle func(*request, admin.BucketAccess) error) func(*request) error {
 	return with(func(c *request) (admin.BucketAccess, error) { return c.bucket.access(setting) }, handle)
 }
 
+// resetAccess returns a handler that gives an access setting of the bucket the value that means "not set".
 func resetAccess(setting iam.Setting, value string) func(*request) error {
 	return func(c *request) error { return c.bucket.setAccess(setting, value) }
 }
 
-// unset returns a handler that removes an attribute of the bucket.
-func unset(attribute string) func(*request) error {
+// removeAttribute returns a handler that removes an attribute of the bucket.
+func removeAttribute(attribute string) func(*request) error {
 	return func(c *request) error { return c.bucket.configure(attribute, "") }
 }
 
-// lacks returns the handler for a configuration that no bucket has here.
-func lacks(code, message string) func(*request) error {
+// neverConfigured returns the handler for a configuration that no bucket has here.
+func neverConfigured(code, message string) func(*request) error {
 	return with((*request).bucketEntry, func(c *request, _ client.Entry) error {
 		return s3err.New(http.StatusNotFound, code, message).With("BucketName", c.bucket.name)
 	})
 }
 
-// fixed returns the handler for a configuration that is the same for all buckets here. It has one
-// element, or none if the value is "".
-func fixed(root, element, value string) func(*request) error {
+// fixedConfig returns the handler for a configuration that is the same for all buckets here. Its document
+// has one element below the root, or none if the value is "".
+func fixedConfig(root, element, value string) func(*request) error {
 	return with((*request).bucketEntry, func(c *request, _ client.Entry) error {
 		w := s3xml.NewDocument(root, 256)
 		w.Optional(element, value)
@@ -218,8 +219,8 @@ func (c *request) resource() resource {
 	return onService
 }
 
-// route finds the operation. A subresource that it does not know never falls through to a plain
-// PUT or DELETE, which would destroy the object.
+// route finds the operation of the request. It refuses an unknown subresource: served as a plain PUT or DELETE, the
+// request would destroy the object.
 func (c *request) route() (*operation, error) {
 	method, on := c.Request.Method, c.resource()
 	source := c.header.Get("X-Amz-Copy-Source") // not "" for a copy
@@ -243,12 +244,17 @@ func (c *request) route() (*operation, error) {
 	}
 	for i := range operations {
 		op := &operations[i]
-		if op.sub == sub && op.on == on && (op.method == method || op.method == "") && (op.flags&copies != 0) == (source != "") {
+		if op.sub != sub || op.on != on {
+			continue
+		}
+		methodMatches := op.method == method || op.method == ""
+		isCopy := op.flags&copies != 0
+		if methodMatches && isCopy == (source != "") {
 			return op, nil
 		}
 	}
 	if method == http.MethodPost && sub == "" {
-		on = onService // as Amazon says it
+		on = onService // Amazon's error names this resource type, whatever the URL names
 	}
 	return nil, s3err.ErrMethodNotAllowed.With("Method", method).With("ResourceType", on)
 }
@@ -267,19 +273,24 @@ func isUnservedSubresource(method, name, value string) bool {
 	case ofS3 || name == "annotationName":
 		return true
 	}
-	return value == "" && name != "versionId" && !signature.IsAmzName(name) && !slices.Contains(signature.SignedByV2, name)
+	if value != "" {
+		return false
+	}
+	known := name == "versionId" || signature.IsAmzName(name) || slices.Contains(signature.SignedByV2, name)
+	return !known
 }
 
 // checkMisuse names the mistakes for which S3 has a better error than MethodNotAllowed.
 func (c *request) checkMisuse(sub, source string) error {
 	method, on := c.Request.Method, c.resource()
 	put := method == http.MethodPut && on == onObject
+	mayCopy := put && (sub == "" || sub == "uploadId")
 	switch {
-	case source != "" && (!put || sub != "" && sub != "uploadId"):
+	case source != "" && !mayCopy:
 		return s3err.InvalidArgument("You can only specify a copy source header for copy requests.", "x-amz-copy-source", source)
 	case put && sub == "" && c.query.Has("partNumber"):
 		return s3err.InvalidArgument("This operation does not accept partNumber without uploadId", "partNumber", "partNumber")
-	case method == http.MethodDelete && sub == "" && c.query.Has("partNumber"): // the whole object would go
+	case method == http.MethodDelete && sub == "" && c.query.Has("partNumber"): // it would delete the whole object
 		return s3err.NotImplemented("The subresource ?partNumber")
 	case put && sub == "uploadId" && !c.query.Has("partNumber"):
 		return s3err.ErrMethodNotAllowed.With("Method", method).With("ResourceType", "UPLOAD").WithHeader("Allow", "DELETE, POST, GET")

@@ -13,8 +13,8 @@ import (
 // span is the bytes of an object that a request asks for.
 type span struct {
 	offset, length int64
-	partial        bool
-	parts          int // how many the object has; set only when a part was asked for
+	partial        bool // the response has the status 206 and a Content-Range
+	parts          int  // how many the object has; set only when a part was asked for
 }
 
 func (s span) status() int {
@@ -24,15 +24,17 @@ func (s span) status() int {
 	return http.StatusOK
 }
 
-// parseRange ignores a header that it cannot read, or that has several ranges, as S3 does.
+// parseRange returns the bytes that a Range header asks for. As S3 does, it returns the whole object for a header
+// that it cannot read, or that has several ranges.
 func parseRange(text string, size int64) (span, error) {
 	if text == "" {
 		return span{length: size}, nil
 	}
 	wanted, ok := dfs.ParseByteRange(text)
 	offset, length := wanted.Within(size)
+	isSuffix := wanted.First < 0 && wanted.Last > 0 // "bytes=-N", the last N bytes
 	switch {
-	case !ok, wanted.First < 0 && wanted.Last > 0 && size == 0:
+	case !ok, isSuffix && size == 0:
 		return span{length: size}, nil
 	case length == 0:
 		return span{}, s3err.New(http.StatusRequestedRangeNotSatisfiable, "InvalidRange", "The requested range is not satisfiable").
@@ -61,15 +63,18 @@ func parseCopyRange(text string, size int64) (span, error) {
 // part.
 func spanOfPart(e client.Entry, part int) (out span, _ error) {
 	sizes := s3meta.PartSizes(e.Attributes, e.Size)
-	if out.parts = len(sizes); sizes == nil {
+	out.parts = len(sizes)
+	if sizes == nil {
 		sizes = []int64{e.Size}
 	}
 	if part > len(sizes) {
 		return out, s3err.New(http.StatusRequestedRangeNotSatisfiable, "InvalidPartNumber", "The requested partnumber is not satisfiable.").
 			With("PartNumberRequested", part).With("ActualPartCount", len(sizes))
 	}
-	for _, size := range sizes[:part] {
-		out.offset, out.length, out.partial = out.offset+out.length, size, size > 0
+	for _, size := range sizes[:part-1] {
+		out.offset += size
 	}
+	out.length = sizes[part-1]
+	out.partial = out.length > 0 // a Content-Range cannot name an empty range
 	return out, nil
 }

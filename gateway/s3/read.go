@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-func typeOf(e client.Entry) string {
+func contentTypeOf(e client.Entry) string {
 	if e.IsDir() {
 		return cmp.Or(attribute(e, s3meta.AttrType), "application/x-directory")
 	}
@@ -30,17 +30,18 @@ func (c *request) getObject() error {
 	}
 	var o object
 	if c.Request.Method == http.MethodHead {
-		o.Object, err = c.version()
+		o.Object, err = c.statVersion()
 	} else {
 		o, err = c.bucket.open(c.key, c.query.Get("versionId"), func(e client.Entry) (span, error) { return c.spanOf(e, want) })
 	}
 	if err != nil {
 		return err
 	}
-	s, err := c.describe(o.Object, want)
+	s, err := c.spanOf(o.Entry, want) // also after open, which reports neither the range nor its error
 	if err != nil {
 		return err
 	}
+	c.tellObject(o.Object, want, s)
 	if s.length == 0 || o.file == nil { // empty, a directory, or HEAD
 		c.WriteHeader(s.status())
 		return nil
@@ -58,21 +59,26 @@ type read struct {
 
 func (c *request) parseRead() (want read, err error) {
 	mode := c.header.Get("X-Amz-Checksum-Mode")
-	if want.checksum = strings.EqualFold(mode, "ENABLED"); mode != "" && !want.checksum {
+	want.checksum = strings.EqualFold(mode, "ENABLED")
+	if mode != "" && !want.checksum {
 		return want, s3err.InvalidHeader("x-amz-checksum-mode")
 	}
 	for parameter, values := range c.query {
-		if name, ok := strings.CutPrefix(parameter, "response-"); ok && s3meta.Headers[name] != "" && name != s3meta.AttrRedirect {
+		name, isOverride := strings.CutPrefix(parameter, "response-")
+		overridable := s3meta.Headers[name] != "" && name != s3meta.AttrRedirect
+		if isOverride && overridable {
 			want.overrides = append(want.overrides, s3err.Field{Name: s3meta.Headers[name], Value: values[0]})
 		}
 	}
 	if len(want.overrides) > 0 && c.anonymous() {
 		return want, s3err.InvalidRequest("Request specific response headers cannot be used for anonymous GET requests.")
 	}
-	if want.ranges = c.header.Get("Range"); !c.query.Has("partNumber") {
+	want.ranges = c.header.Get("Range")
+	if !c.query.Has("partNumber") {
 		return want, nil
 	}
-	if want.part, err = partNumber(c.query); err == nil && want.ranges != "" {
+	want.part, err = partNumber(c.query)
+	if err == nil && want.ranges != "" {
 		err = s3err.InvalidRequest("Cannot specify both Range header and partNumber query parameter")
 	}
 	return want, err
@@ -94,12 +100,9 @@ func (c *request) spanOf(e client.Entry, want read) (span, error) {
 	return parseRange(want.ranges, e.Size)
 }
 
-// describe checks the conditions of a read, sets the headers of its response, and returns the bytes to send.
-func (c *request) describe(o client.Object, want read) (s span, err error) {
+// tellObject sets the headers of the response to a read that sends the bytes s of an object.
+func (c *request) tellObject(o client.Object, want read, s span) {
 	e := o.Entry
-	if s, err = c.spanOf(e, want); err != nil {
-		return s, err
-	}
 	c.out.tellMetadata(e)
 	c.out.tellLock(o.Lock)
 	if !c.query.Has("versionId") || o.Latest {
@@ -109,7 +112,7 @@ func (c *request) describe(o client.Object, want read) (s span, err error) {
 	c.tellEncryption()
 	c.out.set("Accept-Ranges", "bytes")
 	c.out.set("Content-Length", strconv.FormatInt(s.length, 10))
-	c.out.set("Content-Type", typeOf(e))
+	c.out.set("Content-Type", contentTypeOf(e))
 	c.out.set("ETag", gateway.ETag(e))
 	c.out.set("Last-Modified", lastModified(e))
 	c.out.set("x-amz-storage-class", storageClass)
@@ -125,10 +128,10 @@ func (c *request) describe(o client.Object, want read) (s span, err error) {
 	for _, h := range want.overrides {
 		c.out.set(h.Name, h.Value)
 	}
-	return s, nil
 }
 
-// tellChecksumOf gives the checksum of what is sent, if there is one.
+// tellChecksumOf sets the checksum headers if the response has a whole part or the whole object, and a checksum of
+// that is stored. Unless a part was asked for, s.parts is 0, for which there are no checksums of parts.
 func (out *response) tellChecksumOf(e client.Entry, part int, s span) {
 	if sums := s3meta.PartChecksums(e.Attributes, s.parts); sums != nil {
 		out.set(sums[part-1].Header(), sums[part-1].Value)
@@ -153,12 +156,12 @@ func (c *request) getObjectAttributes() error {
 			return s3err.InvalidArgument("Invalid attribute name specified.", "x-amz-object-attributes", name)
 		}
 	}
-	limit, bad := number("x-amz-max-parts", c.header.Get("X-Amz-Max-Parts"), maxPage)
-	after, worse := number("x-amz-part-number-marker", c.header.Get("X-Amz-Part-Number-Marker"), 0)
-	if err := cmp.Or(bad, worse); err != nil {
+	limit, limitErr := parseCount("x-amz-max-parts", c.header.Get("X-Amz-Max-Parts"), maxPage)
+	after, markerErr := parseCount("x-amz-part-number-marker", c.header.Get("X-Amz-Part-Number-Marker"), 0)
+	if err := cmp.Or(limitErr, markerErr); err != nil {
 		return err
 	}
-	o, err := c.version()
+	o, err := c.statVersion()
 	if err != nil {
 		return err
 	}
@@ -187,7 +190,7 @@ func (c *request) getObjectAttributes() error {
 	if slices.Contains(wanted, "ObjectSize") {
 		w.Number("ObjectSize", e.Size)
 	}
-	c.out.set("Last-Modified", modifiedAt(e).UTC().Format(http.TimeFormat))
+	c.out.set("Last-Modified", lastModified(e))
 	return c.out.reply(w, "GetObjectAttributesResponse")
 }
 
@@ -196,7 +199,8 @@ func writeObjectParts(w *s3xml.Writer, e client.Entry, after, limit int) {
 	if sizes == nil {
 		return
 	}
-	sums, end := s3meta.PartChecksums(e.Attributes, len(sizes)), min(after+limit, len(sizes))
+	sums := s3meta.PartChecksums(e.Attributes, len(sizes))
+	end := min(after+limit, len(sizes))
 	w.Begin("ObjectParts")
 	w.Number("PartsCount", int64(len(sizes)))
 	w.Number("PartNumberMarker", int64(after))

@@ -34,10 +34,10 @@ type request struct {
 	op       *operation // nil until the request is routed
 
 	bucket    bucket
-	key       string // never cleaned
+	key       string // of the object; unlike a path, it is never cleaned of "." or "//"
 	hostStyle bool   // the bucket is named in the host
 	query     url.Values
-	header    http.Header // with the x-amz- parameters of a presigned URL; of a POST form, its fields
+	header    http.Header // after authenticate, also the x-amz- parameters of a presigned URL, or the fields of a form
 
 	signed     signature.Request // who has signed, and what that says of the body
 	user       gateway.User      // acts for the signer
@@ -87,7 +87,7 @@ func (c *request) serve() (err error) {
 	if err := cmp.Or(checkKeyText(c.key), c.checkFeatures()); err != nil {
 		return err
 	}
-	c.enter() // all further calls act for the signer
+	c.actForSigner() // all further calls act for the signer
 	c.Admit(c.user)
 	if err := c.checkOwner("X-Amz-Expected-Bucket-Owner", c.bucket.name); err != nil {
 		return err
@@ -105,7 +105,7 @@ func (c *request) serve() (err error) {
 	return c.explain(err)
 }
 
-// parse reads what the URL names.
+// parse checks the size of the headers, and reads the bucket, the key and the query from the URL.
 func (c *request) parse() (err error) {
 	size := len(c.Request.Host)
 	for name, values := range c.header {
@@ -117,7 +117,8 @@ func (c *request) parse() (err error) {
 		return s3err.New(http.StatusBadRequest, "RequestHeaderSectionTooLarge", "Your request header section exceeds the maximum allowed size.").With("MaxSizeAllowed", maxHeaders)
 	}
 	rest := strings.TrimPrefix(c.Request.URL.Path, "/")
-	if c.bucket.name, c.hostStyle = c.protocol.bucketOf(c.Request.Host); c.hostStyle {
+	c.bucket.name, c.hostStyle = c.protocol.bucketOf(c.Request.Host)
+	if c.hostStyle {
 		c.key = rest
 	} else {
 		c.bucket.name, c.key, _ = strings.Cut(rest, "/")
@@ -132,18 +133,19 @@ func (c *request) parse() (err error) {
 }
 
 // bucketOf returns the bucket that a host names.
-func (f *Protocol) bucketOf(host string) (bucket string, named bool) {
-	if f.config.Domain == "" {
+func (p *Protocol) bucketOf(host string) (bucket string, named bool) {
+	if p.config.Domain == "" {
 		return "", false
 	}
-	if name, _, err := net.SplitHostPort(host); err == nil && !strings.Contains(f.config.Domain, ":") {
+	domainHasPort := strings.Contains(p.config.Domain, ":")
+	if name, _, err := net.SplitHostPort(host); err == nil && !domainHasPort {
 		host = name
 	}
-	return strings.CutSuffix(strings.ToLower(host), "."+strings.ToLower(f.config.Domain))
+	return strings.CutSuffix(strings.ToLower(host), "."+strings.ToLower(p.config.Domain))
 }
 
-// parseQuery treats a semicolon as text, as S3 does. It refuses a parameter with two different values, because no
-// signature covers their order. The exception is "events", whose values are a set.
+// parseQuery parses the query of a URL, and treats a semicolon as text, as S3 does. It refuses a parameter with two
+// different values, because no signature covers their order. The exception is "events", whose values are a set.
 func parseQuery(raw string) (url.Values, error) {
 	if raw == "" {
 		return nil, nil
@@ -185,17 +187,20 @@ func (c *request) explain(err error) error {
 	if errors.Is(err, client.ErrNoSuchBucket) {
 		return s3err.ErrNoSuchBucket.With("BucketName", c.bucket.name)
 	}
-	// Reads and copies take several steps, and a writer that comes between them is no fault of theirs.
-	if errors.Is(err, client.ErrConflict) && (c.op.method == http.MethodGet || c.op.flags&copies != 0) {
+	// Reads and copies take several steps. If a writer has come between the steps, the client is to retry.
+	readOrCopy := c.op.method == http.MethodGet || c.op.flags&copies != 0
+	if readOrCopy && errors.Is(err, client.ErrConflict) {
 		return dfs.Errorf(dfs.Unavailable, "%w", err)
 	}
 	if errors.Is(err, client.ErrForbidden) && c.op.sub == "uploadId" { // the upload may have ended meanwhile
-		if _, gone := c.upload(); errors.Is(gone, s3err.ErrNoSuchUpload) {
-			return gone
+		if _, uploadErr := c.findUpload(); errors.Is(uploadErr, s3err.ErrNoSuchUpload) {
+			return uploadErr
 		}
 	}
-	if response := s3err.From(err); response.Is(s3err.ErrNoSuchKey) && !response.BucketExists || response.Is(s3err.ErrNoSuchUpload) {
-		_, bucketErr := c.bucket.entry()
+	rejection := s3err.From(err)
+	keyMissing := rejection.Is(s3err.ErrNoSuchKey) && !rejection.BucketExists
+	if keyMissing || rejection.Is(s3err.ErrNoSuchUpload) {
+		_, bucketErr := c.bucket.entry() // NoSuchBucket takes precedence
 		return cmp.Or(bucketErr, err)
 	}
 	return err
@@ -213,10 +218,10 @@ func (c *request) location() string {
 	return scheme + c.Request.Host + bucket + "/" + signature.EscapePath(c.key)
 }
 
-// number reads a parameter like max-keys.
-func number(name, text string, otherwise int) (int, error) {
+// parseCount parses the text of a parameter like max-keys, which must not be negative. For "" it returns fallback.
+func parseCount(name, text string, fallback int) (int, error) {
 	if text == "" {
-		return otherwise, nil
+		return fallback, nil
 	}
 	n, err := strconv.ParseInt(text, 10, 32)
 	switch {
@@ -233,7 +238,7 @@ const maxPage = 1000
 
 // pageSize reads a parameter that bounds a listing.
 func pageSize(query url.Values, name string) (int, error) {
-	n, err := number(name, query.Get(name), maxPage)
+	n, err := parseCount(name, query.Get(name), maxPage)
 	return min(n, maxPage), err
 }
 
@@ -247,7 +252,8 @@ func retry(do func() error) (err error) {
 	return err
 }
 
-// each makes calls side by side, and begins none after one has failed.
+// each calls do for 0 to count-1, sideBySide calls at a time. After a failure it begins no further call, and returns
+// the first error.
 func each(count int, do func(i int) error) error {
 	group, failed := errgroup.WithContext(context.Background())
 	group.SetLimit(sideBySide)

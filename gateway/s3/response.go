@@ -22,13 +22,14 @@ func (out *response) set(name, value string) {
 	}
 }
 
+// setAlways is set, also for an empty value.
 func (out *response) setAlways(name, value string) {
 	out.values = append(out.values, value)
 	end := len(out.values)
 	out.Header()[name] = out.values[end-1 : end : end]
 }
 
-// reply ends the document and answers with it.
+// reply closes the root element of the document, and responds with it. It returns nil, for the handler to return.
 func (out *response) reply(w s3xml.Writer, root string) error {
 	w.End(root)
 	out.Reply(http.StatusOK, s3xml.ContentType, w)

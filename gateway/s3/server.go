@@ -26,7 +26,7 @@ type Config struct {
 	DisksEncrypted bool
 	// ACLs gives new buckets the ownership ObjectWriter, so that the ACLs of objects count.
 	ACLs bool
-	// CORSOrigins are those whose web pages may use a bucket without CORS rules, separated by commas.
+	// CORSOrigins lists, with commas, the origins whose web pages may use a bucket that has no CORS rules.
 	CORSOrigins string
 	// TrimLeadingSlash drops the slashes at the start of keys and prefixes, as MinIO does.
 	TrimLeadingSlash bool
@@ -38,9 +38,9 @@ type Protocol struct {
 	config  Config
 	root    dfs.Path
 
-	verifier   *signature.Verifier
-	lifecycles lru.Cache[string, cachedRules] // by bucket
-	streams    atomic.Int32                   // large bodies that are being received
+	verifier    *signature.Verifier
+	lifecycles  lru.Cache[string, cachedRules] // by bucket
+	largeBodies atomic.Int32                   // how many large bodies are being received
 }
 
 // New returns the protocol. Errors: dfs.Invalid.
@@ -57,24 +57,25 @@ func New(gw *gateway.Gateway, config Config) (*Protocol, error) {
 }
 
 // region returns the region that responses name.
-func (f *Protocol) region() string { return cmp.Or(f.config.Region, signature.DefaultRegion) }
+func (p *Protocol) region() string { return cmp.Or(p.config.Region, signature.DefaultRegion) }
 
 // Serve implements gateway.Protocol.
-func (f *Protocol) Serve(x *gateway.Exchange) error {
+func (p *Protocol) Serve(x *gateway.Exchange) error {
 	x.Context = client.WithoutLinks(x.Context) // symbolic links would lead out of the bucket that a URL was signed for
-	c := &request{Exchange: x, protocol: f, header: x.Request.Header, out: response{Exchange: x}}
+	c := &request{Exchange: x, protocol: p, header: x.Request.Header, out: response{Exchange: x}}
 	c.out.values = c.out.firstValues[:0] // room for the first header values, without an allocation
 	c.out.set("X-Amz-Request-Id", x.ID)
 	c.out.set("X-Amz-Id-2", x.ID)
 	if x.Request.Method == http.MethodGet || x.Request.Method == http.MethodHead {
-		c.out.set("Vary", "Origin") // else a cache would give a response without the headers of CORS to a page that needs them
+		// Without Vary, a cache could give a response that has no CORS headers to a web page that needs them.
+		c.out.set("Vary", "Origin")
 	}
 	if c.header[dfs.HeaderIdentity] != nil { // the caller asks which cluster and directory this is
-		c.out.set(dfs.HeaderIdentity, f.gateway.Own.ClusterID()+" "+f.root.String())
+		c.out.set(dfs.HeaderIdentity, p.gateway.Own.ClusterID()+" "+p.root.String())
 	}
 	err := c.serve()
 	if c.signed.AccessKey != "" && dfs.CodeOf(err) == dfs.Unauthenticated {
-		f.gateway.ForgetSigner(c.signed.AccessKey)
+		p.gateway.ForgetSigner(c.signed.AccessKey)
 	}
 	if c.isSTS() {
 		return err
@@ -83,7 +84,7 @@ func (f *Protocol) Serve(x *gateway.Exchange) error {
 }
 
 // Refuse implements gateway.Protocol.
-func (f *Protocol) Refuse(x *gateway.Exchange, err error) {
+func (p *Protocol) Refuse(x *gateway.Exchange, err error) {
 	x.Header().Set("X-Amz-Request-Id", x.ID)
 	x.Header().Set("X-Amz-Id-2", x.ID)
 	if rejection, ok := errors.AsType[*sts.Error](err); ok {
@@ -91,13 +92,13 @@ func (f *Protocol) Refuse(x *gateway.Exchange, err error) {
 		x.Reply(rejection.Status, sts.ContentType, rejection.Document(x.ID))
 		return
 	}
-	response := s3err.From(err)
-	for _, h := range response.Headers {
+	rejection := s3err.From(err)
+	for _, h := range rejection.Headers {
 		x.Header().Set(h.Name, h.Value)
 	}
-	if response.Status == http.StatusNotModified {
-		x.WriteHeader(response.Status)
+	if rejection.Status == http.StatusNotModified {
+		x.WriteHeader(rejection.Status)
 		return
 	}
-	x.Reply(response.Status, s3xml.ContentType, s3xml.Error(response, x.ID))
+	x.Reply(rejection.Status, s3xml.ContentType, s3xml.Error(rejection, x.ID))
 }

@@ -52,11 +52,11 @@ func (c *request) listObjectVersions() error {
 	}
 	w := s3xml.NewDocument("ListVersionsResult", p.size())
 	w.Text("Name", c.bucket.name)
-	l.echo(&w)
-	w.Text("KeyMarker", l.shown(key))
+	l.writeParameters(&w)
+	w.Text("KeyMarker", l.encode(key))
 	w.Text("VersionIdMarker", version)
 	if p.next != "" {
-		w.Text("NextKeyMarker", l.shown(p.next))
+		w.Text("NextKeyMarker", l.encode(p.next))
 		w.Text("NextVersionIdMarker", cmp.Or(p.nextVersion, nullVersion))
 	}
 	w.Number("MaxKeys", int64(l.limit))
@@ -67,10 +67,11 @@ func (c *request) listObjectVersions() error {
 			element = "DeleteMarker"
 		}
 		w.Begin(element)
-		w.Text("Key", l.shown(o.Key))
+		w.Text("Key", l.encode(o.Key))
 		w.Text("VersionId", cmp.Or(o.VersionID, nullVersion))
 		w.Flag("IsLatest", o.Latest)
-		if w.Time("LastModified", o.MTime); o.DeleteMarker { // to the millisecond: tools sort versions by it
+		w.Time("LastModified", o.MTime) // not cut to seconds as in ListObjects, because tools sort versions by it
+		if o.DeleteMarker {
 			w.Account("Owner", nameOf(c.user))
 		} else {
 			writeObject(&w, o.Entry, nameOf(c.user))
@@ -87,7 +88,7 @@ func (b bucket) config() (client.BucketConfig, error) {
 		return client.BucketConfig{}, err
 	}
 	config, err := b.objects().Config(b.Context)
-	return config, b.denied(err)
+	return config, b.explainNotFound(err)
 }
 
 func (c *request) getBucketVersioning() error {
@@ -95,7 +96,8 @@ func (c *request) getBucketVersioning() error {
 	if err != nil {
 		return err
 	}
-	return c.out.replyXML(s3xml.Versioning{Status: map[string]string{client.VersioningEnabled: "Enabled", client.VersioningSuspended: "Suspended"}[config.Versioning]})
+	statuses := map[string]string{client.VersioningEnabled: "Enabled", client.VersioningSuspended: "Suspended"}
+	return c.out.replyXML(s3xml.Versioning{Status: statuses[config.Versioning]}) // empty if it was never enabled
 }
 
 func (c *request) putBucketVersioning(document s3xml.Versioning) error {
@@ -107,22 +109,22 @@ func (c *request) putBucketVersioning(document s3xml.Versioning) error {
 	case document.Status != "Enabled" && document.Status != "Suspended", cmp.Or(document.MfaDelete, "Disabled") != "Disabled":
 		return s3err.ErrMalformedXML
 	}
-	return c.bucket.stateError(c.bucket.objects().SetVersioning(c.Context, document.Status == "Enabled"))
+	return c.bucket.explainState(c.bucket.objects().SetVersioning(c.Context, document.Status == "Enabled"))
 }
 
-// stateError puts the result of a change of versioning or object lock into the words of S3.
-func (b bucket) stateError(err error) error {
+// explainState puts the error of a change of versioning or object lock into the words of S3.
+func (b bucket) explainState(err error) error {
 	switch {
 	case errors.Is(err, client.ErrConflict):
-		return s3err.New(http.StatusConflict, "InvalidBucketState", b.explainConflict(err))
+		return s3err.New(http.StatusConflict, "InvalidBucketState", b.conflictMessage(err))
 	case errors.Is(err, client.ErrIsSymlink):
 		return s3err.ErrNoSuchBucket.With("BucketName", b.name)
 	}
-	return b.denied(err)
+	return b.explainNotFound(err)
 }
 
-// explainConflict has Amazon's words where versioning and object lock are in each other's way.
-func (b bucket) explainConflict(conflict error) string {
+// conflictMessage returns Amazon's message if versioning and object lock conflict, or else the NameNodes' message.
+func (b bucket) conflictMessage(conflict error) string {
 	switch config, err := b.config(); {
 	case err != nil: // the settings are unknown, so the NameNodes' words stay
 	case config.ObjectLock:

@@ -29,8 +29,8 @@ type commit struct {
 	client.PutObjectOptions
 }
 
-// prepare returns the commit of a write, with its conditions in the form that the NameNodes check atomically.
-func (c *request) prepare(lock client.ObjectLock, want conditions) (out commit, err error) {
+// newCommit returns the commit of a write, with its conditions in the form that the NameNodes check atomically.
+func (c *request) newCommit(lock client.ObjectLock, want conditions) (out commit, err error) {
 	if want.match != "" && want.noneMatch != "" {
 		return out, s3err.ErrNotImplemented.With("Header", "If-Match,If-None-Match").With("additionalMessage", "A write takes only one condition")
 	}
@@ -41,10 +41,11 @@ func (c *request) prepare(lock client.ObjectLock, want conditions) (out commit, 
 	out.Lock = lock
 	out.Match = out.expected.ObjectMatch
 	out.Overwrite = !out.expected.absent
-	// The request has listed ETags, but the object is absent and must stay so. Policies may therefore treat it as
-	// If-None-Match: *.
-	if out.expected.absent && out.expected.optimistic && want.noneMatch != "" { // it will replace nothing
-		c.restate("If-None-Match", "*")
+	// If the request lists ETags in If-None-Match and the object is absent, the commit requires it to stay absent.
+	// The write then replaces nothing, so policies may treat it as If-None-Match: *.
+	foundAbsent := out.expected.absent && out.expected.optimistic
+	if foundAbsent && want.noneMatch != "" {
+		c.restateHeader("If-None-Match", "*")
 	}
 	return out, nil
 }
@@ -59,7 +60,8 @@ func (b bucket) put(to commit, content io.Reader) (client.UploadResult, error) {
 
 // compose stores an object or a part that is made of ranges of existing files.
 func (b bucket) compose(to commit, parts []client.Part) (client.UploadResult, error) {
-	if to.Buffers = 1; to.key == "" {
+	to.Buffers = 1 // a copy reserves the memory of only one chunk
+	if to.key == "" {
 		return b.user.Compose(b.Context, to.path, parts, to.UploadOptions)
 	}
 	return b.objects().Compose(b.Context, to.key, parts, to.PutObjectOptions)
@@ -67,10 +69,11 @@ func (b bucket) compose(to commit, parts []client.Part) (client.UploadResult, er
 
 // explainCommit translates the error of a commit into the S3 error for the condition or the lock that has failed.
 func (c *request) explainCommit(to commit, err error) error {
+	hasMatch := to.expected.ObjectMatch != client.ObjectMatch{}
 	switch {
 	case to.expected.optimistic && errors.Is(err, client.ErrNoSuchKey): // the object that the gateway has seen is gone
 		return errChangedMeanwhile
-	case to.expected.absent && errors.Is(err, client.ErrExists), to.expected.ObjectMatch != client.ObjectMatch{} && errors.Is(err, client.ErrConflict):
+	case to.expected.absent && errors.Is(err, client.ErrExists), hasMatch && errors.Is(err, client.ErrConflict):
 		return c.bucket.failedCondition(to.key, "", to.expected)
 	case to.Lock != client.ObjectLock{}:
 		return c.explainLock(err)
@@ -79,7 +82,7 @@ func (c *request) explainCommit(to commit, err error) error {
 }
 
 func (c *request) putObject() error {
-	promised, err := c.promised()
+	promised, err := c.promisedChecksum()
 	if err != nil {
 		return err
 	}
@@ -92,18 +95,19 @@ func (c *request) putObject() error {
 
 // store makes the object of PutObject or PostObject, and describes it in the headers of the response.
 func (c *request) store(body *content) error {
-	m, bad := c.newMetadata()
-	lock, worse := newLock(c.header)
-	if err := cmp.Or(bad, worse); err != nil {
+	m, metadataErr := c.newMetadata()
+	lock, lockErr := newLock(c.header)
+	if err := cmp.Or(metadataErr, lockErr); err != nil {
 		return err
 	}
-	to, err := c.prepare(lock, c.conditions())
+	to, err := c.newCommit(lock, c.conditions())
 	if err != nil {
 		return err
 	}
-	made, err := c.receive(to, body, m, 0)
+	const minChunk = 0 // any chunk size will do
+	made, err := c.receive(to, body, m, minChunk)
 	if err != nil {
-		return c.bucket.denied(err)
+		return c.bucket.explainNotFound(err)
 	}
 	c.out.tellNewVersion(made.VersionID)
 	tags, _ := client.NewAttributes(map[string]string{dfs.AttrTags: m[dfs.AttrTags]}) // they were just stored
@@ -117,20 +121,22 @@ func (c *request) store(body *content) error {
 
 var smallBodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// receive stores the body of the request, in chunks of least bytes or more.
-func (c *request) receive(to commit, body *content, m s3meta.Metadata, least int64) (made client.UploadResult, _ error) {
+// receive stores the body of the request with the metadata m, in chunks of at least minChunk bytes.
+func (c *request) receive(to commit, body *content, m s3meta.Metadata,
+	minChunk int64) (made client.UploadResult, _ error) {
 	bound := body.size // the most bytes that can come; negative if unknown
-	if sent := c.Request.ContentLength; bound < 0 && sent <= dfs.BlockSize {
-		bound = sent // of a form
+	if bound < 0 && c.Request.ContentLength <= dfs.BlockSize {
+		bound = c.Request.ContentLength // the file in a form has no announced size, but is smaller than the form
 	}
-	allowance, err := c.AllowanceFor(c.user, bound, least) // memory for the upload
+	allowance, err := c.AllowanceFor(c.user, bound, minChunk) // memory for the upload
 	if err != nil {
 		return made, err
 	}
 	c.Stream()
 	allowance.Shape(&to.UploadOptions)
 	var source io.Reader = body
-	if bound >= 0 && bound <= dfs.BlockSize { // from memory, the upload reads without a goroutine
+	if bound >= 0 && bound <= dfs.BlockSize {
+		// Read a small body into memory first. The upload then needs no goroutine to read it.
 		whole := smallBodies.Get().(*bytes.Buffer)
 		defer smallBodies.Put(whole)
 		whole.Reset()
@@ -140,15 +146,18 @@ func (c *request) receive(to commit, body *content, m s3meta.Metadata, least int
 		if to.Attributes, err = body.describe(m); err != nil {
 			return made, err
 		}
-		source, to.Size = whole, body.count
+		source = whole
+		to.Size = body.count
 	} else {
-		streams := c.protocol.streams.Add(1)
-		defer c.protocol.streams.Add(-1)
-		if int(streams) < runtime.GOMAXPROCS(0) { // else no processor is left for it
-			body.md5 = hashBeside(body.md5) // computes the MD5 in another goroutine
+		receiving := c.protocol.largeBodies.Add(1)
+		defer c.protocol.largeBodies.Add(-1)
+		if int(receiving) < runtime.GOMAXPROCS(0) { // a processor is free to compute the MD5 in parallel
+			body.md5 = hashBeside(body.md5)
 		}
-		to.Size, to.Describe = body.size, func() (client.Attributes, error) { return body.describe(m) }
+		to.Size = body.size
 		to.ExactSize = true
+		// The ETag and the checksum are known only after the body has been read.
+		to.Describe = func() (client.Attributes, error) { return body.describe(m) }
 	}
 	made, err = c.bucket.put(to, source)
 	if errors.Is(err, client.ErrNotFound) {
@@ -159,22 +168,24 @@ func (c *request) receive(to commit, body *content, m s3meta.Metadata, least int
 
 // checkPut asks whether the caller may write the key of the request.
 func (c *request) checkPut() error {
-	return c.user.Preflight(c.Context).PutObject(c.bucket.dir, c.key, true)
+	const overwrite = true
+	return c.user.Preflight(c.Context).PutObject(c.bucket.dir, c.key, overwrite)
 }
 
-// explainLost explains a write that has failed with "not found". If the upload still exists, or the caller may
-// write the key, the cause is that the leader has given up the transfer, as it does after a long outage. The result
-// is then an error that clients retry.
+// explainLost explains a write that has failed with "not found". For a part, the multipart upload may have ended; for
+// an object, the caller may lack the right to write it. Otherwise the leader has given up the transfer, as it does
+// after a long outage, and the result is an error that clients retry.
 func (c *request) explainLost(to commit, lost error) error {
 	var rejection error
 	if to.key == "" {
-		_, rejection = c.upload()
+		_, rejection = c.findUpload()
 	} else {
 		rejection = c.checkPut()
 	}
 	return cmp.Or(rejection, dfs.Errorf(dfs.Unavailable, "%w", lost))
 }
 
+// postObject stores the file of an HTML form, and responds as the form's success_action fields ask.
 func (c *request) postObject() error {
 	fields := c.form.Fields
 	if text := fields["tagging"]; text != "" {
@@ -186,14 +197,14 @@ func (c *request) postObject() error {
 		if err != nil {
 			return err
 		}
-		c.requestTags(tags)
+		c.restateTags(tags)
 	}
-	promised, err := c.promised()
+	promised, err := c.promisedChecksum()
 	if err != nil {
 		return err
 	}
 	promised.Algorithm = cmp.Or(promised.Algorithm, s3meta.CRC64NVME)
-	body, err := c.verified(c.form.File, -1, promised) // -1: the size is unknown
+	body, err := c.verifiedContent(c.form.File, -1, promised) // -1: the size is unknown
 	if err != nil {
 		return err
 	}
@@ -201,7 +212,8 @@ func (c *request) postObject() error {
 	if err := c.store(body); err != nil {
 		return err
 	}
-	_, _ = io.CopyN(io.Discard, c, 4<<10) // what follows the file; else the connection is closed
+	// Read what follows the file in the form. An unread rest would close the connection.
+	_, _ = io.CopyN(io.Discard, c, 4<<10)
 	if to, err := url.Parse(cmp.Or(fields["success_action_redirect"], fields["redirect"])); err == nil && to.IsAbs() {
 		if to.RawQuery != "" {
 			to.RawQuery += "&"
@@ -212,7 +224,7 @@ func (c *request) postObject() error {
 		return nil
 	}
 	c.out.set("Location", c.location())
-	switch fields["success_action_status"] {
+	switch fields["success_action_status"] { // the default is 204
 	case "200":
 		c.WriteHeader(http.StatusOK)
 	case "201":

@@ -23,6 +23,7 @@ type Error struct {
 // Field is a name with a value.
 type Field struct{ Name, Value string }
 
+// New returns an error with an HTTP status, and S3's code and message.
 func New(status int, code, message string) Error {
 	return Error{Status: status, Code: code, Message: message}
 }
@@ -42,6 +43,7 @@ var (
 	ErrNotModified         = New(http.StatusNotModified, "NotModified", "Not Modified")
 )
 
+// InvalidArgument refuses the value of the header or the parameter with this name.
 func InvalidArgument(message, name, value string) Error {
 	return New(http.StatusBadRequest, "InvalidArgument", message).With("ArgumentName", name).With("ArgumentValue", value)
 }
@@ -91,7 +93,8 @@ func (e Error) Is(target error) bool {
 
 var errOfCaller = dfs.Errorf(dfs.Invalid, "the request is refused")
 
-// Unwrap tells the client library and the log that this is no failure of ours.
+// Unwrap gives every Error the code dfs.Invalid, so that the client library and the log take it for the caller's
+// mistake, and not for a failure of the cluster.
 func (e Error) Unwrap() error { return errOfCaller }
 
 // codes maps error codes of DFS-Go to those of S3. The message is not translated.
@@ -104,8 +107,8 @@ var codes = map[dfs.Code]string{
 
 // From puts any error into the words of S3.
 func From(err error) Error {
-	if plain, ok := errors.AsType[Error](err); ok {
-		return plain
+	if translated, ok := errors.AsType[Error](err); ok {
+		return translated
 	}
 	if rejection, ok := errors.AsType[*s3doc.Rejection](err); ok {
 		return fromRejection(rejection)
