@@ -11,7 +11,7 @@ const NoLimit = 1 << 16
 // Racks is the bytes that each DataNode offers, by its rack.
 type Racks map[string][]int64
 
-// Add takes in a DataNode.
+// Add records a DataNode that offers so many bytes on a rack.
 func (r Racks) Add(rack string, bytes int64) { r[rack] = append(r[rack], bytes) }
 
 // Node is a DataNode as the status shows it.
@@ -19,10 +19,10 @@ type Node struct {
 	ID, Rack      string
 	State, Reason string
 	Writable      bool
-	Free          int64 // its share of a file system that others use too
-	Garbage       int64 // bytes that count as free
-	Slots         int   // 2 if it can keep pairs
-	PairSpace     int64 // of Free: see PairSpace
+	Free          int64 // free bytes; of a file system that several DataNodes use, only this node's share
+	Garbage       int64 // bytes that count as free, because they are deleted when an upload needs the space
+	Slots         int   // how many shards of a stripe it can keep: 2 if it can keep pairs
+	PairSpace     int64 // the part of Free that pairs can use; see the function PairSpace
 }
 
 // Offered returns the DataNodes that take chunks, or would if they had space. Each offers whole
@@ -31,8 +31,8 @@ func Offered(nodes []Node) Racks {
 	racks := make(Racks)
 	for _, n := range nodes {
 		switch {
-		case n.State != "up":
-		case n.Writable: // garbage may lie on another disk than the free bytes, so their remainders do not add up
+		case n.State != "up": // left out
+		case n.Writable: // each term is rounded down by itself, since garbage and free bytes may be on different disks
 			racks.Add(n.Rack, wholeChunks(n.Free)+wholeChunks(n.Garbage))
 		case n.Reason == "full" || n.Reason == "inodes" || n.Reason == "quota":
 			racks.Add(n.Rack, 0)
@@ -41,8 +41,8 @@ func Offered(nodes []Node) Racks {
 	return racks
 }
 
-// wholeChunks returns the content of as many chunks of the default size as fit, with their checksums, into free bytes.
-func wholeChunks(bytes int64) int64 { return max(0, bytes) / usualChunk * wholeChunk }
+// wholeChunks returns how many bytes of content fit into free bytes, as whole chunks of the default size.
+func wholeChunks(free int64) int64 { return max(0, free) / chunkOnDisk * defaultChunk }
 
 // Width returns how many shards a stripe can have, with at most perRack on each rack.
 func (r Racks) Width(perRack int) (shards int) {
@@ -58,16 +58,17 @@ type Fit struct {
 	Data, Parity int
 }
 
-// Fits is Holds for a cluster that falls back to a narrower code. With too few DataNodes it uses fewer data shards,
-// and then fewer replicas. It also narrows the code if more bytes fit that way, because some nodes are too full for
-// the wide code.
+// Fits returns how many bytes of files fit into a cluster that may fall back from data+parity to a narrower code.
+// The Fit names the widest code that there are enough DataNodes for: data shards are given up first, then replicas.
+// Its Bytes are the most that this code or any narrower one holds, since some nodes may be too full for a wide code.
 func (r Racks) Fits(data, parity, perRack int) Fit {
 	nodes := r.Width(NoLimit)
 	if nodes == 0 {
 		return Fit{Data: data, Parity: parity}
 	}
-	fit := Fit{Data: max(1, min(data, r.Width(perRack)-parity)), Parity: min(parity, nodes-1)}
-	fit.Bytes = r.Holds(1, fit.Parity, NoLimit)
+	possibleData := min(data, r.Width(perRack)-parity)
+	fit := Fit{Data: max(1, possibleData), Parity: min(parity, nodes-1)}
+	fit.Bytes = r.Holds(1, fit.Parity, NoLimit) // as replicas, which have no limit per rack
 	for narrower := 2; narrower <= fit.Data; narrower++ {
 		fit.Bytes = max(fit.Bytes, r.Holds(narrower, parity, perRack))
 	}
@@ -76,37 +77,39 @@ func (r Racks) Fits(data, parity, perRack int) Fit {
 
 // codingSpace is what coding needs on each DataNode of a stripe to work in: a chunk is written as
 // replicas first, and those stay until its stripe is complete.
-const codingSpace = 2 * wholeChunk
+const codingSpace = 2 * defaultChunk
 
-// Writable is Fits for files that are yet to be written.
+// Writable returns how many bytes of new files fit. It is Fits, after codingSpace has been set aside.
 func (r Racks) Writable(data, parity, perRack int) Fit {
-	all := max(1, r.Width(NoLimit))
-	working := min(all, 2*(data+parity)) // one stripe is encoded while the next fills
-	share := codingSpace * int64(working) / int64(all)
+	nodeCount := max(1, r.Width(NoLimit))
+	codingNodes := min(nodeCount, 2*(data+parity)) // two stripes: one is encoded while the next fills
+	reservedPerNode := codingSpace * int64(codingNodes) / int64(nodeCount)
 	forStripes := make(Racks)
 	for rack, nodes := range r {
 		for _, bytes := range nodes {
-			forStripes.Add(rack, max(0, bytes-share))
+			forStripes.Add(rack, max(0, bytes-reservedPerNode))
 		}
 	}
 	fit := forStripes.Fits(data, parity, perRack)
-	fit.Bytes = max(fit.Bytes, r.Fits(1, parity, NoLimit).Bytes)
+	asReplicas := r.Fits(1, parity, NoLimit) // files that stay replicas need no coding space
+	fit.Bytes = max(fit.Bytes, asReplicas.Bytes)
 	return fit
 }
 
 // Holds returns how many bytes of data fit with a code, if no rack may have more than perRack
 // shards of a stripe.
 //
-// The height h of some stripes is the sum of their shard sizes, counting one shard of each. They can put at most
-// h bytes on a node, and perRack*h on a rack. They fit if the nodes can take (data+parity)*h bytes within those
-// bounds. For example, nodes with 10, 10 and 100 free bytes hold 20 bytes at two replicas.
+// Picture all stripes stacked into data+parity columns, each of height h bytes. A node holds at most one shard of
+// a stripe, so it can take at most h bytes, and a rack at most perRack*h. Holds finds the greatest h for which the
+// nodes can take all columns, and returns data*h. For example, nodes with 10, 10 and 100 free bytes hold 20 bytes
+// at two replicas.
 func (r Racks) Holds(data, parity, perRack int) int64 {
 	width := data + parity
 	height := r.heightOnAnyRack(width)
 	if perRack < width {
 		height = r.heightWithin(height, width, perRack)
 	}
-	return min(height, math.MaxInt64/int64(data)) * int64(data)
+	return min(height, math.MaxInt64/int64(data)) * int64(data) // height*data, without overflow
 }
 
 // heightOnAnyRack returns the greatest height without a limit for racks. However large the k largest nodes are,
@@ -124,7 +127,7 @@ func (r Racks) heightOnAnyRack(width int) int64 {
 	for k := range width {
 		var rest int64
 		for _, bytes := range free[:len(free)-k] {
-			rest += min(max(bytes, 0), math.MaxInt64-rest)
+			rest += min(max(bytes, 0), math.MaxInt64-rest) // a sum that stops at MaxInt64
 		}
 		height = min(height, rest/int64(width-k))
 	}
@@ -135,15 +138,16 @@ func (r Racks) heightOnAnyRack(width int) int64 {
 func (r Racks) heightWithin(bound int64, width, perRack int) int64 {
 	low, high := 0.0, float64(min(bound, 1<<62))
 	for range 48 {
-		h, freeSpace := (low+high)/2, 0.0
+		h := (low + high) / 2
+		columns := 0.0 // how many columns of height h the cluster can take
 		for _, nodes := range r {
-			shards := 0.0
+			onRack := 0.0
 			for _, bytes := range nodes {
-				shards += min(float64(bytes)/max(h, 1), 1)
+				onRack += min(float64(bytes)/max(h, 1), 1) // a node takes at most one column
 			}
-			freeSpace += min(shards, float64(perRack))
+			columns += min(onRack, float64(perRack))
 		}
-		if freeSpace >= float64(width) {
+		if columns >= float64(width) {
 			low = h
 		} else {
 			high = h
@@ -152,22 +156,22 @@ func (r Racks) heightWithin(bound int64, width, perRack int) int64 {
 	return int64(high)
 }
 
-// most is Holds for the best code with a parity.
-func (r Racks) most(maxData, parity, perRack int) (bytes int64) {
+// holdsAtBest returns the most bytes that fit with any code from 1+parity to maxData+parity.
+func (r Racks) holdsAtBest(maxData, parity, perRack int) (bytes int64) {
 	for data := 1; data <= maxData; data++ {
 		bytes = max(bytes, r.Holds(data, parity, perRack))
 	}
 	return bytes
 }
 
-// CanSpan tells whether DataNodes of these sizes can afford stripes that survive the loss of a rack:
-// with those they hold about as much as their largest rack would alone. So a small new rack costs
-// no capacity.
+// CanSpan tells whether stripes should be spread so that they survive the loss of a rack, which allows at most
+// parity shards on each rack. They should if the cluster then holds about as much as any one rack would hold alone.
+// So adding a small rack never costs capacity.
 func (r Racks) CanSpan(maxData, parity int) bool {
 	const tolerance = 0.9 // disks of one nominal size differ a little
-	spread := float64(r.most(maxData, parity, parity))
+	spread := float64(r.holdsAtBest(maxData, parity, parity))
 	for name, rack := range r {
-		alone := Racks{name: rack}.most(maxData, parity, NoLimit)
+		alone := Racks{name: rack}.holdsAtBest(maxData, parity, NoLimit)
 		if spread < tolerance*float64(alone) {
 			return false
 		}

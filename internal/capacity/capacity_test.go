@@ -62,14 +62,14 @@ func TestWhatIsLeftWithoutRemaindersCanBeWritten(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		free := make([]int64, 1+random.IntN(6))
 		for i := range free {
-			free[i] = random.Int64N(4 * usualChunk)
+			free[i] = random.Int64N(4 * chunkOnDisk)
 		}
 		for {
 			usable := -Remainders(free)
 			for _, bytes := range free {
 				usable += bytes
 			}
-			size := usualChunk - random.Int64N(2)*random.Int64N(usualChunk)
+			size := chunkOnDisk - random.Int64N(2)*random.Int64N(chunkOnDisk)
 			disk := slices.IndexFunc(free, func(bytes int64) bool { return bytes >= size })
 			if (usable >= size) != (disk >= 0) {
 				t.Fatalf("seed %d: of %v, %d bytes count as free for a chunk of %d", seed, free, usable, size)
@@ -87,8 +87,8 @@ func TestCodingKeepsRoomToWorkIn(t *testing.T) {
 		{3, 10, 2, 16}, {3, 10, 1, 15}, {3, 2, 2, 3},
 		{6, 10, 2, 32}, {12, 10, 2, 72}, // more DataNodes than two stripes have keep no more
 	} {
-		racks := Racks{"": slices.Repeat([]int64{test.chunksOfANode * wholeChunk}, int(test.nodes))}
-		if fit := racks.Writable(int(test.data), 1, NoLimit); fit != (Fit{test.want * wholeChunk, int(test.data), 1}) {
+		racks := Racks{"": slices.Repeat([]int64{test.chunksOfANode * defaultChunk}, int(test.nodes))}
+		if fit := racks.Writable(int(test.data), 1, NoLimit); fit != (Fit{test.want * defaultChunk, int(test.data), 1}) {
 			t.Errorf("%+v: %+v", test, fit)
 		}
 	}

@@ -3,19 +3,20 @@ package capacity
 import "slices"
 
 const (
-	// wholeChunk is the default size of a chunk.
-	wholeChunk = 4 << 20
-	// usualChunk is the most that such a chunk, or its parity, takes on a disk.
-	usualChunk = wholeChunk + 16<<10
+	// defaultChunk is the default size of a chunk.
+	defaultChunk = 4 << 20
+	// chunkOnDisk is the most that such a chunk, or its parity, takes on a disk, with its checksums.
+	chunkOnDisk = defaultChunk + 16<<10
 )
 
-// Remainders returns how much of the free bytes of a DataNode's file systems no chunk of the usual
-// size can use. The emptiest keeps its remainder, because repair puts smaller chunks there. So
-// whenever the rest is as large as such a chunk, or a smaller one, some file system takes it.
+// Remainders returns how many of the free bytes of a DataNode's file systems should not be counted, because no
+// chunk is split between file systems: on each, what is left over after whole chunks of the default size. The
+// emptiest file system's remainder still counts, because repair puts smaller chunks there. So if a chunk of up to
+// the default size fits into the bytes that are counted, it also fits on one of the file systems.
 func Remainders(free []int64) (bytes int64) {
 	sorted := slices.Sorted(slices.Values(free))
 	for i := 0; i+1 < len(sorted); i++ {
-		bytes += max(0, sorted[i]) % usualChunk
+		bytes += max(0, sorted[i]) % chunkOnDisk
 	}
 	return bytes
 }

@@ -6,5 +6,6 @@
 //   - pairs.go: the same if a DataNode may keep a pair, which is two shards of a stripe on different disks
 //   - format.go: a number of bytes, for people
 //
-// Replicas are a code with one data shard.
+// A code has data and parity shards. Replication counts as a code with one data shard: three replicas are 1+2.
+// The parameter perRack is how many shards of one stripe a rack may hold.
 package capacity

@@ -11,7 +11,7 @@ func Format(bytes int64) string {
 		return fmt.Sprintf("%d B", bytes)
 	}
 	value, unit := float64(bytes)/1024, 0
-	for math.Round(math.Abs(value)*10) >= 10240 {
+	for math.Round(math.Abs(value)*10) >= 10240 { // it would be printed as 1024.0 or more
 		value, unit = value/1024, unit+1
 	}
 	return fmt.Sprintf("%.1f %ciB", value, "KMGTPE"[unit])
