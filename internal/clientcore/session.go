@@ -26,10 +26,10 @@ type Session struct {
 	// RemoveMember takes a NameNode out of the Raft group, and waits up to Timeout for the other voters.
 	RemoveMember func(ctx context.Context, request protocol.MemberRequest) error
 
-	clock atomic.Pointer[clockReading] // of the last renewal by a mount; may be nil
+	clock atomic.Pointer[clockReading] // nil until RecordClusterTime, which a mount calls when it renews its session
 }
 
-// clockReading is the time of the cluster, and a local time that is no earlier.
+// clockReading is the cluster's time in a response, and the local time just after that response arrived.
 type clockReading struct{ cluster, local time.Time }
 
 // RecordClusterTime takes the time of the cluster from a response that has just arrived.
