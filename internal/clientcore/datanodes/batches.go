@@ -24,75 +24,80 @@ import (
 // collects them for one DataNode. An item that fails with frame.ErrAlone was not carried out, and is sent again in
 // a request of its own.
 
-// maxLanes is more than a cluster has DataNodes.
+// maxLanes bounds the maps that have an entry per DataNode address. It is more than a cluster has DataNodes.
 const maxLanes = 1024
 
-// ticketed is an item for a DataNode, with the chunk that it is about and the access token for that.
-type ticketed[Q any] struct {
-	item        Q
+// batchItem is a request about one chunk, with the chunk's ID and access token.
+type batchItem[Q any] struct {
+	request     Q
 	id          dfs.ChunkID
 	accessToken protocol.AccessToken
 }
 
-// lane is what is used of a batch.Lane. It is an interface for the same reason as leader.Batched.
+// lane has the methods of batch.Lane that this package uses. It is an interface so that importers of this package
+// do not compile the generic type again.
 type lane[Q, A any] interface {
-	Begin(ctx context.Context, request ticketed[Q]) (done <-chan struct{}, wait func() (A, error))
-	Ask(ctx context.Context, request ticketed[Q]) (A, error)
+	Begin(ctx context.Context, item batchItem[Q]) (done <-chan struct{}, wait func() (A, error))
+	Ask(ctx context.Context, item batchItem[Q]) (A, error)
 }
 
 // lanes has a lane to each DataNode for one kind of batch.
 type lanes[Q, A any] struct {
-	nodes *Caller
-	kind  *frame.Kind[Q, A]
+	caller *Caller
+	kind   *frame.Kind[Q, A]
 
 	mu    sync.Mutex
-	known map[protocol.Target]*batch.Lane[ticketed[Q], A] // guarded by mu
+	known map[protocol.Target]*batch.Lane[batchItem[Q], A] // guarded by mu
 }
 
+// to returns the lane to a DataNode, and makes it on first use.
 func (l *lanes[Q, A]) to(target protocol.Target) lane[Q, A] {
-	node := protocol.Target{ID: target.ID, URL: target.URL}
+	node := protocol.Target{ID: target.ID, URL: target.URL} // without the access token, which differs for each chunk
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	lane := l.known[node]
-	if lane == nil {
-		if l.known == nil || len(l.known) >= maxLanes { // addresses come and go
-			l.known = make(map[protocol.Target]*batch.Lane[ticketed[Q], A])
-		}
-		lane = batch.NewLane(l.nodes.crew, func(ctx context.Context, items []ticketed[Q]) []frame.Result[A] {
-			results, err := l.send(ctx, node, items)
-			switch {
-			case err == nil:
-				return results
-			case ctx.Err() != nil: // the Client is being closed, which ends no transfer
-				err = frame.ErrAlone
-			}
-			return frame.Failed[A](len(items), err)
-		})
-		l.known[node] = lane
+	if known := l.known[node]; known != nil {
+		return known
 	}
-	return lane
+	if l.known == nil || len(l.known) >= maxLanes { // addresses come and go
+		l.known = make(map[protocol.Target]*batch.Lane[batchItem[Q], A])
+	}
+	made := batch.NewLane(l.caller.crew, func(ctx context.Context, items []batchItem[Q]) []frame.Result[A] {
+		results, err := l.send(ctx, node, items)
+		if err == nil {
+			return results
+		}
+		if ctx.Err() != nil { // closing the Client ends its batches, but its transfers go on in requests of their own
+			err = frame.ErrAlone
+		}
+		return frame.Failed[A](len(items), err)
+	})
+	l.known[node] = made
+	return made
 }
 
 // send sends the items as one batch. It returns nil, nil if the DataNode does not accept the batch. The lane then
 // fails each item with frame.ErrAlone.
-func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []ticketed[Q]) ([]frame.Result[A], error) {
+func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []batchItem[Q]) ([]frame.Result[A], error) {
+	// The request names its first chunk, and is signed with that chunk's access token. Each item also has its own Proof.
 	to.Ticket = items[0].accessToken
-	x, err := l.nodes.peers.Begin(ctx, peer.Request{Route: l.kind.Route, To: to, Target: l.kind.Route.Path(items[0].id.String()), Timeout: l.nodes.stall})
+	exchange, err := l.caller.peers.Begin(ctx, peer.Request{
+		Route: l.kind.Route, To: to, Target: l.kind.Route.Path(items[0].id.String()), Timeout: l.caller.stall,
+	})
 	if err != nil {
 		return nil, err
 	}
-	defer x.End()
+	defer exchange.End()
 	requests := make([]Q, len(items))
 	for i := range items {
-		requests[i] = items[i].item
+		requests[i] = items[i].request
 	}
 	body := l.kind.Encode(requests)
-	x.SetBodies(func() io.ReadCloser { return &moving{guard: x.Guard, data: body} }, int64(len(body)))
-	x.Header.Set("Content-Type", frame.ContentType)
-	response, err := x.Send()
+	exchange.SetBodies(func() io.ReadCloser { return &memoryBody{guard: exchange.Guard, data: body} }, int64(len(body)))
+	exchange.Header.Set("Content-Type", frame.ContentType)
+	response, err := exchange.Send()
 	if err != nil {
-		l.nodes.sightings.missed(x.Context(), to.ID)
-		return nil, x.Failure(err)
+		l.caller.sightings.report(exchange.Context(), to.ID)
+		return nil, exchange.Failure(err)
 	}
 	defer response.Body.Close()
 	if response.StatusCode == http.StatusTooManyRequests { // a request per item would add to the overload
@@ -101,9 +106,9 @@ func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []tick
 	if response.StatusCode != http.StatusOK || response.Header.Get("Content-Type") != frame.ContentType {
 		return nil, nil
 	}
-	results, err := l.kind.ReadResults(x.Guard.Paced(response.Body, readPace), response.ContentLength, len(items))
+	results, err := l.kind.ReadResults(exchange.Guard.Paced(response.Body, readPace), response.ContentLength, len(items))
 	if err != nil {
-		return nil, x.Failure(err)
+		return nil, exchange.Failure(err)
 	}
 	return results, nil
 }
@@ -112,10 +117,11 @@ func (l *lanes[Q, A]) send(ctx context.Context, to protocol.Target, items []tick
 // target: nil if the target holds the chunk, and ErrSlow for a straggler. The data is not touched once PutEach has
 // returned.
 func (d *Caller) PutEach(ctx context.Context, c Chunk, targets []protocol.Target) []error {
-	began, limit := time.Now(), d.Slow.limit(len(c.Data))
+	began := time.Now()
+	limit := d.Slow.limit(len(c.Data))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	chunk := frame.Chunk{CRC32C: c.Sum, Data: bytes.Clone(c.Data)} // a batch goes on when ctx ends
+	chunk := frame.Chunk{CRC32C: c.Sum, Data: bytes.Clone(c.Data)} // a batch may read it after PutEach returns
 	digest := ""
 	if HasAccessTokens(targets) {
 		digest = accesstoken.Digest(c.Data)
@@ -123,10 +129,11 @@ func (d *Caller) PutEach(ctx context.Context, c Chunk, targets []protocol.Target
 	puts := make([]batchedPut, len(targets))
 	for i, target := range targets {
 		chunk.Wanted = frame.Wanted{ID: c.ID, Proof: accesstoken.Prove(target.Ticket, digest)}
-		puts[i].done, puts[i].wait = d.puts(target).Begin(ctx, ticketed[frame.Chunk]{chunk, c.ID, target.Ticket})
+		puts[i].done, puts[i].wait = d.puts(target).Begin(ctx, batchItem[frame.Chunk]{chunk, c.ID, target.Ticket})
 	}
 	errs := make([]error, len(targets))
-	if !allStored(ctx, c, puts, limit/stragglerFactor) { // the fast path, without goroutines
+	// Usually all puts succeed quickly. Only otherwise is a race needed, which takes a goroutine for each.
+	if !allStored(ctx, c, puts, limit/stragglerFactor) {
 		errs = d.race(race{
 			targets: targets, needed: c.Needed, began: began, grace: limit, cancel: cancel,
 			put: func(i int) error {
@@ -146,10 +153,11 @@ func (d *Caller) PutEach(ctx context.Context, c Chunk, targets []protocol.Target
 
 // batchedPut is a chunk in the batch for one DataNode.
 type batchedPut struct {
-	done <-chan struct{}
+	done <-chan struct{} // closed when wait has its result; nil if the chunk could not be queued
 	wait func() (protocol.ChunkInfo, error)
 }
 
+// result waits for the put, and checks that the DataNode has confirmed c. It may be called again.
 func (p batchedPut) result(c Chunk) error {
 	held, err := p.wait()
 	if err == nil && held != (protocol.ChunkInfo{ID: c.ID, Size: int64(len(c.Data)), CRC32C: c.Sum}) {
@@ -180,10 +188,11 @@ func allStored(ctx context.Context, c Chunk, puts []batchedPut, within time.Dura
 	return true
 }
 
-// getSmall is Get for a chunk of at most frame.MaxChunk bytes. It may fail with frame.ErrAlone.
+// getSmall fetches a whole chunk of at most frame.MaxChunk bytes in a batch, verifies it, and copies the piece p
+// into buffer. It may fail with frame.ErrAlone.
 func (d *Caller) getSmall(ctx context.Context, target protocol.Target, p byterange.Range, buffer []byte) error {
 	wanted := frame.Wanted{ID: p.ID, Proof: accesstoken.Prove(target.Ticket, "")}
-	data, err := d.gets(target).Ask(ctx, ticketed[frame.Wanted]{wanted, p.ID, target.Ticket})
+	data, err := d.gets(target).Ask(ctx, batchItem[frame.Wanted]{wanted, p.ID, target.Ticket})
 	if err != nil {
 		return err
 	}
@@ -194,7 +203,7 @@ func (d *Caller) getSmall(ctx context.Context, target protocol.Target, p byteran
 	return nil
 }
 
-// HasAccessTokens tells whether the targets are those of a secured cluster.
+// HasAccessTokens tells whether any of the targets has an access token, as they do in a secured cluster.
 func HasAccessTokens(targets []protocol.Target) bool {
 	return slices.ContainsFunc(targets, func(t protocol.Target) bool { return t.Ticket != "" })
 }

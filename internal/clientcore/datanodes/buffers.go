@@ -11,7 +11,7 @@ import (
 // ranges can reuse each other's buffers. The extra byte lets one read detect the end of a small file.
 const smallBuffer = dfs.BlockSize + 1
 
-// These sizes are for transfers that were told to do with little memory.
+// These are the size classes, in bytes, for transfers that are configured to use little memory.
 const (
 	leanBuffer   = 256<<10 + dfs.BlockSize
 	mediumBuffer = 1<<20 + dfs.BlockSize
@@ -34,23 +34,24 @@ func (p *BufferPool) of(size int) *sync.Pool {
 	return &p.large
 }
 
-// Put keeps a buffer that is not given back to its Buffers. Nothing may use it any more.
+// Put keeps a buffer for later transfers. Unlike Buffers.Put, it frees no place within a transfer's limit. Nothing
+// may use the buffer any more.
 func (p *BufferPool) Put(buffer *[]byte) { p.of(cap(*buffer)).Put(buffer) }
 
 // Buffers hands out the buffers of one transfer. It limits how many exist at once, which bounds the memory of the
 // transfer, whatever the size of the file. One goroutine takes the buffers; any may give them back.
 type Buffers struct {
 	pool  *BufferPool
-	most  func() int    // that may exist at once; may change
-	size  int           // bytes
-	freed chan struct{} // has something when one was given back
-	spare chan *[]byte  // see Hoard; nil without
+	limit func() int    // how many buffers may be taken at once; may change
+	size  int           // of each buffer, in bytes
+	freed chan struct{} // wakes Get after a Put
+	spare chan *[]byte  // the returned buffers that Hoard keeps; nil without Hoard
 
 	lender Lender // may be nil
 
 	mu    sync.Mutex // guards what follows
-	taken int
-	loans []func() // each gives the memory of one buffer back
+	taken int        // buffers that are handed out
+	loans []func()   // each gives the memory of one buffer back to the lender
 }
 
 // Lender grants the memory of a buffer until giveBack is called, or returns nil. It does not block.
@@ -62,8 +63,8 @@ func (p *BufferPool) Limit(count int, size int64) *Buffers {
 }
 
 // LimitBy is Limit for a count that may change.
-func (p *BufferPool) LimitBy(most func() int, size int64) *Buffers {
-	return &Buffers{pool: p, most: most, size: int(size), freed: make(chan struct{}, 1)}
+func (p *BufferPool) LimitBy(count func() int, size int64) *Buffers {
+	return &Buffers{pool: p, limit: count, size: int(size), freed: make(chan struct{}, 1)}
 }
 
 // Hoard makes a long transfer keep up to count returned buffers for itself, until Release. A sync.Pool would hold
@@ -79,7 +80,8 @@ func (b *Buffers) BorrowFrom(lender Lender) *Buffers {
 	return b
 }
 
-// Release is called when nobody takes buffers any more. It ends the loans of buffers that were lost.
+// Release moves the hoarded buffers to the pool, and ends the loans of buffers that were never given back. Call it
+// when nobody takes buffers any more.
 func (b *Buffers) Release() {
 	for len(b.spare) > 0 {
 		buffer := <-b.spare
@@ -93,12 +95,12 @@ func (b *Buffers) Release() {
 	b.loans = nil
 }
 
-// admit counts one more buffer, if there may be one.
+// admit counts one more buffer as taken, and returns false if the limit or the lender does not allow that.
 func (b *Buffers) admit() bool {
-	most := b.most()
+	limit := b.limit()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.taken >= most {
+	if b.taken >= limit {
 		return false
 	}
 	if b.lender != nil && b.taken > 0 {
@@ -139,7 +141,7 @@ func (b *Buffers) Put(buffer *[]byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.taken--
-	if last := len(b.loans) - 1; last >= 0 {
+	if last := len(b.loans) - 1; last >= 0 { // borrowed memory is returned at once, and not hoarded
 		b.pool.Put(buffer)
 		b.loans[last]()
 		b.loans = b.loans[:last]

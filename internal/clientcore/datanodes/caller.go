@@ -45,26 +45,29 @@ type Caller struct {
 
 	peers     *peer.Client
 	sightings *sightings
-	stall     time.Duration
+	stall     time.Duration // the stall timeout: how long a request may make no progress
 	crew      *batch.Crew
 	hedges    chan struct{} // holds a token for each pipeline that is being hedged
-	writes    Transfers     // through pipelines
-	puts      func(protocol.Target) lane[frame.Chunk, protocol.ChunkInfo]
-	gets      func(protocol.Target) lane[frame.Wanted, []byte]
+	writes    Transfers     // the writes through pipelines, to compare their speeds
+
+	// These return the lane that batches small writes, or small reads, for a DataNode.
+	puts func(protocol.Target) lane[frame.Chunk, protocol.ChunkInfo]
+	gets func(protocol.Target) lane[frame.Wanted, []byte]
 }
 
-// New returns a Caller for the cluster of some NameNodes, which it tells of DataNodes that cannot
-// be reached. The crew carries its batches. The caller must call Close.
+// New returns a Caller that reports unreachable DataNodes to the NameNodes behind names, and sends its batches on
+// the goroutines of crew. The caller must call Close.
 func New(over network.Network, names *leader.Caller, tlsIdentity func() *credential.TLSIdentity, crew *batch.Crew, stallTimeout time.Duration, log hclog.Logger) *Caller {
 	peers := peer.New(peer.Config{DialTimeout: dataDialTimeout, IdlePerHost: maxConnections, ClusterID: names.ClusterID, TLSIdentity: tlsIdentity, Network: over})
 	d := &Caller{peers: peers, sightings: newSightings(names, log), stall: stallTimeout, crew: crew}
-	d.Slow, d.hedges = newSlowNodes(stallTimeout), make(chan struct{}, maxHedges)
-	d.puts = (&lanes[frame.Chunk, protocol.ChunkInfo]{nodes: d, kind: &frame.Chunks}).to
-	d.gets = (&lanes[frame.Wanted, []byte]{nodes: d, kind: &frame.Read}).to
+	d.Slow = newSlowNodes(stallTimeout)
+	d.hedges = make(chan struct{}, maxHedges)
+	d.puts = (&lanes[frame.Chunk, protocol.ChunkInfo]{caller: d, kind: &frame.Chunks}).to
+	d.gets = (&lanes[frame.Wanted, []byte]{caller: d, kind: &frame.Read}).to
 	return d
 }
 
-// Close gives up telling of DataNodes that could not be reached, and closes idle connections.
+// Close cancels the pending reports of unreachable DataNodes, and closes idle connections.
 func (d *Caller) Close() {
 	d.sightings.close()
 	d.peers.Close()
@@ -80,13 +83,14 @@ type Chunk struct {
 	Sum  dfs.Checksum
 	// Needed is how many targets must hold it before slower ones may be given up.
 	Needed int
-	// Stream, unless nil, has sent Data so far. PutPipeline finishes it in place of a request of its own.
+	// Stream, unless nil, is a request that is already sending Data. PutPipeline then finishes that request, and
+	// starts no new one.
 	Stream *Stream
 }
 
 // putOptions are for the requests of a hedged, streamed or presigned write.
 type putOptions struct {
-	hedged   bool
+	hedged   bool      // the request repeats a pipeline that still runs
 	progress *progress // is told when the connection takes a piece; may be nil
 	stream   *Stream   // makes the body, and checks the reply; may be nil
 	grant    string    // the signature that a NameNode has made, for a target without an access token
@@ -99,38 +103,41 @@ func (d *Caller) put(ctx context.Context, c Chunk, targets []protocol.Target, op
 	var reply protocol.ChunkReply
 	// Each node waits for those behind it. Those of a long pipeline get more
 	// time, so that the first one can still say which of them stalled.
-	limit := d.stall + d.stall/4*time.Duration(max(0, len(targets)-shortPipeline))
-	x, err := d.peers.Begin(ctx, peer.Request{
-		Route: protocol.PutChunk, To: targets[0], Behind: targets[1:], Target: protocol.PutChunk.Path(c.ID.String()), Timeout: limit,
-		InProcess: d.Local.Has(targets[0]),
+	extraNodes := max(0, len(targets)-shortPipeline)
+	timeout := d.stall + d.stall/4*time.Duration(extraNodes)
+	exchange, err := d.peers.Begin(ctx, peer.Request{
+		Route: protocol.PutChunk, To: targets[0], Behind: targets[1:], Target: protocol.PutChunk.Path(c.ID.String()),
+		Timeout: timeout, InProcess: d.Local.Has(targets[0]),
 	})
 	if err != nil {
 		return reply, err
 	}
-	defer x.End()
-	x.Header.Set("Content-Type", "application/octet-stream")
+	defer exchange.End()
+	exchange.Header.Set("Content-Type", "application/octet-stream")
 	if options.stream != nil {
-		x.SetBody(&streamBody{ctx: x.Context(), stream: options.stream, guard: x.Guard}, int64(len(c.Data)+accesstoken.TrailerSize))
-		x.Header.Set(protocol.HeaderChecksum, accesstoken.TrailingChecksum)
+		body := &streamBody{ctx: exchange.Context(), stream: options.stream, guard: exchange.Guard}
+		exchange.SetBody(body, int64(len(c.Data)+accesstoken.TrailerSize))
+		exchange.Header.Set(protocol.HeaderChecksum, accesstoken.TrailingChecksum)
 	} else {
-		x.SetBody(&moving{guard: x.Guard, data: c.Data, progress: options.progress}, int64(len(c.Data)))
-		x.Header.Set(protocol.HeaderChecksum, c.Sum.String())
+		body := &memoryBody{guard: exchange.Guard, data: c.Data, progress: options.progress}
+		exchange.SetBody(body, int64(len(c.Data)))
+		exchange.Header.Set(protocol.HeaderChecksum, c.Sum.String())
 	}
 	if options.grant != "" {
-		x.Header.Set(protocol.HeaderGrant, options.grant)
+		exchange.Header.Set(protocol.HeaderGrant, options.grant)
 	}
 	if options.hedged {
-		x.Header.Set(protocol.HeaderHedged, "1")
+		exchange.Header.Set(protocol.HeaderHedged, "1")
 	}
 	if len(targets) > 1 {
-		x.Header.Set(protocol.HeaderPipeline, pipelineOf(targets[1:]))
+		exchange.Header.Set(protocol.HeaderPipeline, pipelineOf(targets[1:]))
 	}
-	response, err := x.Send()
+	response, err := exchange.Send()
 	if err != nil {
-		if options.stream == nil { // a node may hang up on a stream that it refuses
-			d.sightings.missed(x.Context(), targets[0].ID)
+		if options.stream == nil { // a broken stream proves nothing: a node may hang up on one that it refuses
+			d.sightings.report(exchange.Context(), targets[0].ID)
 		}
-		return reply, x.Failure(err)
+		return reply, exchange.Failure(err)
 	}
 	defer response.Body.Close()
 	if response.StatusCode/100 != 2 {
@@ -138,14 +145,15 @@ func (d *Caller) put(ctx context.Context, c Chunk, targets []protocol.Target, op
 	}
 	// The response is short, so its bytes do not reset the stall timeout. Otherwise a node could
 	// trickle it out for days.
-	if err := protocol.DecodeJSON(response.Body, protocol.PutChunk.ResponseLimit.Bytes, false, &reply); err != nil {
-		if x.Stalled() {
-			return reply, x.Failure(err)
+	const strict = false
+	if err := protocol.DecodeJSON(response.Body, protocol.PutChunk.ResponseLimit.Bytes, strict, &reply); err != nil {
+		if exchange.Stalled() {
+			return reply, exchange.Failure(err)
 		}
 		return reply, err
 	}
 	if options.stream != nil {
-		return reply, nil
+		return reply, nil // c.Sum is not set for a stream, so Stream.finish checks the reply
 	}
 	return reply, checkReply(reply, c.ID, targets, c.Data, c.Sum)
 }
@@ -157,16 +165,16 @@ func (d *Caller) PutSigned(ctx context.Context, c Chunk, to protocol.MendTarget)
 	return err
 }
 
-// BusyError is a rejection for lack of a free slot. The same request will do
-// later.
+// BusyError says that a DataNode has too many requests at the moment. The same request may succeed later.
 type BusyError struct {
 	error
-	After time.Duration // that the node asks to wait
+	After time.Duration // how long the node asks the client to wait
 }
 
 // Unwrap returns the rejection.
 func (e *BusyError) Unwrap() error { return e.error }
 
+// rejectionOf returns the error in a response, as a BusyError if the DataNode is over its limit.
 func rejectionOf(response *http.Response) error {
 	err := protocol.ReadError(response)
 	if dfs.CodeOf(err) != dfs.OverLimit {
@@ -193,9 +201,8 @@ func checkReply(reply protocol.ChunkReply, id dfs.ChunkID, targets []protocol.Ta
 	return nil
 }
 
-// Get fills buffer, which is as long as the piece, with
-// verified bytes. It fails with a MismatchError when the node sends something
-// else than the namespace says it should.
+// Get fills buffer with the verified bytes of p, a piece of a chunk. The buffer must be as long as the piece. Get
+// fails with a MismatchError when the node sends something else than the namespace says it should.
 func (d *Caller) Get(ctx context.Context, target protocol.Target, p byterange.Range, buffer []byte) error {
 	return d.GetCounted(ctx, target, p, buffer, new(atomic.Int64))
 }
@@ -210,31 +217,37 @@ func (d *Caller) GetCounted(ctx context.Context, target protocol.Target, p byter
 	if p.ID.IsDecompressed() && p.Whole() {
 		return d.getCompressed(ctx, target, p.LocatedChunk, buffer, received)
 	}
-	if p.Size <= frame.MaxChunk && p.Size-p.Length() <= maxUnwanted {
+	unwanted := p.Size - p.Length() // a batch brings the whole chunk
+	if p.Size <= frame.MaxChunk && unwanted <= maxUnwanted {
 		if err := d.getSmall(ctx, target, p, buffer); !errors.Is(err, frame.ErrAlone) {
 			return err
 		}
 	}
-	x, err := d.peers.Begin(ctx, peer.Request{
+	return d.getAlone(ctx, target, p, buffer, received)
+}
+
+// getAlone is GetCounted by an HTTP request of its own.
+func (d *Caller) getAlone(ctx context.Context, target protocol.Target, p byterange.Range, buffer []byte, received *atomic.Int64) error {
+	exchange, err := d.peers.Begin(ctx, peer.Request{
 		Route: protocol.GetChunk, To: target, Target: protocol.GetChunk.Path(p.ID.String()), Timeout: d.stall,
 	})
 	if err != nil {
 		return err
 	}
-	defer x.End()
-	p.Ask(x.Header)
-	response, err := x.Send()
+	defer exchange.End()
+	p.Ask(exchange.Header)
+	response, err := exchange.Send()
 	if err != nil {
-		d.sightings.missed(x.Context(), target.ID)
-		return x.Failure(err)
+		d.sightings.report(exchange.Context(), target.ID)
+		return exchange.Failure(err)
 	}
 	defer response.Body.Close()
 	if response.StatusCode/100 != 2 {
 		return protocol.ReadError(response)
 	}
-	body := x.Guard.Paced(counted{response.Body, received}, readPace)
+	body := exchange.Guard.Paced(countingReader{response.Body, received}, readPace)
 	arrived := 0
-	err = p.Read(response, func(data []byte) error {
+	readBody := func(data []byte) error {
 		n, err := io.ReadFull(body, data)
 		arrived += n
 		switch {
@@ -243,8 +256,9 @@ func (d *Caller) GetCounted(ctx context.Context, target protocol.Target, p byter
 		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 			return dfs.Errorf(dfs.Unavailable, "the connection ended after %d of %d bytes", arrived, len(buffer))
 		}
-		return x.Failure(err)
-	}, buffer)
+		return exchange.Failure(err)
+	}
+	err = p.Read(response, readBody, buffer)
 	if dfs.CodeOf(err) == dfs.Corrupt {
 		return &MismatchError{err}
 	}
@@ -257,14 +271,14 @@ func (d *Caller) GetCounted(ctx context.Context, target protocol.Target, p byter
 	return nil
 }
 
-// counted is a response body whose progress others watch.
-type counted struct {
+// countingReader adds the bytes that are read from body to received, so that others can watch the progress.
+type countingReader struct {
 	body     io.Reader
 	received *atomic.Int64
 }
 
 // Read implements io.Reader.
-func (c counted) Read(p []byte) (int, error) {
+func (c countingReader) Read(p []byte) (int, error) {
 	n, err := c.body.Read(p)
 	c.received.Add(int64(n))
 	return n, err
@@ -278,16 +292,16 @@ func pipelineOf(targets []protocol.Target) string {
 	return strings.Join(ids, ",")
 }
 
-// moving is a request body in memory. It reports each piece that the connection takes to the stall guard and to
+// memoryBody is a request body in memory. It reports each piece that the connection takes to the stall guard and to
 // progress.
-type moving struct {
+type memoryBody struct {
 	guard    *peer.StallGuard
-	data     []byte    // that is left
+	data     []byte    // not yet sent
 	progress *progress // may be nil
 }
 
 // Read implements io.Reader.
-func (m *moving) Read(p []byte) (int, error) {
+func (m *memoryBody) Read(p []byte) (int, error) {
 	if len(m.data) == 0 {
 		return 0, io.EOF
 	}
@@ -299,20 +313,20 @@ func (m *moving) Read(p []byte) (int, error) {
 }
 
 // WriteTo implements io.WriterTo, so that the data need not be copied.
-func (m *moving) WriteTo(w io.Writer) (all int64, err error) {
+func (m *memoryBody) WriteTo(w io.Writer) (written int64, err error) {
 	for len(m.data) > 0 && err == nil {
 		var n int
 		n, err = w.Write(m.data[:min(len(m.data), sendPiece)])
 		m.data = m.data[n:]
-		all += int64(n)
+		written += int64(n)
 		m.guard.Moved()
 		m.progress.record(n)
 	}
-	return all, err
+	return written, err
 }
 
 // Close implements io.Closer.
-func (m *moving) Close() error { return nil }
+func (m *memoryBody) Close() error { return nil }
 
 // Suspect asks a DataNode to verify its replica of a chunk, which has looked damaged to this client.
 func (d *Caller) Suspect(ctx context.Context, id dfs.ChunkID, target protocol.Target) error {

@@ -16,13 +16,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
-// getCompressed is Get for all of a compressed chunk, which travels as it is stored.
+// getCompressed is GetCounted for all of a compressed chunk. It fetches the compressed bytes, and decompresses
+// them into buffer. The size and the checksum in chunk are those of the decompressed content.
 func (d *Caller) getCompressed(ctx context.Context, target protocol.Target, chunk protocol.LocatedChunk, buffer []byte, received *atomic.Int64) error {
 	id := chunk.ID.Stored()
-	stored, err := []byte(nil), frame.ErrAlone
+	var stored []byte
+	err := frame.ErrAlone            // stays so unless a batch is tried
 	if chunk.Size <= dfs.BlockSize { // then it probably fits into a batch
 		wanted := frame.Wanted{ID: id, Proof: accesstoken.Prove(target.Ticket, "")}
-		stored, err = d.gets(target).Ask(ctx, ticketed[frame.Wanted]{wanted, id, target.Ticket})
+		stored, err = d.gets(target).Ask(ctx, batchItem[frame.Wanted]{wanted, id, target.Ticket})
 	}
 	if errors.Is(err, frame.ErrAlone) {
 		stored, err = d.getStored(ctx, target, id, chunk.Size, received)
@@ -43,28 +45,32 @@ func (d *Caller) getCompressed(ctx context.Context, target protocol.Target, chun
 	return nil
 }
 
-// getStored fetches a chunk of less than limit bytes, without verifying it.
-func (d *Caller) getStored(ctx context.Context, target protocol.Target, id dfs.ChunkID, limit int64, received *atomic.Int64) ([]byte, error) {
-	x, err := d.peers.Begin(ctx, peer.Request{Route: protocol.GetChunk, To: target, Target: protocol.GetChunk.Path(id.String()), Timeout: d.stall})
+// getStored fetches the compressed bytes of a chunk by a request of its own, without verifying them. They must be
+// fewer than contentSize, the size of the decompressed content.
+func (d *Caller) getStored(ctx context.Context, target protocol.Target, id dfs.ChunkID, contentSize int64, received *atomic.Int64) ([]byte, error) {
+	exchange, err := d.peers.Begin(ctx, peer.Request{
+		Route: protocol.GetChunk, To: target, Target: protocol.GetChunk.Path(id.String()), Timeout: d.stall,
+	})
 	if err != nil {
 		return nil, err
 	}
-	defer x.End()
-	response, err := x.Send()
+	defer exchange.End()
+	response, err := exchange.Send()
 	if err != nil {
-		d.sightings.missed(x.Context(), target.ID)
-		return nil, x.Failure(err)
+		d.sightings.report(exchange.Context(), target.ID)
+		return nil, exchange.Failure(err)
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
 		return nil, protocol.ReadError(response)
 	}
-	if response.ContentLength < 0 || response.ContentLength >= limit {
-		return nil, &MismatchError{dfs.Errorf(dfs.Corrupt, "it sends %d bytes for a compressed chunk that holds %d", response.ContentLength, limit)}
+	if response.ContentLength < 0 || response.ContentLength >= contentSize {
+		return nil, &MismatchError{dfs.Errorf(dfs.Corrupt, "it sends %d bytes for a compressed chunk that holds %d", response.ContentLength, contentSize)}
 	}
 	stored := make([]byte, response.ContentLength)
-	if _, err := io.ReadFull(x.Guard.Paced(counted{response.Body, received}, readPace), stored); err != nil {
-		return nil, x.Failure(err)
+	body := exchange.Guard.Paced(countingReader{response.Body, received}, readPace)
+	if _, err := io.ReadFull(body, stored); err != nil {
+		return nil, exchange.Failure(err)
 	}
 	return stored, nil
 }

@@ -37,28 +37,33 @@ func (d *Caller) PutPipeline(ctx context.Context, c Chunk, targets []protocol.Ta
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer d.writes.Track(&sending.Transfer)()
-	began, delay := time.Now(), d.Slow.limit(len(c.Data))/2 // the time that a stream has waited for its source does not count
-	ended := make(chan struct{})
+	began := time.Now()                    // not sending.Began, which for a stream includes the wait for its source
+	delay := d.Slow.limit(len(c.Data)) / 2 // after which the pipeline is late
+	hedgeEnded := make(chan struct{})
 	timer := time.AfterFunc(delay, func() {
-		defer close(ended)
+		defer close(hedgeEnded)
 		if direct = d.hedge(ctx, c, targets, sending, delay); direct != nil {
-			cancel()
+			cancel() // ends the pipeline
 		}
 	})
 	reply, err = send(ctx)
-	if cancel(); !timer.Stop() {
-		<-ended
+	cancel() // ends the hedge, if it has begun
+	if !timer.Stop() {
+		<-hedgeEnded
 	}
-	if err == nil {
+	if err == nil { // the pipeline has finished after all
 		direct = nil
 	}
-	if err == nil && len(reply.Failed) == 0 || direct != nil && cmp.Or(direct...) == nil {
+	allByPipeline := err == nil && len(reply.Failed) == 0
+	allDirectly := direct != nil && cmp.Or(direct...) == nil
+	if allByPipeline || allDirectly {
 		d.Slow.observe(len(c.Data), time.Since(began))
 	}
 	return reply, direct, err
 }
 
-// hedge races direct writes against a pipeline that is late. It returns nil to leave the chunk
+// hedge races direct writes to the targets against a pipeline that is late. It begins at once if the pipeline lags,
+// and otherwise when the pipeline has not moved for delay. It returns one error per target, or nil to leave the chunk
 // to the pipeline.
 //
 // While the pipeline still takes bytes, the client's own link may be what is slow, and more
@@ -66,50 +71,57 @@ func (d *Caller) PutPipeline(ctx context.Context, c Chunk, targets []protocol.Ta
 // direct write has succeeded, and the next one waits for a much longer pause.
 func (d *Caller) hedge(ctx context.Context, c Chunk, targets []protocol.Target, sending *progress, delay time.Duration) []error {
 	pause := delay
-	lags := d.pipelineLags(sending, delay)
+	beginAtOnce := d.pipelineLags(sending, delay)
+	// If the second target is local too, all may run on this machine, and their speeds can be compared.
 	var local dfs.NodeID
 	if d.Local.Has(targets[0]) && !d.Local.Has(targets[1]) {
 		local = targets[0].ID
 	}
-	for ; lags || sending.awaitPause(ctx, pause); lags = false {
+	for beginAtOnce || sending.awaitPause(ctx, pause) {
+		beginAtOnce = false
 		select {
 		case d.hedges <- struct{}{}:
 		case <-ctx.Done():
 			return nil
 		}
 		select {
-		case <-sending.moved: // before the hedge
+		case <-sending.moved: // drop the token of an earlier movement, which must not call off this hedge
 		default:
 		}
 		lastMove := sending.lastMove()
-		hedging, cancel := context.WithCancel(ctx)
+		hedgeCtx, cancel := context.WithCancel(ctx)
 		errs := d.race(race{
-			targets: targets, needed: c.Needed, cancel: cancel, callOff: sending.moved, local: local,
-			began: time.Now(), grace: time.Since(sending.Began), // those that hold the chunk may have needed that long
+			targets: targets, needed: c.Needed, cancel: cancel, callOff: sending.moved, local: local, began: time.Now(),
+			// A target that answers at once may have had all of the pipeline's time to store the chunk. The other
+			// targets get as long.
+			grace: time.Since(sending.Began),
 			put: func(i int) error {
-				_, err := d.put(hedging, c, targets[i:i+1], putOptions{hedged: true})
+				_, err := d.put(hedgeCtx, c, targets[i:i+1], putOptions{hedged: true})
 				return err
 			},
 		})
 		cancel()
 		<-d.hedges
 		switch {
-		case errs == nil:
+		case errs == nil: // called off
 			pause = max(delay, stragglerFactor*time.Since(lastMove))
-		case cmp.Or(errs...) == nil, slices.Contains(errs, ErrSlow):
+		case cmp.Or(errs...) == nil, slices.Contains(errs, ErrSlow): // all hold the chunk, or the straggler is found
 			return errs
 		default:
-			return nil // what the client cannot reach, the pipeline may
+			return nil // the pipeline may still reach a target that the client cannot
 		}
 	}
 	return nil
 }
 
-// pipelineLags compares a late pipeline that still takes bytes with the others. Before the client
-// knows what is usual, no pipeline is late.
+// pipelineLags tells whether a late pipeline takes its bytes much more slowly than other pipelines do. It is false
+// once all bytes are sent, and as long as the client does not know how long such a write usually takes.
 func (d *Caller) pipelineLags(p *progress, trialPeriod time.Duration) bool {
 	moved := p.Moved.Load()
-	return moved < p.Size && d.Slow.knowsUsual(int(p.Size)) && d.writes.Lags(&p.Transfer, moved, time.Since(p.Began), trialPeriod)
+	if moved >= p.Size || !d.Slow.knowsUsual(int(p.Size)) {
+		return false
+	}
+	return d.writes.Lags(&p.Transfer, moved, time.Since(p.Began), trialPeriod)
 }
 
 // progress tracks how much of a request body the connection has taken, and when. A nil progress records nothing.

@@ -25,20 +25,22 @@ func (d *Caller) OpenReplica(ctx context.Context, target protocol.Target, p byte
 	return d.Replicas(ctx, p.ID, accesstoken.Prove(target.Ticket, ""))
 }
 
-// getInProcess is GetCounted for a piece for which InProcess holds. It fails with errUseHTTP if the DataNode
-// does not open the replica: by HTTP it may reconstruct the chunk, or else it refuses as usual.
+// getInProcess is GetCounted for a piece for which InProcess holds. It fails with errUseHTTP if the replica cannot
+// be opened: asked over HTTP, the DataNode may reconstruct the chunk, or else gives its usual rejection.
 func (d *Caller) getInProcess(ctx context.Context, target protocol.Target, p byterange.Range, buffer []byte, received *atomic.Int64) error {
 	replica, err := d.OpenReplica(ctx, target, p)
 	if err != nil {
-		if ctx.Err() != nil || dfs.CodeOf(err) == dfs.Corrupt { // a damaged replica is in quarantine by now
+		// The DataNode has put a damaged replica into quarantine, so it is not asked again.
+		if ctx.Err() != nil || dfs.CodeOf(err) == dfs.Corrupt {
 			return err
 		}
 		return errUseHTTP
 	}
 	defer replica.Close()
-	around := p.Blocks()
-	replica.WillRead(around.From, around.Length())
-	verifier, err := p.NewVerifier(replica.Blocks(), func(data []byte, offset int64) error { return replica.Read(ctx, data, offset) })
+	blocks := p.Blocks()
+	replica.WillRead(blocks.From, blocks.Length())
+	readAt := func(data []byte, offset int64) error { return replica.Read(ctx, data, offset) }
+	verifier, err := p.NewVerifier(replica.Blocks(), readAt)
 	for done := 0; err == nil && done < len(buffer); {
 		var n int
 		n, err = verifier.Step(buffer[done:], p.From+int64(done))

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	lagFactor  = 4 // times as long as another DataNode would take
-	maxSamples = 1024
+	lagFactor  = 4    // a transfer lags if it needs this many times as long as other DataNodes would
+	maxSamples = 1024 // entries of Transfers.finished
 )
 
 // Transfer is one request that reads or writes a chunk.
@@ -24,10 +24,10 @@ type Transfer struct {
 	ended time.Time // guarded by the mutex of the Transfers
 }
 
-// Transfers has the rule by which reads and writes are hedged, after Dean and Barroso, "The Tail at
-// Scale", 2013. That a transfer is late does not suffice: on a full link all are, and a second one
-// makes it worse. It must also have stopped, or be much slower than those of other DataNodes at the
-// same time. One Transfers compares either reads or writes. The zero value is ready.
+// Transfers compares concurrent transfers, to decide which are worth a hedge (after Dean and Barroso, "The Tail at
+// Scale", 2013). Being late is not enough: on a saturated link all transfers are late, and a hedge makes that worse.
+// A transfer must also have stopped, or be much slower than the transfers of other DataNodes at the same time.
+// One Transfers compares either reads or writes. The zero value is ready.
 type Transfers struct {
 	mu       sync.Mutex // guards what follows
 	running  map[*Transfer]struct{}
@@ -60,19 +60,19 @@ func (ts *Transfers) finish(t *Transfer) {
 	}
 }
 
-// Lags tells whether the transfer t is worth a hedge. Moved is how many bytes t has moved in the recent period
-// within. The transfer lags if it has moved nothing, or if its rest would take over lagFactor times as long as the
-// other DataNodes need for the whole chunk.
+// Lags tells whether the transfer t is worth a hedge, given that it has moved recentBytes in the last recentTime.
+// The transfer lags if it has moved nothing, or if at that speed its remaining bytes would take over lagFactor times
+// as long as the other DataNodes need for the whole chunk.
 //
 // Without another transfer to compare with, only a trial hedge tells a slow DataNode from a slow link. Lags then
 // returns true once in each trialPeriod.
-func (ts *Transfers) Lags(t *Transfer, moved int64, within, trialPeriod time.Duration) bool {
-	if moved == 0 {
+func (ts *Transfers) Lags(t *Transfer, recentBytes int64, recentTime, trialPeriod time.Duration) bool {
+	if recentBytes == 0 {
 		return true
 	}
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	bytes, took, known := ts.others(t)
+	othersBytes, othersTime, known := ts.others(t)
 	if !known {
 		if time.Since(ts.trial) < trialPeriod {
 			return false
@@ -80,15 +80,21 @@ func (ts *Transfers) Lags(t *Transfer, moved int64, within, trialPeriod time.Dur
 		ts.trial = time.Now()
 		return true
 	}
-	left := float64(t.Size-t.Moved.Load()) / float64(moved) * within.Seconds()
-	return bytes > 0 && left > lagFactor*float64(t.Size)/float64(bytes)*took.Seconds()
+	if othersBytes <= 0 { // the others are stuck too
+		return false
+	}
+	secondsLeft := float64(t.Size-t.Moved.Load()) / float64(recentBytes) * recentTime.Seconds()
+	secondsElsewhere := float64(t.Size) / float64(othersBytes) * othersTime.Seconds()
+	return secondsLeft > lagFactor*secondsElsewhere
 }
 
-// others sums up the transfers of other DataNodes that ran at the same time as t. A local one says
-// nothing about the link. The caller holds mu.
+// others sums up the bytes and the durations of the transfers of other DataNodes that ran at the same time as t.
+// The result known is false if there are none. The caller holds mu.
 func (ts *Transfers) others(t *Transfer) (bytes int64, took time.Duration, known bool) {
 	add := func(other *Transfer, until time.Time) {
-		if other.Node == t.Node || until.Before(t.Began) || other.Local && !t.Local {
+		endedEarlier := until.Before(t.Began)
+		bypassesLink := other.Local && !t.Local // so it says nothing about the link that t uses
+		if other.Node == t.Node || endedEarlier || bypassesLink {
 			return
 		}
 		bytes += other.Moved.Load()

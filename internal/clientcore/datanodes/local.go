@@ -24,10 +24,10 @@ const (
 // they cross no link more often than they must. It only changes the order of targets. The nil
 // Local knows none.
 type Local struct {
-	id dfs.NodeID // "" when addresses are compared
+	id dfs.NodeID // the one local DataNode; "" when addresses are compared instead
 
 	crew    *batch.Crew
-	own     func() ([]net.Addr, error)
+	own     func() ([]net.Addr, error) // returns the addresses of this machine
 	resolve func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
 	mu   sync.Mutex
@@ -48,7 +48,8 @@ func LocalByAddress(crew *batch.Crew) *Local {
 	return &Local{crew: crew, own: net.InterfaceAddrs, resolve: net.DefaultResolver.LookupNetIP, urls: make(map[string]localURL)}
 }
 
-// Has tells whether a DataNode is known to run on this machine.
+// Has tells whether a DataNode is known to run on this machine. It never waits for DNS: a host name is resolved in
+// the background, and until then Has gives its previous answer, which at first is false.
 func (l *Local) Has(target protocol.Target) bool {
 	if l == nil {
 		return false
@@ -66,7 +67,7 @@ func (l *Local) Has(target protocol.Target) bool {
 		clear(l.urls)
 	}
 	known.checked = time.Now()
-	if parsed, err := url.Parse(target.URL); err == nil { // else the transfer says what is wrong
+	if parsed, err := url.Parse(target.URL); err == nil { // a bad URL is reported by the transfer that uses it
 		if address, err := netip.ParseAddr(parsed.Hostname()); err == nil {
 			known.local = l.isOwn(address)
 		} else {
@@ -97,7 +98,7 @@ func (l *Local) isOwn(address netip.Addr) bool {
 	}
 	own, err := l.own()
 	if err != nil {
-		return false // a sandbox may hide them, which costs only speed
+		return false // a sandbox may hide the machine's addresses, which costs only speed
 	}
 	return slices.ContainsFunc(own, func(a net.Addr) bool {
 		prefix, err := netip.ParsePrefix(a.String())
@@ -110,16 +111,16 @@ func (l *Local) FirstToWrite(targets []protocol.Target) []protocol.Target {
 	return toFront(targets, slices.IndexFunc(targets, l.Has))
 }
 
-// FirstToRead returns the locations of a chunk with a local replica in front. A holder of parity
-// stays behind: it would fetch a whole stripe. Only access tokens tell the two apart, so in an open
-// cluster nothing moves.
+// FirstToRead returns the locations of a chunk with a local replica in front. A local DataNode that holds only parity
+// is not moved, because it would fetch a whole stripe to reconstruct the chunk. Only the access token shows which
+// kind a location is, so in a cluster without access tokens the order stays as it is.
 func (l *Local) FirstToRead(locations []protocol.Target) []protocol.Target {
 	return toFront(locations, slices.IndexFunc(locations, func(t protocol.Target) bool {
 		return l.Has(t) && accesstoken.ReadsReplica(t.Ticket)
 	}))
 }
 
-// toFront does not change targets, which others share.
+// toFront returns targets with the i-th in front, or unchanged if i is -1. It copies, because others share the slice.
 func toFront(targets []protocol.Target, i int) []protocol.Target {
 	if i <= 0 {
 		return targets

@@ -35,7 +35,7 @@ func NewRecord() *Record {
 }
 
 // Fail notes a failure, and returns how long the node is left out from now on.
-// Chunks that were on their way together fail together: they count as one.
+// Further failures do not raise the penalty, since chunks that are under way together fail together. TakeTrial does.
 func (r *Record) Fail(id dfs.NodeID, now time.Time) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -97,7 +97,7 @@ func (r *Record) AnyFailed(targets []protocol.Target) bool {
 	return len(bad) > 0
 }
 
-// Split keeps the order of targets in both parts.
+// Split divides targets into the good and the bad nodes, each in their original order.
 func (r *Record) Split(targets []protocol.Target) (good, bad []protocol.Target) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

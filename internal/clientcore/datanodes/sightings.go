@@ -21,45 +21,45 @@ const (
 // sightings reports to the NameNodes, in the background, the DataNodes that this client cannot reach, so that the
 // NameNodes probe them. A lost report does no harm.
 type sightings struct {
-	names *leader.Caller
-	log   hclog.Logger
-	ctx   context.Context // ends with close
-	end   context.CancelFunc
+	names  *leader.Caller
+	log    hclog.Logger
+	ctx    context.Context // ends with close
+	cancel context.CancelFunc
 
-	mu      sync.Mutex
-	told    map[dfs.NodeID]time.Time // guarded by mu
-	closed  bool                     // guarded by mu
-	telling sync.WaitGroup
+	mu         sync.Mutex
+	reportedAt map[dfs.NodeID]time.Time // guarded by mu
+	closed     bool                     // guarded by mu
+	reporting  sync.WaitGroup
 }
 
 func newSightings(names *leader.Caller, log hclog.Logger) *sightings {
-	s := &sightings{names: names, log: log, told: make(map[dfs.NodeID]time.Time)}
-	s.ctx, s.end = context.WithCancel(context.Background())
+	s := &sightings{names: names, log: log, reportedAt: make(map[dfs.NodeID]time.Time)}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
 
-// missed reports a DataNode that could not be reached, unless that was done
-// lately, or the caller has given up itself. It does not wait.
-func (s *sightings) missed(ctx context.Context, id dfs.NodeID) {
+// report reports a DataNode that could not be reached, unless that was done lately. If ctx, the context of the failed
+// request, has ended, the failure is not the DataNode's and is not reported. It does not wait.
+func (s *sightings) report(ctx context.Context, id dfs.NodeID) {
 	if s == nil || ctx.Err() != nil {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	if s.closed || now.Sub(s.told[id]) < sightingPause {
+	if s.closed || now.Sub(s.reportedAt[id]) < sightingPause {
 		return
 	}
-	for known, at := range s.told {
+	for known, at := range s.reportedAt {
 		if now.Sub(at) >= sightingPause {
-			delete(s.told, known)
+			delete(s.reportedAt, known)
 		}
 	}
-	if len(s.told) >= maxSightings {
+	if len(s.reportedAt) >= maxSightings {
 		return
 	}
-	s.told[id] = now
-	s.telling.Go(func() {
+	s.reportedAt[id] = now
+	s.reporting.Go(func() {
 		ctx, cancel := context.WithTimeout(s.ctx, sightingTimeout)
 		defer cancel()
 		err := s.names.Do(ctx, protocol.ReportUnreachable, leader.Request{Body: protocol.UnreachableRequest{IDs: []dfs.NodeID{id}}})
@@ -69,11 +69,11 @@ func (s *sightings) missed(ctx context.Context, id dfs.NodeID) {
 	})
 }
 
-// close gives up what is being told.
+// close cancels the reports under way, and waits until they have ended.
 func (s *sightings) close() {
 	s.mu.Lock()
 	s.closed = true
 	s.mu.Unlock()
-	s.end()
-	s.telling.Wait()
+	s.cancel()
+	s.reporting.Wait()
 }

@@ -14,63 +14,66 @@ import (
 )
 
 const (
-	// leastWriteLimit is how long a replica may always take. A client whose stall timeout is
-	// more than stallsPerLimit times that gets a longer limit; see newSlowNodes.
-	leastWriteLimit = time.Second
-	stallsPerLimit  = 10
+	// The write of a replica may always take leastWriteLimit, or a tenth of the stall timeout if that is longer.
+	leastWriteLimit     = time.Second
+	stallTimeoutDivisor = 10
 
-	usualFactor = 8                // a replica may take this many times as long as is usual
-	slowMemory  = 30 * time.Second // for which a slow DataNode is remembered without new evidence
-	sizeClasses = 16               // of chunks, each four times as large as the one before
+	usualFactor       = 8                // a replica may take this many times as long as is usual
+	maxLimitDoublings = 3                // see SlowNodes.limit
+	slowMemory        = 30 * time.Second // for which a slow DataNode is remembered without new evidence
+	sizeClasses       = 16               // of chunks, each four times as large as the one before
 )
 
-// SlowNodes is what all transfers of a client know about speed: how long writes usually take,
-// and which DataNodes were slow lately. Nobody waits for a write to one of those. It gets one
-// chunk at a time in the background, and is used again as soon as it keeps up.
+// SlowNodes is what all transfers of a client know about speed: how long writes usually take, and which DataNodes
+// were slow lately. No upload waits for a slow DataNode. Instead the node gets trials: one chunk at a time, sent in
+// the background. It has recovered as soon as a trial ends in time.
 type SlowNodes struct {
-	least time.Duration
-	usual [sizeClasses]atomic.Int64 // nanoseconds until all replicas are durable, on a moving average
+	leastLimit time.Duration
+	usual      [sizeClasses]atomic.Int64 // nanoseconds until all replicas are durable, on a moving average
 
-	mu     sync.Mutex
-	writes map[dfs.NodeID]*slowNode // also those that have recovered; guarded by mu
-	reads  map[dfs.NodeID]time.Time // when they lost a hedged read, or were local and did not respond; guarded by mu
+	mu     sync.Mutex               // guards what follows
+	writes map[dfs.NodeID]*slowNode // the nodes that were slow to write, also those that have recovered since
+	reads  map[dfs.NodeID]time.Time // when a node lost a hedged read, or was local and did not respond
 }
 
 type slowNode struct {
 	seen      time.Time // when it was last found slow
-	recovered bool
+	recovered bool      // its last trial ended in time
 	trial     time.Time // when the running trial began; zero if none runs
 	confirmed bool      // a trial was slow, too
 }
 
 func newSlowNodes(stallTimeout time.Duration) *SlowNodes {
 	return &SlowNodes{
-		least:  max(leastWriteLimit, stallTimeout/stallsPerLimit),
-		writes: make(map[dfs.NodeID]*slowNode), reads: make(map[dfs.NodeID]time.Time),
+		leastLimit: max(leastWriteLimit, stallTimeout/stallTimeoutDivisor),
+		writes:     make(map[dfs.NodeID]*slowNode), reads: make(map[dfs.NodeID]time.Time),
 	}
 }
 
+// usualOf returns the moving average for the size class of a chunk. It is 0 until observe has been called.
 func (s *SlowNodes) usualOf(size int) *atomic.Int64 {
 	return &s.usual[min(bits.Len(uint(size))/2, sizeClasses-1)]
 }
 
 func (s *SlowNodes) knowsUsual(size int) bool { return s.usualOf(size).Load() > 0 }
 
-// observe notes how long all replicas of a chunk took.
+// observe adds the time that all replicas of a chunk took to the moving average.
 func (s *SlowNodes) observe(size int, took time.Duration) {
-	if usual := s.usualOf(size); !usual.CompareAndSwap(0, int64(took)) {
+	usual := s.usualOf(size)
+	if first := usual.CompareAndSwap(0, int64(took)); !first {
 		usual.Add((int64(took) - usual.Load()) / 8)
 	}
 }
 
 // limit is how long the write of a replica may take, however fast the other replicas are. Several slow DataNodes
-// mean that the cluster is overloaded, so each slow DataNode after the first doubles the limit, at most three
-// times.
+// mean that the cluster is overloaded, so each DataNode in s.writes after the first doubles the limit.
 func (s *SlowNodes) limit(size int) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.forget()
-	return max(s.least, usualFactor*time.Duration(s.usualOf(size).Load())) << min(max(len(s.writes)-1, 0), 3)
+	usual := time.Duration(s.usualOf(size).Load())
+	furtherNodes := max(len(s.writes)-1, 0)
+	return max(s.leastLimit, usualFactor*usual) << min(furtherNodes, maxLimitDoublings)
 }
 
 // forget drops what is too old. The caller holds mu.
@@ -83,22 +86,22 @@ func (s *SlowNodes) forget() {
 func (s *SlowNodes) mark(id dfs.NodeID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.has(id) {
+	if !s.isSlow(id) {
 		s.writes[id] = &slowNode{seen: time.Now()}
 	}
 }
 
-// has tells whether a DataNode is slow to write. The caller holds mu.
-func (s *SlowNodes) has(id dfs.NodeID) bool {
+// isSlow tells whether a DataNode is slow to write. The caller holds mu.
+func (s *SlowNodes) isSlow(id dfs.NodeID) bool {
 	n := s.writes[id]
 	return n != nil && !n.recovered
 }
 
-func (s *SlowNodes) hasAll(ids map[dfs.NodeID]bool) bool {
+func (s *SlowNodes) allSlow(ids map[dfs.NodeID]bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id := range ids {
-		if !s.has(id) {
+		if !s.isSlow(id) {
 			return false
 		}
 	}
@@ -111,7 +114,7 @@ func (s *SlowNodes) Among(targets []protocol.Target) (slow []protocol.Target) {
 	defer s.mu.Unlock()
 	s.forget()
 	for _, target := range targets {
-		if s.has(target.ID) {
+		if s.isSlow(target.ID) {
 			slow = append(slow, target)
 		}
 	}
@@ -129,12 +132,13 @@ func (s *SlowNodes) MarkRead(id dfs.NodeID) {
 func (s *SlowNodes) Last(targets []protocol.Target) []protocol.Target {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.forget(); len(s.writes)+len(s.reads) == 0 {
+	s.forget()
+	if len(s.writes)+len(s.reads) == 0 {
 		return targets
 	}
 	var fast, slow []protocol.Target
 	for _, target := range targets {
-		if _, lost := s.reads[target.ID]; lost || s.has(target.ID) {
+		if _, slowToRead := s.reads[target.ID]; slowToRead || s.isSlow(target.ID) {
 			slow = append(slow, target)
 		} else {
 			fast = append(fast, target)
@@ -143,12 +147,12 @@ func (s *SlowNodes) Last(targets []protocol.Target) []protocol.Target {
 	return slices.Concat(fast, slow)
 }
 
-// beginTrial returns the node if it is slow and has no trial running. Lasting says that a
-// trial was slow, or has been running for longer than limit.
+// beginTrial records the start of a trial, and returns the node for endTrial. It returns nil if the node is not slow,
+// or has a trial running. The result lasting says that an earlier trial took, or is taking, longer than limit.
 func (s *SlowNodes) beginTrial(id dfs.NodeID, limit time.Duration) (begun *slowNode, lasting bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.has(id) {
+	if !s.isSlow(id) {
 		return nil, false
 	}
 	n := s.writes[id]
@@ -159,12 +163,15 @@ func (s *SlowNodes) beginTrial(id dfs.NodeID, limit time.Duration) (begun *slowN
 	return n, n.confirmed
 }
 
-// endTrial tells whether the trial ended within limit. A node that fails quickly is not slow.
+// endTrial records the end of a trial, and tells whether it came within limit. If so the node has recovered, even if
+// the write has failed: a node that fails quickly is not slow.
 func (s *SlowNodes) endTrial(n *slowNode, limit time.Duration) (inTime bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if n.recovered = time.Since(n.trial) <= limit; !n.recovered {
-		n.seen, n.confirmed = time.Now(), true
+	n.recovered = time.Since(n.trial) <= limit
+	if !n.recovered {
+		n.seen = time.Now()
+		n.confirmed = true
 	}
 	n.trial = time.Time{}
 	return n.recovered
@@ -179,10 +186,11 @@ func (d *Caller) Try(c Chunk, target protocol.Target, recovered func()) (lasting
 	if node == nil {
 		return lasting
 	}
-	kept := Chunk{ID: c.ID, Data: bytes.Clone(c.Data), Sum: c.Sum}
+	copied := Chunk{ID: c.ID, Data: bytes.Clone(c.Data), Sum: c.Sum}
 	trial := func() {
-		_, err := d.put(d.crew.Context(), kept, []protocol.Target{target}, putOptions{})
-		if d.Slow.endTrial(node, limit) && err == nil {
+		_, err := d.put(d.crew.Context(), copied, []protocol.Target{target}, putOptions{})
+		inTime := d.Slow.endTrial(node, limit)
+		if inTime && err == nil {
 			recovered()
 		}
 	}

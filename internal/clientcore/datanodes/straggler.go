@@ -21,11 +21,11 @@ type race struct {
 	targets []protocol.Target
 	put     func(i int) error  // writes to one of them
 	cancel  context.CancelFunc // ends all puts
-	needed  int                // as in Chunk
+	needed  int                // how many targets must hold the chunk before slower ones may be given up
 	began   time.Time
-	grace   time.Duration   // from began: the least that a DataNode gets, unless it is known to be slow
-	callOff <-chan struct{} // ends the race while nobody holds the chunk; may be nil
-	// local is a target whose speed is no standard for the others, as its bytes cross no link; may be "".
+	grace   time.Duration   // counted from began: the least time that a DataNode gets, unless it is known to be slow
+	callOff <-chan struct{} // a receive ends the race, unless a target holds the chunk already; may be nil
+	// local is a target on the client's machine, or "". Its bytes cross no link, so the others are not compared with it.
 	local dfs.NodeID
 }
 
@@ -33,8 +33,8 @@ type race struct {
 // that is given up gets ErrSlow, and is remembered in SlowNodes.
 func (d *Caller) race(r race) []error {
 	type result struct {
-		at  int
-		err error
+		target int // index in r.targets
+		err    error
 	}
 	results := make(chan result, len(r.targets))
 	pending := make(map[dfs.NodeID]bool, len(r.targets))
@@ -43,37 +43,45 @@ func (d *Caller) race(r race) []error {
 		go func() { results <- result{i, r.put(i)} }()
 	}
 	errs := make([]error, len(r.targets))
-	var deadline <-chan time.Time
-	stored, witnesses, gaveUp, calledOff := 0, 0, false, false
-	for left := len(r.targets); left > 0; {
+	var (
+		deadline       <-chan time.Time // for the stragglers; nil until there are some
+		stored         int              // targets that hold the chunk
+		storedRemotely int              // the same, without r.local
+		gaveUp         bool             // the deadline has passed
+		calledOff      bool
+	)
+	for running := len(r.targets); running > 0; {
 		select {
 		case <-r.callOff:
-			calledOff, r.callOff = true, nil
+			calledOff = true
+			r.callOff = nil
 			r.cancel()
 		case <-deadline:
 			gaveUp = true
 			r.cancel()
 		case got := <-results:
-			left--
-			id := r.targets[got.at].ID
+			running--
+			id := r.targets[got.target].ID
 			delete(pending, id)
-			switch errs[got.at] = got.err; {
+			errs[got.target] = got.err
+			switch {
 			case got.err == nil:
-				stored, r.callOff = stored+1, nil
+				r.callOff = nil // too late to call the race off
+				stored++
 				if id != r.local {
-					witnesses++
+					storedRemotely++
 				}
 			case gaveUp:
-				errs[got.at] = ErrSlow
+				errs[got.target] = ErrSlow
 				d.Slow.mark(id)
 			}
-			// The remaining puts get a deadline once enough targets hold the chunk, and the witnesses (the remote
-			// targets that hold it) are at least as many as the remaining puts. If most targets are slow, the
-			// cluster is slow. So with three remote targets, the third gets a deadline when two have succeeded.
-			if deadline == nil && left > 0 && stored >= r.needed && witnesses >= left {
+			// The running puts are stragglers only if at least as many remote targets have succeeded: if most targets
+			// are slow, the cluster is slow. So of three remote targets, the third gets a deadline after two successes.
+			onlyStragglersLeft := running > 0 && stored >= r.needed && storedRemotely >= running
+			if onlyStragglersLeft && deadline == nil {
 				took := time.Since(r.began)
 				grace := max(r.grace, stragglerFactor*took)
-				if d.Slow.hasAll(pending) {
+				if d.Slow.allSlow(pending) {
 					grace = stragglerFactor * took
 				}
 				deadline = time.After(grace - took)

@@ -21,7 +21,7 @@ type Stream struct {
 	filled  atomic.Int64  // bytes of data that may be sent
 	grown   chan struct{} // holds a token after filled has grown
 	sum     dfs.Checksum  // set before summed is closed
-	summed  chan struct{}
+	summed  chan struct{} // closed by finish, when the checksum may be sent
 	sending *progress
 	cancel  context.CancelFunc
 
@@ -30,7 +30,8 @@ type Stream struct {
 	done  chan struct{}
 }
 
-// BeginStream begins a chunk that will be all of buffer. The caller must call Close.
+// BeginStream starts the request for a chunk whose content will be all of buffer. The caller reports with Filled how
+// far the buffer is filled, passes the Stream to PutPipeline when it is full, and must call Close.
 func (d *Caller) BeginStream(ctx context.Context, id dfs.ChunkID, buffer []byte, targets []protocol.Target) *Stream {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &Stream{
@@ -56,7 +57,7 @@ func (s *Stream) Filled(bytes int) {
 // Abort ends the request, if it still runs. It may be called at any time.
 func (s *Stream) Abort() { s.cancel() }
 
-// Close is Abort, after which the buffer is not touched any more. A nil Stream does nothing.
+// Close ends the request like Abort, and waits until the buffer is not touched any more. The Stream may be nil.
 func (s *Stream) Close() {
 	if s != nil {
 		s.cancel()
@@ -77,7 +78,8 @@ func (s *Stream) Unfinished() bool {
 	}
 }
 
-// finish sends the checksum of the full buffer, and returns what put does.
+// finish sends the checksum of the full buffer, waits for the pipeline's reply, and checks it. If ctx ends first,
+// the request is aborted.
 func (s *Stream) finish(ctx context.Context, c Chunk) (protocol.ChunkReply, error) {
 	defer context.AfterFunc(ctx, s.cancel)()
 	s.sum = c.Sum
@@ -89,19 +91,19 @@ func (s *Stream) finish(ctx context.Context, c Chunk) (protocol.ChunkReply, erro
 	return s.reply, checkReply(s.reply, c.ID, s.Targets, s.data, c.Sum)
 }
 
-// streamBody is the body of a Stream's request.
+// streamBody is the body of a Stream's request: the data, and then a trailer with its checksum.
 type streamBody struct {
 	ctx     context.Context
 	stream  *Stream
 	guard   *peer.StallGuard
-	sent    int64  // bytes of data
-	trailer []byte // what is left of it; nil before its time
+	sent    int64  // bytes of the stream's data
+	trailer []byte // the unsent part of the trailer; nil until the checksum is known, and empty once all is sent
 }
 
 // next waits for bytes to send, and returns at most limit of them.
 func (b *streamBody) next(limit int) ([]byte, error) {
 	s := b.stream
-	b.guard.Moved()
+	b.guard.Moved() // the connection asks for more, so it has taken the previous bytes
 	for b.sent < int64(len(s.data)) {
 		if ready := s.data[b.sent:s.filled.Load()]; len(ready) > 0 {
 			ready = ready[:min(limit, len(ready))]
@@ -139,18 +141,19 @@ func (b *streamBody) Read(p []byte) (int, error) {
 }
 
 // WriteTo implements io.WriterTo, so that the data need not be copied.
-func (b *streamBody) WriteTo(w io.Writer) (all int64, err error) {
+func (b *streamBody) WriteTo(w io.Writer) (written int64, err error) {
 	for {
 		ready, err := b.next(sendPiece)
 		if errors.Is(err, io.EOF) {
-			return all, nil
+			return written, nil
 		}
 		if err != nil {
-			return all, err
+			return written, err
 		}
 		n, err := w.Write(ready)
-		if all += int64(n); err != nil {
-			return all, err
+		written += int64(n)
+		if err != nil {
+			return written, err
 		}
 	}
 }
