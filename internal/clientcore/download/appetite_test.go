@@ -32,11 +32,11 @@ func TestLastBufferIsForReadersWhoWait(t *testing.T) {
 		now := time.Unix(1, 0)
 		for _, s := range c.spells {
 			for range s.pieces {
-				a.took(now, now.Add(s.waits))
+				a.recordWait(now, now.Add(s.waits))
 				now = now.Add(s.waits + s.uses)
 			}
 		}
-		if got := a.ahead(c.allowed); got != c.want {
+		if got := a.usefulBuffers(c.allowed); got != c.want {
 			t.Errorf("%s: %d of %d buffers are used, want %d", c.name, got, c.allowed, c.want)
 		}
 	}

@@ -14,9 +14,8 @@ import (
 // blockOverhead is about how many bytes the cache takes for a block, besides its data.
 const blockOverhead = 256
 
-// blockCache keeps verified blocks, and drops those that were used longest ago. A chunk never
-// changes, and which chunks a file has is asked each time it is opened, so the cache is never
-// wrong. The nil blockCache keeps nothing.
+// blockCache is an LRU cache of verified blocks of chunks. It needs no invalidation: a chunk never changes, and each
+// open of a file asks the NameNode which chunks the file has. The nil blockCache keeps nothing.
 type blockCache struct {
 	mu     sync.Mutex
 	free   int64                                // bytes; guarded by mu
@@ -32,6 +31,7 @@ type blockKey struct {
 	offset int64
 }
 
+// keyOf returns the key of the block that begins at byte at of the piece p.
 func keyOf(p byterange.Range, at int) blockKey {
 	return blockKey{p.ID, p.Size, p.CRC32C, p.From + int64(at)}
 }
@@ -41,32 +41,43 @@ func newBlockCache(size int64) *blockCache {
 		return nil
 	}
 	c := &blockCache{free: size}
-	// It fails only for a count below 1. The bound here is in bytes.
-	c.blocks, _ = simplelru.NewLRU(math.MaxInt, func(_ blockKey, data []byte) { c.free += int64(cap(data)) + blockOverhead })
+	onRemoval := func(_ blockKey, data []byte) { c.free += int64(cap(data)) + blockOverhead }
+	// The LRU gets no limit on its entries, since put enforces one on bytes. NewLRU fails only for a limit below 1.
+	c.blocks, _ = simplelru.NewLRU(math.MaxInt, onRemoval)
 	return c
 }
 
 // get fills the buffer with a piece of whole blocks, and tells whether all of it was there.
 func (c *blockCache) get(p byterange.Range, buffer []byte) bool {
-	for at := 0; c != nil && at < len(buffer); at += dfs.BlockSize {
+	if c == nil {
+		return false
+	}
+	for at := 0; at < len(buffer); at += dfs.BlockSize {
 		c.mu.Lock()
-		data, _ := c.blocks.Get(keyOf(p, at))
+		data, _ := c.blocks.Get(keyOf(p, at)) // nil on a miss
 		c.mu.Unlock()
-		if copy(buffer[at:], data) != min(dfs.BlockSize, len(buffer)-at) {
+		copied := copy(buffer[at:], data)
+		if copied != min(dfs.BlockSize, len(buffer)-at) {
 			return false
 		}
 	}
-	return c != nil
+	return true
 }
 
+// put stores copies of the blocks of a piece, whose bytes are in buffer.
 func (c *blockCache) put(p byterange.Range, buffer []byte) {
-	for at := 0; c != nil && at < len(buffer); at += dfs.BlockSize {
-		key, data := keyOf(p, at), bytes.Clone(buffer[at:min(at+dfs.BlockSize, len(buffer))])
+	if c == nil {
+		return
+	}
+	for at := 0; at < len(buffer); at += dfs.BlockSize {
+		key := keyOf(p, at)
+		data := bytes.Clone(buffer[at:min(at+dfs.BlockSize, len(buffer))])
 		c.mu.Lock()
-		c.blocks.Remove(key)
+		c.blocks.Remove(key) // Add would replace an old entry without calling onRemoval
 		c.blocks.Add(key, data)
-		for c.free -= int64(cap(data)) + blockOverhead; c.free < 0; {
-			c.blocks.RemoveOldest()
+		c.free -= int64(cap(data)) + blockOverhead
+		for c.free < 0 {
+			c.blocks.RemoveOldest() // raises c.free through onRemoval
 		}
 		c.mu.Unlock()
 	}

@@ -7,20 +7,20 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Read-ahead begins with firstRead bytes, since many only want to see how a file begins. It grows
-// fourfold while reads follow each other, and from steadyRead on it runs without a pause.
+// Read-ahead begins with firstRead bytes, since many readers only want to see how a file begins. It grows fourfold
+// with each Stream while reads are sequential. When it reaches steadyRead, one Stream fetches all the rest.
 const firstRead, steadyRead = 4 * dfs.BlockSize, 16 << 20
 
 // Cursor reads a version in order, and reads ahead. It is for one goroutine at a time.
 type Cursor struct {
-	ctx     context.Context
-	v       *Version
-	end     int64 // of what it may read
-	offset  int64
-	window  int64    // size of the last read-ahead, in bytes; 0 after a jump
-	ahead   *Stream  // gives the bytes that follow rest; nil when nothing is fetched
-	fetched *Fetched // the piece that holds rest; nil when rest is empty
-	rest    []byte   // the fetched bytes at offset, which Read returns next
+	ctx       context.Context
+	v         *Version
+	end       int64 // of what it may read
+	offset    int64
+	readAhead int64    // size of the last read-ahead, in bytes; 0 after a jump
+	stream    *Stream  // gives the bytes that follow rest; nil when nothing is fetched
+	fetched   *Fetched // the piece that holds rest; nil when rest is empty
+	rest      []byte   // the fetched bytes at offset, which Read returns next
 }
 
 // NewCursor returns a cursor for the bytes of a version before end. The caller must call Stop.
@@ -37,9 +37,10 @@ func (c *Cursor) Enter(w Window) {
 	if w.Version == c.v && w.To <= c.end {
 		return
 	}
-	window := c.window
+	readAhead := c.readAhead
 	c.Stop()
-	c.v, c.end, c.window = w.Version, w.To, window
+	c.readAhead = readAhead
+	c.v, c.end = w.Version, w.To
 }
 
 // MoveTo sets the offset. It keeps what was fetched if the offset lies just ahead.
@@ -62,11 +63,14 @@ func (c *Cursor) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Peek returns what Read would give next, if that is n bytes in one piece, and else nil. They stay
-// valid until the next call.
+// Peek returns the next n bytes without moving the offset, or nil if they do not lie in one fetched piece. The bytes
+// stay valid until the next call of a method.
 func (c *Cursor) Peek(n int) ([]byte, error) {
-	if err := c.fill(n); err != nil || len(c.rest) < n {
+	if err := c.fill(n); err != nil {
 		return nil, err
+	}
+	if len(c.rest) < n {
+		return nil, nil
 	}
 	return c.rest[:n:n], nil
 }
@@ -74,11 +78,11 @@ func (c *Cursor) Peek(n int) ([]byte, error) {
 // Stop drops what was fetched, and waits until the fetching has ended. The cursor can be used again.
 func (c *Cursor) Stop() {
 	c.drop()
-	if c.ahead != nil {
-		c.ahead.Close()
-		c.ahead = nil
+	if c.stream != nil {
+		c.stream.Close()
+		c.stream = nil
 	}
-	c.window = 0
+	c.readAhead = 0
 }
 
 // fill fetches until rest is not empty, unless wanted is 0.
@@ -87,16 +91,17 @@ func (c *Cursor) fill(wanted int) error {
 		if c.offset >= c.end {
 			return io.EOF
 		}
-		if c.ahead == nil {
-			c.ahead = c.v.Stream(c.ctx, c.offset, c.widen(int64(wanted)))
+		if c.stream == nil {
+			streamEnd := c.growReadAhead(int64(wanted))
+			c.stream = c.v.Stream(c.ctx, c.offset, streamEnd)
 		}
-		fetched, err := c.ahead.Next()
+		fetched, err := c.stream.Next()
 		if err == nil {
 			c.fetched, c.rest = fetched, fetched.Data
 			continue
 		}
-		c.ahead.Close()
-		c.ahead = nil
+		c.stream.Close()
+		c.stream = nil
 		if err != io.EOF { // io.EOF ends only this stream; the loop begins the next
 			return err
 		}
@@ -104,26 +109,30 @@ func (c *Cursor) fill(wanted int) error {
 	return nil
 }
 
-// widen grows the read-ahead, and returns the offset at which the next stream ends.
-func (c *Cursor) widen(wanted int64) (end int64) {
-	c.window = max(wanted, firstRead, min(4*c.window, steadyRead))
-	if c.window >= steadyRead && c.window > wanted {
+// growReadAhead grows the read-ahead for a read of wanted bytes, and returns the offset at which the next stream ends.
+func (c *Cursor) growReadAhead(wanted int64) (end int64) {
+	c.readAhead = max(wanted, firstRead, min(4*c.readAhead, steadyRead))
+	// One large read does not show that the reader is sequential, so the read-ahead must have grown beyond it.
+	if c.readAhead >= steadyRead && c.readAhead > wanted {
 		return c.end
 	}
-	return min(c.end, max(c.offset+wanted, (c.offset+c.window)/dfs.BlockSize*dfs.BlockSize))
+	blockBoundary := (c.offset + c.readAhead) / dfs.BlockSize * dfs.BlockSize
+	return min(c.end, max(c.offset+wanted, blockBoundary))
 }
 
-// skip goes on within rest.
+// skip advances the offset by n bytes, which rest must hold.
 func (c *Cursor) skip(n int) {
 	c.offset += int64(n)
-	if c.rest = c.rest[n:]; len(c.rest) == 0 {
+	c.rest = c.rest[n:]
+	if len(c.rest) == 0 {
 		c.drop()
 	}
 }
 
+// drop gives the current piece back to the stream.
 func (c *Cursor) drop() {
 	if c.fetched != nil {
-		c.ahead.Done(c.fetched)
+		c.stream.Done(c.fetched)
 	}
 	c.fetched, c.rest = nil, nil
 }

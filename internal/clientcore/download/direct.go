@@ -17,19 +17,22 @@ const cachedTimeout = 100 * time.Millisecond
 // writeDirect writes the beginning of a range from the page cache of the DataNode in this process, and
 // returns how many bytes. An error is that of w or of ctx.
 //
-// A Stream passes each byte through buffers of whole chunks, which no processor's cache holds. That pays
-// where there is something to wait for: a disk or another server. So writeDirect does nothing unless the
-// whole range is local, and stops at the first bytes that it cannot read at once and verify. A Stream
-// then fetches the rest ahead, hedges, and reports damage.
+// It is faster than a Stream because its one small buffer stays in the CPU cache, which a Stream's buffers of whole
+// chunks do not. But a Stream is better when there is a disk or another server to wait for. So writeDirect does
+// nothing unless the whole range is local, and stops at the first bytes that it cannot read at once and verify. The
+// caller then uses a Stream for the rest, which fetches ahead, hedges, and reports errors and damage.
 func (v *Version) writeDirect(ctx context.Context, w io.Writer, from, to int64) (written int64, _ error) {
-	if v.d.Data.Replicas == nil || to-from <= byterange.ReplicaStep || v.checkRange(from, to) != nil {
+	hasOwnDataNode := v.d.Data.Replicas != nil
+	short := to-from <= byterange.ReplicaStep // a Stream's buffer would be as small
+	if !hasOwnDataNode || short || v.checkRange(from, to) != nil {
 		return 0, nil
 	}
 	parts := v.partsOf(from, to)
-	if slices.ContainsFunc(parts, func(p part) bool {
+	isRemote := func(p part) bool {
 		_, local := v.sourceInProcess(p)
 		return !local
-	}) {
+	}
+	if slices.ContainsFunc(parts, isRemote) {
 		return 0, nil
 	}
 	for _, p := range parts {
@@ -42,14 +45,18 @@ func (v *Version) writeDirect(ctx context.Context, w io.Writer, from, to int64) 
 			return written, v.Interrupted(ctx, err)
 		}
 		written += int64(n)
-		if err != nil || int64(n) < p.length() {
+		if err != nil {
 			return written, Unwritable(err)
+		}
+		if int64(n) < p.length() {
+			break
 		}
 	}
 	return written, nil
 }
 
-// sourceInProcess returns the DataNode in this process, if a part is one piece for which it is asked first.
+// sourceInProcess returns the first choice among the locations of a part. The result found is true if the part is a
+// single piece, and that location is the DataNode in this process.
 func (v *Version) sourceInProcess(p part) (source protocol.Target, found bool) {
 	targets := v.targetsOf(p[0].ID)
 	if len(p) > 1 || len(targets) == 0 {
@@ -58,13 +65,14 @@ func (v *Version) sourceInProcess(p part) (source protocol.Target, found bool) {
 	return targets[0], v.d.Data.InProcess(targets[0], p[0])
 }
 
-// writeCached writes as much of a piece as it can. An error is that of w.
+// writeCached writes as much of a piece to w as it can read from the page cache and verify. It returns only errors
+// of w. After any other failure it just stops, and the Stream that takes over meets the same cause and handles it.
 func (v *Version) writeCached(ctx context.Context, w io.Writer, source protocol.Target, p byterange.Range) (written int, _ error) {
 	opening, cancel := context.WithTimeout(ctx, cachedTimeout)
 	defer cancel()
 	replica, err := v.d.Data.OpenReplica(opening, source, p)
 	if err != nil {
-		return 0, nil // the Stream meets the cause again, as it does below
+		return 0, nil
 	}
 	defer replica.Close()
 	verifier, err := p.NewVerifier(replica.Blocks(), func(data []byte, offset int64) error {
@@ -81,7 +89,8 @@ func (v *Version) writeCached(ctx context.Context, w io.Writer, source protocol.
 		return 0, nil
 	}
 	defer buffers.Put(buffer)
-	for at := p.From; at < p.To && ctx.Err() == nil; at = p.From + int64(written) {
+	for int64(written) < p.Length() && ctx.Err() == nil {
+		at := p.From + int64(written)
 		verified, err := verifier.Step((*buffer)[:min(byterange.ReplicaStep, p.To-at)], at)
 		if err != nil {
 			break

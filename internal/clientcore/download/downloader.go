@@ -29,7 +29,7 @@ type Config struct {
 type Downloader struct {
 	Config
 
-	downloads atomic.Int32 // under way, of more than one chunk
+	downloads atomic.Int32 // how many Streams are fetching ahead
 	cache     *blockCache
 	hedging   *hedging
 }

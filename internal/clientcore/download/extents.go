@@ -16,20 +16,35 @@ const holePiece = dfs.DefaultChunkSize
 
 // checkExtents refuses extents that are out of order, or do not lie within their chunks and the file.
 func checkExtents(file protocol.File) error {
-	w, end := file.Window, int64(0)
-	good := 0 <= w.From && w.From <= w.To && w.To <= file.Size && file.Size <= dfs.MaxChunksPerFile*dfs.MaxChunkSize && len(file.Chunks) <= dfs.MaxExtents
-	for _, c := range file.Chunks {
-		e := c.Extent
-		good = good && e != nil && c.ID != 0 && c.Size <= dfs.MaxChunkSize && e.Length > 0 && e.Length <= c.Size &&
-			e.Skip >= 0 && e.Skip <= c.Size-e.Length && e.Offset >= end && e.Offset <= w.To-e.Length
-		if good {
-			end = e.Offset + e.Length
-		}
-	}
-	if !good {
+	if !extentsArePossible(&file) {
 		return dfs.Errorf(dfs.Internal, "the NameNode reports extents of %s that are not possible", file.Path)
 	}
 	return nil
+}
+
+func extentsArePossible(file *protocol.File) bool {
+	w := file.Window
+	windowInFile := 0 <= w.From && w.From <= w.To && w.To <= file.Size
+	withinLimits := file.Size <= dfs.MaxChunksPerFile*dfs.MaxChunkSize && len(file.Chunks) <= dfs.MaxExtents
+	if !windowInFile || !withinLimits {
+		return false
+	}
+	var previousEnd int64
+	for _, c := range file.Chunks {
+		e := c.Extent
+		if e == nil || c.ID == 0 || c.Size > dfs.MaxChunkSize {
+			return false
+		}
+		validLength := 0 < e.Length && e.Length <= c.Size
+		inChunk := 0 <= e.Skip && e.Skip <= c.Size-e.Length
+		inOrder := previousEnd <= e.Offset
+		endsInWindow := e.Offset <= w.To-e.Length
+		if !validLength || !inChunk || !inOrder || !endsInWindow {
+			return false
+		}
+		previousEnd = e.Offset + e.Length
+	}
+	return true
 }
 
 // End returns up to where the version is described: its size, unless only a window was asked for.
@@ -62,7 +77,7 @@ func (v *Version) extent(i int) protocol.Extent {
 
 // RunAt tells whether an offset that is described has data, and where that extent or hole ends.
 func (v *Version) RunAt(offset int64) (data bool, end int64) {
-	i, _ := slices.BinarySearch(v.Ends, offset+1)
+	i, _ := slices.BinarySearch(v.Ends, offset+1) // the first extent that ends after offset
 	if i == len(v.Ends) {
 		return false, v.End()
 	}
@@ -76,35 +91,43 @@ func (v *Version) RunAt(offset int64) (data bool, end int64) {
 // ID 0 is part of a hole.
 func (v *Version) Ranges(from, to int64) []byterange.Range {
 	to = min(to, v.End())
-	i, _ := slices.BinarySearch(v.Ends, from+1)
+	i, _ := slices.BinarySearch(v.Ends, from+1) // the first extent that ends after from
 	last, _ := slices.BinarySearch(v.Ends, to)
-	list := make([]byterange.Range, 0, max(last-i+1, 0))
+	pieces := make([]byterange.Range, 0, max(last-i+1, 0))
 	for from < to {
-		e := protocol.Extent{Offset: to}
+		next := protocol.Extent{Offset: to} // after the last extent, a hole reaches to the end
 		if i < len(v.Ends) {
-			e = v.extent(i)
+			next = v.extent(i)
 		}
 		var p byterange.Range
-		if from < e.Offset {
-			size := min(min(e.Offset, to)-from, holePiece)
+		if inHole := from < next.Offset; inHole {
+			holeEnd := min(next.Offset, to)
+			size := min(holeEnd-from, holePiece)
 			p = byterange.New(protocol.LocatedChunk{Size: size}, 0, size)
 		} else {
-			p = byterange.New(v.File.Chunks[i], e.Skip+from-e.Offset, e.Skip+min(to-e.Offset, e.Length))
+			// These count from the start of the extent, which lies next.Skip bytes into its chunk.
+			start, end := from-next.Offset, min(to-next.Offset, next.Length)
+			p = byterange.New(v.File.Chunks[i], next.Skip+start, next.Skip+end)
 			i++
 		}
-		p.At, from = from, from+p.To-p.From
-		list = append(list, p)
+		p.At = from
+		from += p.Length()
+		pieces = append(pieces, p)
 	}
-	return list
+	return pieces
 }
 
 // holdsBytesOf tells whether the file described by now still has all the bytes described by old, in whichever
 // chunks. That is so if it is the same inode, and was at most compacted or appended to since.
 func holdsBytesOf(now, old *protocol.File) bool {
-	return now.Inode == old.Inode && (now.Content() == old.Content() || now.GrownFrom != 0 && now.GrownFrom <= old.Content() && old.Content() < now.Content())
+	oldVersion, newVersion := old.Content(), now.Content()
+	unchanged := newVersion == oldVersion // compaction keeps the content version
+	onlyGrown := now.GrownFrom != 0 && now.GrownFrom <= oldVersion && oldVersion < newVersion
+	return now.Inode == old.Inode && (unchanged || onlyGrown)
 }
 
-// successorFor returns the version that has the bytes of a chunk which the file has lost, or nil.
+// successorFor returns the version from which to read the bytes of a chunk that compaction has removed from the
+// file. It returns nil if the chunk is still part of the file, or no such version is known.
 func (v *Version) successorFor(id dfs.ChunkID) *Version {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -117,7 +140,7 @@ func (v *Version) successorFor(id dfs.ChunkID) *Version {
 // Fill reads the bytes from an offset on into p. After an error, p may hold bytes that were not verified.
 func (v *Version) Fill(ctx context.Context, p []byte, offset int64) error {
 	end := offset + int64(len(p))
-	if end > v.File.Size {
+	if end > v.File.Size { // v may be a successor, which should have all the bytes of the version before it
 		return dfs.Errorf(dfs.Internal, "the NameNode reports that %s has only grown, and it is shorter", v.Path)
 	}
 	if err := v.checkRange(offset, end); err != nil {
@@ -130,16 +153,17 @@ func (v *Version) Fill(ctx context.Context, p []byte, offset int64) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(v.d.Parallelism)
 	for _, part := range parts {
-		group.Go(func() error { return v.fetchPart(ctx, part, p[part.offset()-offset:][:part.length()]) })
+		into := p[part.offset()-offset:][:part.length()]
+		group.Go(func() error { return v.fetchPart(ctx, part, into) })
 	}
 	return group.Wait()
 }
 
-// FillFromChunk reads bytes of the chunk of the i-th extent into p, also those that the file does not
-// use. It asks each replica once.
+// FillFromChunk fills p from the chunk that holds the i-th extent, beginning at the offset from within that chunk.
+// The bytes may lie outside the extent. It asks each replica once.
 func (v *Version) FillFromChunk(ctx context.Context, p []byte, i int, from int64) error {
-	part := byterange.New(v.File.Chunks[i], from, from+int64(len(p)))
-	v.locate([]byterange.Range{part})
-	_, err := v.tryReplicas(ctx, part, p)
+	piece := byterange.New(v.File.Chunks[i], from, from+int64(len(p)))
+	v.locate([]byterange.Range{piece})
+	_, err := v.tryReplicas(ctx, piece, p)
 	return err
 }

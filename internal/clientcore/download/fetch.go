@@ -33,7 +33,7 @@ func (v *Version) fetch(ctx context.Context, p byterange.Range, buffer []byte) (
 		return nil, nil
 	}
 	started := time.Now()
-	until := started.Add(v.d.Timeout)
+	deadline := started.Add(v.d.Timeout)
 	for pause := firstFetchPause; ; pause = min(2*pause, longestFetchPause) {
 		if next := v.successorFor(p.ID); next != nil {
 			return next, nil
@@ -43,7 +43,7 @@ func (v *Version) fetch(ctx context.Context, p byterange.Range, buffer []byte) (
 		if err == nil || ctx.Err() != nil {
 			return nil, err
 		}
-		if time.Now().After(until) {
+		if time.Now().After(deadline) {
 			return nil, v.unreadable(p.ID, failures)
 		}
 		if time.Since(started) >= min(noticeAfter, v.d.Timeout/4) {
@@ -53,43 +53,59 @@ func (v *Version) fetch(ctx context.Context, p byterange.Range, buffer []byte) (
 		}
 		// A reader that keeps its layout for long meets chunks that compaction has replaced. No wait brings those
 		// back, so its first refresh comes without a pause.
-		if outdated := v.tracksChanges && pause == firstFetchPause && failures.Only(dfs.NotFound); !outdated {
+		firstTry := pause == firstFetchPause
+		probablyCompacted := v.tracksChanges && failures.Only(dfs.NotFound)
+		if refreshAtOnce := firstTry && probablyCompacted; !refreshAtOnce {
 			if err := dfs.Sleep(ctx, pause/2+rand.N(pause/2)); err != nil {
 				return nil, err
 			}
 		}
-		err = v.refresh(ctx, refreshes, until)
+		err = v.refresh(ctx, refreshes, deadline)
 		if dfs.CodeOf(err) == dfs.Unauthenticated {
 			return nil, err
 		}
 		if err != nil {
 			v.d.Log.Debug("cannot ask where a chunk lies", "chunk", p.ID, "error", err)
 		}
-		if v.recordDamage(p.ID, err == nil && v.isDamaged(p.ID, failures)) > damageTimeout {
+		damaged := err == nil && v.isDamaged(p.ID, failures) // without a refresh, a good replica may be unknown
+		if damagedFor := v.recordDamage(p.ID, damaged); damagedFor > damageTimeout {
 			return nil, v.unreadable(p.ID, failures)
 		}
-		gone, superseded := v.isGone(p.ID)
-		// Give up if the chunk has left the file and no successor has its bytes. A reader that tracks changes does
-		// so at once. Any other first uses the old locations, until the DataNodes have deleted the chunk or reject
-		// the access token.
-		if gone && v.successorFor(p.ID) == nil && (superseded || failures.Only(dfs.NotFound, dfs.Unauthenticated)) {
+		if v.isLost(p.ID, failures) {
 			return nil, dfs.Errorf(dfs.NotFound, "%s was replaced or removed during the download, and its old content is gone; start again", v.Path)
 		}
 	}
 }
 
-// targetsOf returns the locations of a chunk in the order in which they are asked: those that failed before last.
+// isLost tells whether to give up on a chunk because it has left the file, and no successor has its bytes. A reader
+// that tracks changes gives up at once, and reads the changed file instead. Any other reader first uses the old
+// locations, until the DataNodes have deleted the chunk or reject the access token.
+func (v *Version) isLost(id dfs.ChunkID, failures datanodes.Failures) bool {
+	v.mu.Lock()
+	gone, superseded := v.gone[id], v.superseded
+	v.mu.Unlock()
+	if !gone || v.successorFor(id) != nil {
+		return false
+	}
+	return superseded || failures.Only(dfs.NotFound, dfs.Unauthenticated)
+}
+
+// targetsOf returns the locations of a chunk in the order in which they are asked: a local replica first, slow
+// DataNodes late, and last the DataNodes that have failed this download.
 func (v *Version) targetsOf(id dfs.ChunkID) []protocol.Target {
-	good, bad := v.nodes.Split(v.d.Data.Slow.Last(v.d.Data.Local.FirstToRead(v.locationsOf(id))))
+	targets := v.d.Data.Local.FirstToRead(v.locationsOf(id))
+	targets = v.d.Data.Slow.Last(targets)
+	good, bad := v.nodes.Split(targets)
 	return slices.Concat(good, bad)
 }
 
-// tryReplicas asks every location once.
+// tryReplicas fills buffer with a piece from the first location that delivers it, and puts the piece into the cache.
+// If all locations fail, it also returns what went wrong at each.
 func (v *Version) tryReplicas(ctx context.Context, p byterange.Range, buffer []byte) (datanodes.Failures, error) {
 	failures := make(datanodes.Failures)
 	targets := v.targetsOf(p.ID)
 	for i, target := range targets {
-		err := v.hedged(ctx, targets[i:], p, buffer)
+		err := v.fetchHedged(ctx, targets[i:], p, buffer)
 		if err == nil {
 			v.d.cache.put(p, buffer)
 			return nil, nil
@@ -103,7 +119,7 @@ func (v *Version) tryReplicas(ctx context.Context, p byterange.Range, buffer []b
 		}
 		log("a replica could not be read", "chunk", p.ID, "node", target.ID, "url", target.URL, "error", err)
 		v.nodes.Fail(target.ID, time.Now())
-		if waiting.Passes(err) && v.d.Data.Local.Has(target) { // else each download would begin with it
+		if waiting.Passes(err) && v.d.Data.Local.Has(target) { // or every new download would ask it first
 			v.d.Data.Slow.MarkRead(target.ID)
 		}
 		if _, ok := errors.AsType[*datanodes.MismatchError](err); ok {
@@ -114,12 +130,14 @@ func (v *Version) tryReplicas(ctx context.Context, p byterange.Range, buffer []b
 	return failures, v.unreadable(p.ID, failures)
 }
 
-// hedged fetches a piece from the first of the targets, or from another if that lags.
-func (v *Version) hedged(ctx context.Context, targets []protocol.Target, p byterange.Range, buffer []byte) error {
-	rescued, err := v.d.hedging.fetch(ctx, targets, buffer, func(ctx context.Context, from protocol.Target, into []byte, received *atomic.Int64) error {
+// fetchHedged fetches a piece from the first of the targets, or from another target if the first lags. It records
+// whether the first target has succeeded or was overtaken.
+func (v *Version) fetchHedged(ctx context.Context, targets []protocol.Target, p byterange.Range, buffer []byte) error {
+	get := func(ctx context.Context, from protocol.Target, into []byte, received *atomic.Int64) error {
 		return v.d.Data.GetCounted(ctx, from, p, into, received)
-	})
-	if rescued {
+	}
+	hedgeWon, err := v.d.hedging.fetch(ctx, targets, buffer, get)
+	if hedgeWon {
 		v.nodes.Fail(targets[0].ID, time.Now()) // the next pieces ask it last
 		v.d.Data.Slow.MarkRead(targets[0].ID)   // and so do other downloads
 	} else if err == nil {
@@ -133,11 +151,12 @@ func (v *Version) hedged(ctx context.Context, targets []protocol.Target, p byter
 func (v *Version) isDamaged(id dfs.ChunkID, failures datanodes.Failures) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.noReplica[id] || len(failures) > 0 && failures.Only(dfs.Corrupt)
+	allCorrupt := len(failures) > 0 && failures.Only(dfs.Corrupt)
+	return v.noReplica[id] || allCorrupt
 }
 
-// recordDamage returns for how long a chunk has been found damaged. All readers of the version share that
-// time, since the kernel repeats a read of a mount that has failed.
+// recordDamage notes whether a chunk looks damaged, and returns for how long it has looked so. The time is kept in
+// the Version, and not per read: the kernel repeats a failed read of a mount, and each repeat would wait anew.
 func (v *Version) recordDamage(id dfs.ChunkID, damaged bool) time.Duration {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -154,6 +173,7 @@ func (v *Version) recordDamage(id dfs.ChunkID, damaged bool) time.Duration {
 	return time.Since(v.damaged[id])
 }
 
+// unreadable returns the error for a chunk that no location has delivered.
 func (v *Version) unreadable(id dfs.ChunkID, failures datanodes.Failures) error {
 	code := dfs.Unavailable
 	if v.isDamaged(id, failures) {
@@ -177,41 +197,35 @@ func (v *Version) refreshCount() int {
 	return v.refreshes
 }
 
-func (v *Version) isGone(id dfs.ChunkID) (gone, superseded bool) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.gone[id], v.superseded
-}
-
-// refresh asks the NameNode again where the chunks lie. Since is the refreshCount that the caller saw before its
-// read failed; if another reader has refreshed meanwhile, refresh does nothing. For chunks that have left the file:
+// refresh asks the NameNode again where the chunks lie. It does nothing if another reader has refreshed since the
+// caller read seenCount from refreshCount. For chunks that have left the file:
 //
 //   - If compaction has moved their bytes, the file as it is now becomes the successor.
 //   - If a versioned bucket has kept them, they get the locations of that noncurrent version.
 //   - Otherwise they are relocated, or keep their old locations, because deleted chunks are kept for a while.
-func (v *Version) refresh(ctx context.Context, since int, until time.Time) error {
+func (v *Version) refresh(ctx context.Context, seenCount int, deadline time.Time) error {
 	v.refreshing.Lock()
 	defer v.refreshing.Unlock()
-	if v.refreshCount() != since {
+	if v.refreshCount() != seenCount {
 		return nil
 	}
-	ctx, cancel := context.WithDeadline(ctx, until)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	file, exists, err := v.describeContent(ctx, v.describeAgain)
 	if err != nil {
 		return err
 	}
-	now := make(map[dfs.ChunkID][]protocol.Target, len(file.Chunks))
+	located := make(map[dfs.ChunkID][]protocol.Target, len(file.Chunks))
 	noReplica := make(map[dfs.ChunkID]bool)
 	for _, chunk := range file.Chunks {
-		now[chunk.ID] = chunk.Locations
+		located[chunk.ID] = chunk.Locations
 		if chunk.NoReplica {
 			noReplica[chunk.ID] = true
 		}
 	}
 	sameBytes := exists && holdsBytesOf(&file, &v.File)
 	if !sameBytes && !v.tracksChanges {
-		if err := v.relocate(ctx, now); err != nil {
+		if err := v.relocate(ctx, located); err != nil {
 			return err
 		}
 	}
@@ -222,21 +236,21 @@ func (v *Version) refresh(ctx context.Context, since int, until time.Time) error
 	v.superseded = v.tracksChanges && exists
 	for _, chunk := range v.File.Chunks { // also those not read yet: their access tokens are as old
 		id := chunk.ID
-		if locations, there := now[id]; there {
+		if locations, there := located[id]; there {
 			v.locations[id] = locations
 		} else {
 			v.gone[id] = true
 		}
 	}
-	if len(v.gone) == 0 || v.successor != nil || !sameBytes {
-		return nil
+	if compacted := len(v.gone) > 0 && sameBytes; compacted && v.successor == nil {
+		v.successor, err = v.sibling(file)
+		return err
 	}
-	v.successor, err = v.sibling(file)
-	return err
+	return nil
 }
 
-// relocate asks the leader by ID for the chunks of v that located lacks, and adds those that this reader may still
-// read. It returns an error only if a later try may succeed.
+// relocate completes the map located: it asks the leader, by chunk ID, where the chunks of v lie that are missing
+// from the map, and adds those that this reader may still read. It returns an error only if a later try may succeed.
 func (v *Version) relocate(ctx context.Context, located map[dfs.ChunkID][]protocol.Target) error {
 	var missing []dfs.ChunkID
 	for _, chunk := range v.File.Chunks {
@@ -244,8 +258,8 @@ func (v *Version) relocate(ctx context.Context, located map[dfs.ChunkID][]protoc
 			missing = append(missing, chunk.ID)
 		}
 	}
-	for some := range slices.Chunk(missing, protocol.MaxRelocated) {
-		chunks, err := v.d.Names.Relocate(ctx, v.File.Path, some)
+	for ids := range slices.Chunk(missing, protocol.MaxRelocated) {
+		chunks, err := v.d.Names.Relocate(ctx, v.File.Path, ids)
 		if err != nil && isFinal(err) { // the reader has lost the right to them
 			return nil
 		}
@@ -259,12 +273,13 @@ func (v *Version) relocate(ctx context.Context, located map[dfs.ChunkID][]protoc
 	return nil
 }
 
-// describeAgain returns the file with an inode as it is now, as far as the version describes it.
+// describeAgain is the describer for the range that v describes: the whole file, or v's window.
 func (v *Version) describeAgain(ctx context.Context, inode uint64) (protocol.File, error) {
 	if !v.Partial() {
 		return v.d.Names.File(ctx, v.currentPath(), inode)
 	}
-	return v.d.Describe(ctx, v.currentPath(), inode, v.File.Window.From, v.File.Window.To, len(v.File.Chunks)+1)
+	extentsGuess := len(v.File.Chunks) + 1
+	return v.d.Describe(ctx, v.currentPath(), inode, v.File.Window.From, v.File.Window.To, extentsGuess)
 }
 
 func (v *Version) currentPath() dfs.Path {

@@ -13,21 +13,21 @@ import (
 
 const (
 	defaultHedgeAfter = 500 * time.Millisecond
-	hedgeFactor       = 4 // times as long as is usual
-	maxHedges         = 2 // of a Downloader at once: each takes a buffer, and load that a busy cluster does not need
+	hedgeFactor       = 4 // a read is late when it has taken this many times as long as is usual
+	maxHedges         = 2 // at once in a Downloader: each takes a buffer, and adds load to a cluster that may be busy
 )
 
-// hedging asks a second replica when a read is late and lags; see datanodes.Transfers.
+// hedging asks a second replica when a read is late and also lags, which datanodes.Transfers decides.
 type hedging struct {
-	least time.Duration // the shortest wait before a hedge; negative for no hedging
-	local *datanodes.Local
-	usual [2]atomic.Int64 // nanoseconds of a small and of a large read, on a moving average
-	slots waiting.Semaphore
-	reads datanodes.Transfers // the large ones
+	leastWait time.Duration // before a hedge; negative for no hedging
+	local     *datanodes.Local
+	usual     [2]atomic.Int64     // nanoseconds of a small and of a large read, on a moving average
+	slots     waiting.Semaphore   // for maxHedges hedges
+	reads     datanodes.Transfers // only the large reads
 }
 
-func newHedging(least time.Duration, local *datanodes.Local) *hedging {
-	return &hedging{least: least, local: local, slots: make(waiting.Semaphore, maxHedges)}
+func newHedging(leastWait time.Duration, local *datanodes.Local) *hedging {
+	return &hedging{leastWait: leastWait, local: local, slots: make(waiting.Semaphore, maxHedges)}
 }
 
 // getter fills a buffer with verified bytes from a replica, and counts them as they arrive.
@@ -40,7 +40,7 @@ type read struct {
 }
 
 func (h *hedging) newRead(from protocol.Target, buffer []byte) *read {
-	return &read{datanodes.Transfer{Node: from.ID, Local: h.local.Has(from), Size: int64(len(buffer)), Began: time.Now()}, from}
+	return &read{Node: from.ID, Local: h.local.Has(from), Size: int64(len(buffer)), Began: time.Now(), from: from}
 }
 
 // large tells whether the read's time says something about bandwidth, and not only about latency.
@@ -54,35 +54,37 @@ func (h *hedging) usualOf(r *read) *atomic.Int64 {
 }
 
 // fetch fills buffer from the first of the targets and, while that read lags, also asks the others. The faster read
-// wins; rescued says that another target has won. An error is always that of the first target.
-func (h *hedging) fetch(ctx context.Context, targets []protocol.Target, buffer []byte, get getter) (rescued bool, err error) {
+// wins; hedgeWon says that another target has won. An error is always that of the first target.
+func (h *hedging) fetch(ctx context.Context, targets []protocol.Target, buffer []byte, get getter) (hedgeWon bool, err error) {
 	first := h.newRead(targets[0], buffer)
 	usual := h.usualOf(first)
-	var spare []byte // the bytes that a hedge has fetched
-	if h.least < 0 || len(targets) == 1 {
+	var hedgeData []byte // the piece, if a hedge has fetched it
+	if h.leastWait < 0 || len(targets) == 1 {
 		err = h.run(ctx, first, buffer, get)
 	} else {
-		race, end := context.WithCancel(ctx)
-		ended := make(chan struct{})
-		timer := time.AfterFunc(max(h.least, hedgeFactor*time.Duration(usual.Load())), func() {
-			defer close(ended)
-			if spare = h.watch(race, first, targets[1:], get); spare != nil {
-				end()
+		raceCtx, endRace := context.WithCancel(ctx)
+		watchEnded := make(chan struct{})
+		lateAfter := max(h.leastWait, hedgeFactor*time.Duration(usual.Load()))
+		timer := time.AfterFunc(lateAfter, func() {
+			defer close(watchEnded)
+			if hedgeData = h.watch(raceCtx, first, targets[1:], get); hedgeData != nil {
+				endRace()
 			}
 		})
-		err = h.run(race, first, buffer, get)
-		end()
+		err = h.run(raceCtx, first, buffer, get)
+		endRace()
 		if !timer.Stop() {
-			<-ended
+			<-watchEnded
 		}
 	}
 	switch {
 	case err == nil:
-		if took := int64(time.Since(first.Began)); !usual.CompareAndSwap(0, took) {
+		took := int64(time.Since(first.Began))
+		if firstSample := usual.CompareAndSwap(0, took); !firstSample {
 			usual.Add((took - usual.Load()) / 8)
 		}
-	case spare != nil:
-		copy(buffer, spare)
+	case hedgeData != nil:
+		copy(buffer, hedgeData)
 		return true, nil
 	}
 	return false, err
@@ -99,22 +101,25 @@ func (h *hedging) run(ctx context.Context, r *read, buffer []byte, get getter) e
 // watch looks at a late read from time to time, and hedges it for as long as it lags. It returns
 // the bytes that a hedge has got, or nil when ctx ends or all other replicas have failed.
 func (h *hedging) watch(ctx context.Context, first *read, others []protocol.Target, get getter) []byte {
-	var hedge *hedge
-	defer func() { hedge.stop() }()
-	period, looked, before := h.least, first.Began, int64(0)
+	var running *hedge // nil while the read is not hedged
+	defer func() { running.stop() }()
+	period := h.leastWait
+	lastLook, receivedBefore := first.Began, int64(0)
 	for {
 		now, received := time.Now(), first.Moved.Load()
-		switch lags := h.reads.Lags(&first.Transfer, received-before, now.Sub(looked), h.least); {
-		case lags && hedge == nil:
-			hedge = h.begin(ctx, others, first.Size, get)
-		case !lags && hedge != nil:
-			hedge.stop()
-			hedge, period = nil, 2*period
+		lags := h.reads.Lags(&first.Transfer, received-receivedBefore, now.Sub(lastLook), h.leastWait)
+		switch {
+		case lags && running == nil:
+			running = h.begin(ctx, others, first.Size, get)
+		case !lags && running != nil: // the hedge was needless, so look less often
+			running.stop()
+			running = nil
+			period *= 2
 		}
-		looked, before = now, received
+		lastLook, receivedBefore = now, received
 		select {
-		case <-hedge.done():
-			return hedge.data
+		case <-running.done():
+			return running.data
 		case <-ctx.Done():
 			return nil
 		case <-time.After(period):
@@ -122,15 +127,15 @@ func (h *hedging) watch(ctx context.Context, first *read, others []protocol.Targ
 	}
 }
 
-// hedge is the reading of a piece from further replicas. The nil hedge never ends.
+// hedge is the reading of a piece from further replicas. A nil *hedge is valid: its done channel is never ready.
 type hedge struct {
 	cancel context.CancelFunc
 	ended  chan struct{}
 	data   []byte // set before it ends; nil when nobody has sent the piece
 }
 
-// begin starts a hedge, which asks the targets one after the other. It drops their errors: tryReplicas asks each of
-// them again if it comes to that.
+// begin starts a hedge, which asks the targets one after the other. It drops their errors, because tryReplicas asks
+// each of these targets again if the first read fails.
 func (h *hedging) begin(ctx context.Context, targets []protocol.Target, size int64, get getter) *hedge {
 	ctx, cancel := context.WithCancel(ctx)
 	begun := &hedge{cancel: cancel, ended: make(chan struct{})}
@@ -142,7 +147,10 @@ func (h *hedging) begin(ctx context.Context, targets []protocol.Target, size int
 		defer h.slots.Give()
 		data := make([]byte, size)
 		for _, target := range targets {
-			if ctx.Err() == nil && h.run(ctx, h.newRead(target, data), data, get) == nil {
+			if ctx.Err() != nil {
+				return
+			}
+			if err := h.run(ctx, h.newRead(target, data), data, get); err == nil {
 				begun.data = data
 				return
 			}

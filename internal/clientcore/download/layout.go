@@ -17,20 +17,26 @@ const (
 	// WindowExtents is how many extents are requested at once for a reader that may need only one.
 	WindowExtents = 64
 
-	maxWindows     = 1 << 13         // of a Layout
-	maxHeld        = 1 << 16         // extents that a Layout takes in before it begins anew
-	maxWindowsRead = 4               // a range that lies in more is faster to read from a new one
-	windowLife     = 9 * time.Minute // access tokens last for ten at least
+	// A Layout bounds its memory by forgetting everything when it reaches one of these limits.
+	maxWindows = 1 << 13
+	maxHeld    = 1 << 16 // extents
+
+	maxWindowsRead = 4               // for a range that spans more windows, it is faster to fetch one new window
+	windowLife     = 9 * time.Minute // access tokens last for at least ten minutes
 )
 
 // Covers tells whether a description of a file has all extents from one offset to another.
 func Covers(file *protocol.File, from, to int64) bool {
 	to = min(to, file.Size)
-	return file.Window == nil || from >= to || file.Window.From <= from && to <= file.Window.To
+	if file.Window == nil || from >= to { // the whole file is described, or the range is empty
+		return true
+	}
+	return file.Window.From <= from && to <= file.Window.To
 }
 
-// Describe returns a file with at least its extents from one offset to another. They come in one
-// response, so they are of one version. Limit is a guess at how many they are.
+// Describe asks the NameNode for a description of a file that has at least the extents from one offset to another.
+// The limit is a guess at their number. If it is too low, Describe asks again for all of them, so that they come in
+// one response and are of one version.
 func (d *Downloader) Describe(ctx context.Context, path dfs.Path, inode uint64, from, to int64, limit int) (protocol.File, error) {
 	for {
 		limit = min(limit, dfs.MaxExtents)
@@ -55,11 +61,12 @@ type Window struct {
 // never expires: its reader may have no pin on the file, and could then not fetch the layout again.
 func (w Window) expired() bool { return w.Version.Partial() && time.Since(w.Version.made) > windowLife }
 
-// Layout is what is known of where the bytes of one file are, while that file changes. Its user keeps
-// this invariant: in each window, the window's Version has the bytes that the file has now.
+// Layout caches where the bytes of one changing file are, as a list of windows. Its user must forget or replace each
+// range that changes, so that in each window, the window's Version has the bytes that the file has now.
 // A Version stays readable until Close, also when the Layout has forgotten it.
 //
-// Move and the methods that make a Version are safe for concurrent use. The others need the user's lock.
+// Move, VersionOf and the Fetch methods are safe for concurrent use; they add no window. The other methods need the
+// user's lock.
 type Layout struct {
 	d       *Downloader
 	path    atomic.Pointer[dfs.Path]
@@ -81,16 +88,19 @@ func (d *Downloader) NewLayout(ctx context.Context, path dfs.Path, inode uint64)
 // Close ends what goes on in the background. Nobody may be reading.
 func (l *Layout) Close() { l.reports.wait() }
 
-// Move tells where the NameNode finds the file now.
+// Move records the file's new path after a rename, for the Layout and all its Versions.
 func (l *Layout) Move(path dfs.Path) { l.path.Store(&path) }
 
-// FetchWhole returns the file as it is now.
+// The values for the argument tracksChanges of VersionOf.
+const newestContent, openedContent = true, false
+
+// FetchWhole returns a Version of the whole file as it is now.
 func (l *Layout) FetchWhole(ctx context.Context) (*Version, error) {
 	file, err := l.d.Names.File(ctx, *l.path.Load(), l.inode)
 	if err != nil {
 		return nil, err
 	}
-	return l.VersionOf(file, false)
+	return l.VersionOf(file, openedContent)
 }
 
 // Fetch returns a part of the file as it is now, for a reader that tracks its changes. The
@@ -100,11 +110,12 @@ func (l *Layout) Fetch(ctx context.Context, from, to int64, limit int) (*Version
 	if err != nil {
 		return nil, err
 	}
-	return l.VersionOf(file, true)
+	return l.VersionOf(file, newestContent)
 }
 
-// FetchMore returns the content of which v describes a part, for a reader that keeps to that content:
-// all of it if whole is true, and else at least a range. Errors: dfs.Conflict if the content is gone.
+// FetchMore returns a Version with the same content as v, which describes only a part of that content. The result
+// describes the whole file if whole is true, and else at least the range from one offset to another. It is for a
+// reader that keeps to the content that it has opened. Errors: dfs.Conflict if that content is gone.
 func (l *Layout) FetchMore(ctx context.Context, v *Version, from, to int64, whole bool) (*Version, error) {
 	file, exists, err := v.describeContent(ctx, func(ctx context.Context, inode uint64) (protocol.File, error) {
 		if whole {
@@ -118,8 +129,8 @@ func (l *Layout) FetchMore(ctx context.Context, v *Version, from, to int64, whol
 	if !exists || !holdsBytesOf(&file, &v.File) {
 		return nil, dfs.Errorf(dfs.Conflict, "somebody else has changed %s since it was opened; open it again", v.currentPath())
 	}
-	file.ContentVersion = v.File.Content() // the reader does not look at what was appended since
-	return l.VersionOf(file, false)
+	file.ContentVersion = v.File.Content() // the file may have grown since, which this reader ignores
+	return l.VersionOf(file, openedContent)
 }
 
 // VersionOf makes a Version from the NameNode's description of the file. TracksChanges is for a reader that wants
@@ -130,7 +141,9 @@ func (l *Layout) VersionOf(file protocol.File, tracksChanges bool) (*Version, er
 		return nil, err
 	}
 	v := l.d.newVersion(*l.path.Load(), file, l.nodes, l.reports)
-	v.pinned, v.moved, v.tracksChanges = l.inode, &l.path, tracksChanges
+	v.pinned = l.inode
+	v.moved = &l.path
+	v.tracksChanges = tracksChanges
 	return v, nil
 }
 
@@ -150,18 +163,18 @@ func (l *Layout) Add(v *Version) {
 	}
 }
 
-// search returns the index of the first window that ends behind an offset.
+// search returns the index of the first window that ends after an offset.
 func (l *Layout) search(offset int64) int {
 	return sort.Search(len(l.windows), func(i int) bool { return l.windows[i].To > offset })
 }
 
-// Forget makes a range unknown.
+// Forget removes a range from the windows. A window that overlaps an end of the range keeps its part outside.
 func (l *Layout) Forget(from, to int64) {
-	if len(l.windows) >= maxWindows {
+	if len(l.windows) >= maxWindows { // checked here, because Forget may split a window, and Add calls it too
 		l.Clear()
 	}
 	first := l.search(from)
-	end := first
+	end := first // l.windows[first:end] will be the windows that overlap the range
 	for end < len(l.windows) && l.windows[end].From < to {
 		end++
 	}
@@ -186,23 +199,26 @@ func (l *Layout) Drop(v *Version) {
 // Clear forgets all windows.
 func (l *Layout) Clear() { l.windows, l.held = nil, 0 }
 
-// Find returns the windows in which a range lies, or nil if it should be fetched. The result is
-// valid until the Layout changes.
+// Find returns the windows that together cover a range. It returns nil if the range should be fetched: the windows
+// leave a gap, have expired, or are too many. The result is valid until the Layout changes.
 func (l *Layout) Find(from, to int64) []Window {
 	first := l.search(from)
+	coveredTo := from
 	for i := first; i < min(len(l.windows), first+maxWindowsRead); i++ {
 		w := l.windows[i]
-		if w.From > from || w.expired() {
+		if w.From > coveredTo || w.expired() {
 			break
 		}
-		if from = w.To; from >= to {
+		coveredTo = w.To
+		if coveredTo >= to {
 			return l.windows[first : i+1]
 		}
 	}
 	return nil
 }
 
-// NextKnown returns the first offset from one on that lies in a window, or math.MaxInt64.
+// NextKnown returns the first position at or after offset that lies in a window. It returns math.MaxInt64 if there
+// is no such window, or that window has expired.
 func (l *Layout) NextKnown(offset int64) int64 {
 	i := l.search(offset)
 	if i == len(l.windows) || l.windows[i].expired() {

@@ -18,9 +18,13 @@ type Object struct{ Bucket, Key string }
 // describer asks the NameNode for some extents of the file with an inode. Inode 0 means the file at the path.
 type describer func(ctx context.Context, inode uint64) (protocol.File, error)
 
-// describeContent returns the file as it is now if that still has the bytes of v, or if the reader tracks changes
-// (see Layout.VersionOf). Otherwise it returns the noncurrent version that has those bytes, and failing that the
-// changed file. If there is no file either, exists is false and err is nil.
+// describeContent finds the file from which the reader of v should go on. It returns the first of these:
+//
+//  1. the file as it is now, if it still has the bytes of v or the reader tracks changes (see Layout.VersionOf)
+//  2. the noncurrent version that has the bytes of v
+//  3. the file as it is now, with other bytes
+//
+// If there is none of these, exists is false and err is nil.
 func (v *Version) describeContent(ctx context.Context, describe describer) (file protocol.File, exists bool, err error) {
 	file, err = describe(ctx, v.pinned)
 	switch dfs.CodeOf(err) {
@@ -29,7 +33,8 @@ func (v *Version) describeContent(ctx context.Context, describe describer) (file
 	default:
 		return file, false, err
 	}
-	if v.tracksChanges || exists && holdsBytesOf(&file, &v.File) {
+	sameBytes := exists && holdsBytesOf(&file, &v.File)
+	if sameBytes || v.tracksChanges {
 		return file, exists, nil
 	}
 	noncurrent, found, err := v.describeNoncurrent(ctx, describe)
@@ -47,15 +52,19 @@ func (v *Version) describeContent(ctx context.Context, describe describer) (file
 // again with its own credential, and uses nothing but the locations of the content that it was sending already.
 func (v *Version) describeNoncurrent(ctx context.Context, describe describer) (file protocol.File, found bool, err error) {
 	file, found, err = v.findNoncurrent(ctx, describe)
-	if err != nil && dfs.BehalfIn(ctx) != "" {
-		file, found, err = v.findNoncurrent(dfs.OnBehalf(ctx, ""), describe)
+	if onBehalf := dfs.BehalfIn(ctx) != ""; err != nil && onBehalf {
+		asGateway := dfs.OnBehalf(ctx, "")
+		file, found, err = v.findNoncurrent(asGateway, describe)
 	}
-	if err != nil && !isFinal(err) {
+	if err != nil && isFinal(err) {
+		return file, false, nil
+	}
+	if err != nil {
 		return file, false, err
 	}
 	// Take v's inode number, because the callers check the result with holdsBytesOf, which compares inodes.
 	file.Inode = v.File.Inode
-	return file, found && err == nil, nil
+	return file, found, nil
 }
 
 // isFinal tells whether asking again would get the same rejection.
@@ -84,12 +93,15 @@ func (v *Version) findNoncurrent(ctx context.Context, describe describer) (file 
 			// because the user may no longer read it. Skip that version, so that the gateway's credential does not
 			// bypass the revocation.
 			accessRevoked := o.Latest && o.Inode == v.File.Inode
-			if o.Name == object.Key && !o.DeleteMarker && !accessRevoked && o.Entry.Content() == v.File.Content() {
+			sameContent := o.Name == object.Key && !o.DeleteMarker && o.Entry.Content() == v.File.Content()
+			if sameContent && !accessRevoked {
 				file, err = describe(ctx, o.Inode)
 				return file, true, err
 			}
 		}
-		if page.NextKey != object.Key || page.NextVersion == previous.NextVersion {
+		pastKey := page.NextKey != object.Key // the listing is by prefix, so longer keys may follow
+		noProgress := page.NextVersion == previous.NextVersion
+		if pastKey || noProgress {
 			return file, false, nil
 		}
 		previous = page

@@ -15,16 +15,21 @@ func (v *Version) Write(ctx context.Context, w io.Writer, from, to int64, progre
 	return v.drain(ctx, v.Stream(ctx, from, to), w, progress)
 }
 
-// WriteWithin is Write that holds so many pieces at most.
-func (v *Version) WriteWithin(ctx context.Context, w io.Writer, from, to int64, most int) error {
+// WriteWithin writes the bytes of the file from one offset to another, and holds at most maxPieces pieces in memory.
+// Unlike Write, it first takes what it can from the page cache of the DataNode in this process.
+func (v *Version) WriteWithin(ctx context.Context, w io.Writer, from, to int64, maxPieces int) error {
 	written, err := v.writeDirect(ctx, w, from, to)
-	if err != nil || written > 0 && from+written == to {
+	if err != nil {
 		return err
 	}
-	return v.drain(ctx, v.streamWithin(ctx, from+written, to, most), w, nil)
+	if written > 0 && from+written == to {
+		return nil
+	}
+	rest := v.streamWithin(ctx, from+written, to, maxPieces)
+	return v.drain(ctx, rest, w, nil)
 }
 
-// drain writes all that a stream gives, and closes it.
+// drain writes all that a stream gives, and closes it. The callback progress may be nil.
 func (v *Version) drain(ctx context.Context, s *Stream, w io.Writer, progress func(int64)) error {
 	defer s.Close()
 	for {
@@ -35,10 +40,10 @@ func (v *Version) drain(ctx context.Context, s *Stream, w io.Writer, progress fu
 		if err == nil {
 			err = writeOut(s.ctx, w, f.Data)
 		}
-		if err == s.ctx.Err() && err != nil { // the buffer is lost: a Write may still be using it
-			err = s.failure()
-		}
-		if err != nil {
+		if err != nil { // f is not given back, because an abandoned w.Write may still be using its buffer
+			if err == s.ctx.Err() { // a failed fetch cancels s.ctx: report that failure, and not the cancellation
+				err = s.failure()
+			}
 			return v.Interrupted(ctx, err)
 		}
 		if progress != nil {
@@ -56,6 +61,7 @@ func (v *Version) Interrupted(ctx context.Context, err error) error {
 	return err
 }
 
+// writeOut writes all of data to w. If ctx ends first, it returns ctx.Err() and may leave w.Write running.
 func writeOut(ctx context.Context, w io.Writer, data []byte) error {
 	n, err := waiting.Interruptibly(ctx, w, func() (int, error) { return w.Write(data) })
 	if ctx.Err() != nil {
@@ -70,7 +76,7 @@ func writeOut(ctx context.Context, w io.Writer, data []byte) error {
 // Unwritable wraps an error of the download's output in a dfs.Error, unless it has a code already. It returns nil
 // for nil.
 func Unwritable(err error) error {
-	if coded := (*dfs.Error)(nil); errors.As(err, &coded) {
+	if _, hasCode := errors.AsType[*dfs.Error](err); hasCode {
 		return err // the output says itself what is wrong
 	}
 	if err != nil {

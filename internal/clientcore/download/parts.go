@@ -24,19 +24,19 @@ func (p part) length() int64 {
 	return last.At + last.Length() - p.offset()
 }
 
-// partsOf prepares the reading of a range. It groups the short extents of an edited file; any other
-// piece is a part by itself.
+// partsOf cuts a range into parts, and notes the locations of their chunks in v. It groups the short extents of an
+// edited file; any other piece is a part by itself.
 func (v *Version) partsOf(from, to int64) []part {
 	ranges := v.Ranges(from, to)
 	v.locate(ranges)
-	var most int64
+	var maxLength int64 // of a part with several pieces; 0 joins none
 	if v.File.Window != nil {
-		most = min(v.File.ChunkSize, maxJoined)
+		maxLength = min(v.File.ChunkSize, maxJoined)
 	}
 	var parts []part
 	for len(ranges) > 0 {
 		n := 1
-		for n < len(ranges) && part(ranges[:n+1]).length() <= most {
+		for n < len(ranges) && part(ranges[:n+1]).length() <= maxLength {
 			n++
 		}
 		parts = append(parts, ranges[:n])
@@ -59,9 +59,9 @@ func (v *Version) fetchPart(ctx context.Context, p part, buffer []byte) error {
 }
 
 // fetchSpan fetches a span, which is nearby pieces of one chunk, with one request. It copies the pieces to their
-// places in the buffer file, whose first byte is the file's byte at offset.
-func (v *Version) fetchSpan(ctx context.Context, s byterange.Span, file []byte, offset int64) error {
-	placeOf := func(p byterange.Range) []byte { return file[p.At-offset:][:p.Length()] }
+// places in dst, whose first byte is the file's byte at offset.
+func (v *Version) fetchSpan(ctx context.Context, s byterange.Span, dst []byte, offset int64) error {
+	placeOf := func(p byterange.Range) []byte { return dst[p.At-offset:][:p.Length()] }
 	if s.ID == 0 { // a hole
 		for _, hole := range s.Parts {
 			clear(placeOf(hole))
@@ -69,19 +69,19 @@ func (v *Version) fetchSpan(ctx context.Context, s byterange.Span, file []byte, 
 		return nil
 	}
 	if v.d.cache != nil {
-		s.Range = s.Blocks()
+		s.Range = s.Blocks() // the cache holds only whole blocks
 	}
 	var successor *Version
 	var err error
 	if only := s.Parts[0]; len(s.Parts) == 1 && only.Length() == s.Length() {
-		successor, err = v.fetch(ctx, s.Range, placeOf(only))
+		successor, err = v.fetch(ctx, s.Range, placeOf(only)) // the span has no unwanted bytes, so no copy is needed
 	} else {
-		successor, err = v.fetchAndScatter(ctx, s, file, offset)
+		successor, err = v.fetchAndScatter(ctx, s, dst, offset)
 	}
 	if successor == nil {
 		return err
 	}
-	for _, p := range s.Parts {
+	for _, p := range s.Parts { // compaction has moved the bytes, and nothing was fetched yet
 		if err := successor.Fill(ctx, placeOf(p), p.At); err != nil {
 			return err
 		}
@@ -89,15 +89,17 @@ func (v *Version) fetchSpan(ctx context.Context, s byterange.Span, file []byte, 
 	return nil
 }
 
-func (v *Version) fetchAndScatter(ctx context.Context, s byterange.Span, file []byte, offset int64) (successor *Version, err error) {
+// fetchAndScatter fetches a span into a temporary buffer, and copies its pieces to dst. Its results are as for fetch.
+func (v *Version) fetchAndScatter(ctx context.Context, s byterange.Span, dst []byte, offset int64) (successor *Version, err error) {
 	buffers := v.d.Buffers.Limit(1, s.Length())
 	buffer, err := buffers.Get(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer buffers.Put(buffer)
-	if successor, err = v.fetch(ctx, s.Range, *buffer); successor == nil && err == nil {
-		s.Scatter(*buffer, file, offset)
+	successor, err = v.fetch(ctx, s.Range, *buffer)
+	if successor == nil && err == nil {
+		s.Scatter(*buffer, dst, offset)
 	}
 	return successor, err
 }

@@ -13,9 +13,9 @@ import (
 
 const (
 	maxReports     = 1024 // in one download
-	reportsAtATime = 8    // more are not made: the node has a scrubber
+	reportsAtATime = 8    // further reports are dropped: the DataNode's scrubber finds the damage too
 
-	reportTimeout = 5 * time.Second // of one
+	reportTimeout = 5 * time.Second // of one report
 	reportGrace   = time.Second     // for those under way when the download is over
 )
 
@@ -32,7 +32,7 @@ type reports struct {
 	told map[report]struct{} // guarded by mu
 }
 
-// report is made once in a download.
+// report identifies a replica, so that a download reports it only once.
 type report struct {
 	chunk dfs.ChunkID
 	node  dfs.NodeID

@@ -14,36 +14,37 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/byterange"
 )
 
-// Version is one version of a file, as it was when it was opened. Whoever reads
-// through it meets no other one, also when the file is replaced meanwhile.
+// Version is one version of a file, as it was when it was opened. Reads never return the bytes of another version,
+// even if the file is replaced meanwhile.
 type Version struct {
 	Path  dfs.Path // where it was opened
 	File  protocol.File
-	Ends  []int64 // of the chunks, or of the extents, in the file
+	Ends  []int64 // the offset in the file at which each chunk, or extent, of File.Chunks ends
 	Unpin func()  // when set, is called by Close
 
-	Object Object // when it was opened by its key
+	Object Object // set if the file was opened by its bucket and key
 
 	d             *Downloader
 	pinned        uint64                    // the inode by which the NameNode is asked; 0 to ask by path
 	moved         *atomic.Pointer[dfs.Path] // the current path, shared with a Layout; nil to use Path
 	tracksChanges bool                      // the reader wants the newest content; see Layout.VersionOf
 	made          time.Time
-	nodes         *datanodes.Record
+	nodes         *datanodes.Record // the DataNodes that have failed this download
 	reports       *reports
 
 	noticed sync.Once // tells the user that a chunk is waited for
 
-	refreshing iolock.Mutex // held while the NameNode is asked: one request serves all who wait
+	// When no replica of a chunk can be read, a refresh asks the NameNode again where the chunks lie.
+	refreshing iolock.Mutex // held during a refresh: one request serves all who wait
 
-	mu         sync.Mutex                        // never held during a call
-	locations  map[dfs.ChunkID][]protocol.Target // of the chunks that were read; guarded by mu
-	gone       map[dfs.ChunkID]bool              // no longer part of the file; guarded by mu
-	noReplica  map[dfs.ChunkID]bool              // as of the last refresh; see protocol.LocatedChunk; guarded by mu
-	damaged    map[dfs.ChunkID]time.Time         // since when; guarded by mu
-	successor  *Version                          // has the same bytes in place of those that are gone, or nil; guarded by mu
-	superseded bool                              // with tracksChanges: the file still exists; guarded by mu
-	refreshes  int                               // guarded by mu
+	mu         sync.Mutex                        // guards what follows; never held during a request
+	locations  map[dfs.ChunkID][]protocol.Target // the newest known locations, noted by locate and refresh
+	gone       map[dfs.ChunkID]bool              // chunks that a refresh has no longer found
+	noReplica  map[dfs.ChunkID]bool              // chunks of which the last refresh found no good replica
+	damaged    map[dfs.ChunkID]time.Time         // since when a chunk has looked damaged
+	successor  *Version                          // the file after compaction, with the bytes of the gone chunks; or nil
+	superseded bool                              // tracksChanges is set, and the last refresh found that the file exists
+	refreshes  int                               // how many have been made
 }
 
 // Open finds out what a file consists of. Reading may go on until ctx ends. The
@@ -90,10 +91,13 @@ func (d *Downloader) newVersion(path dfs.Path, file protocol.File, nodes *datano
 }
 
 func endsOf(file *protocol.File) []int64 {
-	ends, end := make([]int64, len(file.Chunks)), int64(0)
+	ends := make([]int64, len(file.Chunks))
+	var end int64
 	for i, chunk := range file.Chunks {
-		if end += chunk.Size; file.Window != nil {
+		if file.Window != nil {
 			end = chunk.Extent.Offset + chunk.Extent.Length
+		} else {
+			end += chunk.Size
 		}
 		ends[i] = end
 	}
@@ -110,7 +114,8 @@ func (v *Version) Pin(inode uint64) {
 
 // Close ends what goes on in the background. Nobody may be reading.
 func (v *Version) Close() {
-	if v.reports.wait(); v.Unpin != nil {
+	v.reports.wait()
+	if v.Unpin != nil {
 		v.Unpin()
 	}
 }
@@ -130,7 +135,9 @@ func checkFile(file protocol.File) error {
 	left := file.Size
 	seen := make(map[dfs.ChunkID]struct{}, len(file.Chunks))
 	for _, chunk := range file.Chunks {
-		if chunk.ID == 0 || chunk.Size <= 0 || chunk.Size > dfs.MaxChunkSize || file.ChunkSize > 0 && chunk.Size > file.ChunkSize {
+		possibleSize := 0 < chunk.Size && chunk.Size <= dfs.MaxChunkSize
+		overChunkSize := file.ChunkSize > 0 && chunk.Size > file.ChunkSize
+		if chunk.ID == 0 || !possibleSize || overChunkSize {
 			return dfs.Errorf(dfs.Internal, "the NameNode reports that chunk %s of %s is %d bytes long, which is not possible", chunk.ID, file.Path, chunk.Size)
 		}
 		left -= chunk.Size
