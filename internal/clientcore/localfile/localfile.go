@@ -1,6 +1,7 @@
 package localfile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,14 +27,14 @@ const (
 
 // Write opens the local file and calls write, which must call Writer.Begin first. A regular file is written as a
 // partial file, and renamed when it is complete and synced. Anything else, such as a pipe or a device, is written
-// to directly. The permissions, less the umask, apply only to a new regular file. Notice is called when Write has
-// to wait for the reader of a named pipe.
+// to directly. The callback permissions gives the mode of a new regular file, before the umask. The callback notice
+// gets a message for the user when Write has to wait for the reader of a named pipe.
 func Write(ctx context.Context, local string, permissions func() fs.FileMode, notice func(string), write func(*Writer) error) error {
 	if local == "" {
 		return dfs.Errorf(dfs.Invalid, "the name of the file to write is empty")
 	}
 	if number, ok := Descriptor(local); ok {
-		f, err := inherited(number, local)
+		f, err := dupInherited(number, local)
 		if err != nil {
 			return err
 		}
@@ -53,32 +54,33 @@ func Write(ctx context.Context, local string, permissions func() fs.FileMode, no
 	return writeInto(f, local, write)
 }
 
+// writeInto lets write write directly to f, and closes f.
 func writeInto(f *os.File, local string, write func(*Writer) error) error {
 	err := write(&Writer{f: f, local: local})
-	if closeErr := localError(local, f.Close()); err == nil {
-		err = closeErr
+	closeErr := f.Close()
+	if err != nil {
+		return err
 	}
-	return err
+	return localError(local, closeErr)
 }
 
 // inherit gives f the owner, group, permissions and extended attributes of the file that it replaces. It skips what
 // the process may not set or the file system does not support, but never so that somebody gains a right. If the
-// download preserves the metadata of its source (own), f inherits only the owner, the group, and the attributes
-// that own does not cover.
-func inherit(f *os.File, place string, replaced fs.FileInfo, own *Preserved) error {
+// download preserves the metadata of its source, f inherits only the owner, the group, and the attributes that the
+// preserved metadata does not cover.
+func inherit(f *os.File, place string, replaced fs.FileInfo, preserved *Preserved) error {
 	permissions := replaced.Mode().Perm()
-	old, ok := replaced.Sys().(*syscall.Stat_t)
 	info, err := f.Stat()
 	if err != nil {
 		return err
 	}
-	if now, known := info.Sys().(*syscall.Stat_t); ok && known && (now.Uid != old.Uid || now.Gid != old.Gid) {
-		if f.Chown(int(old.Uid), int(old.Gid)) != nil && now.Gid != old.Gid && f.Chown(-1, int(old.Gid)) != nil {
-			permissions &^= 0o070 &^ (permissions << 3) // the group differs: it gets no more than others have
-		}
+	if groupDiffers := inheritOwner(f, info, replaced); groupDiffers {
+		// The group bits now apply to another group, which must get no more than everybody else has.
+		groupOnly := 0o070 &^ (permissions << 3)
+		permissions &^= groupOnly
 	}
-	if own != nil && !own.Bare {
-		inheritAttributes(f, place, func(name string) bool { return posix.IsACL(name) || own.Scope.Covers(name) })
+	if preserved != nil && !preserved.Bare {
+		inheritAttributes(f, place, func(name string) bool { return posix.IsACL(name) || preserved.Scope.Covers(name) })
 		return nil
 	}
 	if info.Mode().Perm() != permissions {
@@ -88,6 +90,24 @@ func inherit(f *os.File, place string, replaced fs.FileInfo, own *Preserved) err
 	}
 	inheritAttributes(f, place, func(string) bool { return false })
 	return nil
+}
+
+// inheritOwner tries to give f, which info describes, the owner and group of the replaced file, or else the group
+// alone. It tells whether f is left with another group than the replaced file had.
+func inheritOwner(f *os.File, info, replaced fs.FileInfo) (groupDiffers bool) {
+	want, wantKnown := replaced.Sys().(*syscall.Stat_t)
+	have, haveKnown := info.Sys().(*syscall.Stat_t)
+	if !wantKnown || !haveKnown {
+		return false
+	}
+	if have.Uid == want.Uid && have.Gid == want.Gid {
+		return false
+	}
+	if err := f.Chown(int(want.Uid), int(want.Gid)); err == nil || have.Gid == want.Gid {
+		return false
+	}
+	const keepOwner = -1
+	return f.Chown(keepOwner, int(want.Gid)) != nil
 }
 
 // inheritAttributes copies the user attributes, the access ACL and the SELinux label of the file at place to f,
@@ -100,7 +120,8 @@ func inheritAttributes(f *os.File, place string, except func(name string) bool) 
 	}
 	value := make([]byte, 64<<10) // nor a longer value
 	for name := range strings.SplitSeq(strings.TrimRight(string(names[:n]), "\x00"), "\x00") {
-		if !strings.HasPrefix(name, "user.") && name != posix.AccessACL && name != "security.selinux" || except(name) {
+		inheritable := strings.HasPrefix(name, "user.") || name == posix.AccessACL || name == "security.selinux"
+		if !inheritable || except(name) {
 			continue
 		}
 		if n, err := unix.Getxattr(place, name, value); err == nil {
@@ -112,6 +133,7 @@ func inheritAttributes(f *os.File, place string, except func(name string) bool) 
 // Descriptor tells whether a local name stands for an open descriptor of this
 // process, like /dev/stdout, and for which.
 func Descriptor(name string) (number int, ok bool) {
+	// The entries of /dev/fd are links too, so follow one link at a time, and stop on reaching that directory.
 	for range maxLinks {
 		if directory, err := filepath.EvalSymlinks(filepath.Dir(name)); err == nil {
 			name = filepath.Join(directory, filepath.Base(name))
@@ -133,10 +155,10 @@ func Descriptor(name string) (number int, ok bool) {
 	return 0, false
 }
 
-// inherited duplicates a descriptor that the process was started with, so the offset and the append mode are
+// dupInherited duplicates a descriptor that the process was started with, so the offset and the append mode are
 // shared. It rejects descriptors that the process has opened itself, such as its connections, which it recognizes
 // by FD_CLOEXEC.
-func inherited(number int, local string) (*os.File, error) {
+func dupInherited(number int, local string) (*os.File, error) {
 	flags, err := unix.FcntlInt(uintptr(number), unix.F_GETFD, 0)
 	if err != nil || flags&unix.FD_CLOEXEC != 0 {
 		return nil, dfs.Errorf(dfs.NotFound, "%s: there is no such open file", local)
@@ -145,16 +167,17 @@ func inherited(number int, local string) (*os.File, error) {
 	if err != nil || mode&unix.O_ACCMODE == unix.O_RDONLY {
 		return nil, dfs.Errorf(dfs.Invalid, "%s: this file is not open for writing", local)
 	}
-	again, err := unix.FcntlInt(uintptr(number), unix.F_DUPFD_CLOEXEC, 0)
+	duplicate, err := unix.FcntlInt(uintptr(number), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
 		return nil, localError(local, err)
 	}
-	return os.NewFile(uintptr(again), local), nil
+	return os.NewFile(uintptr(duplicate), local), nil
 }
 
-// resolve follows symbolic links, so that what they point to is replaced and
-// not they. The info is nil when there is nothing yet.
+// resolve returns the place of a download to local, and a description of the file there, or nil if there is none.
+// It follows symbolic links, so that the download replaces a link's target and not the link.
 func resolve(local string) (string, fs.FileInfo, error) {
+	// A trailing slash names a directory, which is an error in any case. These two cases get a clearer message.
 	if trimmed := strings.TrimRight(local, "/"); trimmed != local && trimmed != "" {
 		info, err := os.Stat(trimmed)
 		switch {
@@ -176,21 +199,22 @@ func resolve(local string) (string, fs.FileInfo, error) {
 	case info.IsDir():
 		return "", nil, dfs.Errorf(dfs.IsDirectory, "%s is a directory; name the file to write", local)
 	case !info.Mode().IsRegular():
-		return local, info, nil // links in /proc lead where no name does
+		return local, info, nil // not resolved: a link in /proc may lead to a pipe, which has no path
 	}
 	place, err := filepath.EvalSymlinks(local)
 	return place, info, localError(local, err)
 }
 
-// resolveMissing finds out where a file goes that is not there yet: also where a
-// symbolic link points to, but not through a chain of them.
+// resolveMissing returns the place for a file that does not exist yet, and checks that its directory exists. If
+// local is a dangling symbolic link, the place is the link's target. A chain of dangling links is refused.
 func resolveMissing(local string) (string, error) {
 	place := local
 	if target, err := os.Readlink(local); err == nil {
-		if place = target; !filepath.IsAbs(target) {
+		place = target
+		if !filepath.IsAbs(target) {
 			place = filepath.Join(filepath.Dir(local), target)
 		}
-		if _, err := os.Lstat(place); err == nil {
+		if _, err := os.Lstat(place); err == nil { // Stat found nothing, so this is another dangling link
 			return "", dfs.Errorf(dfs.Invalid, "%s is a symbolic link that leads nowhere; remove it, or name the file it should lead to", local)
 		}
 	}
@@ -262,11 +286,9 @@ func SyncDirectory(directory string) error {
 	if err != nil {
 		return localError(directory, err)
 	}
-	err = f.Sync()
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	return localError(directory, err)
+	syncErr := f.Sync()
+	closeErr := f.Close()
+	return localError(directory, cmp.Or(syncErr, closeErr))
 }
 
 // localError gives a failure of the local file system a code, and the name that

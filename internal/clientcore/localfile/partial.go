@@ -71,7 +71,7 @@ type Writer struct {
 
 // Write implements io.Writer.
 func (w *Writer) Write(p []byte) (int, error) {
-	if w.trailer != nil { // first, so that the file ends in it wherever the process is killed
+	if w.trailer != nil { // move the trailer first, so that the file ends in it whenever the process is killed
 		if _, err := w.f.WriteAt(w.trailer, w.size+int64(len(p))); err != nil {
 			return 0, localError(w.local, err)
 		}
@@ -81,36 +81,39 @@ func (w *Writer) Write(p []byte) (int, error) {
 	return n, localError(w.local, err)
 }
 
-// IsPartialFile tells whether it is a regular file that takes its place when it is complete.
+// IsPartialFile tells whether w writes a partial file, and not directly to a pipe, a device or a descriptor.
 func (w *Writer) IsPartialFile() bool { return w.partial }
 
-// CanSkip tells whether the file is a new regular one that is not being resumed.
+// CanSkip tells whether Skip can make holes: only in a partial file that has no trailer.
 func (w *Writer) CanSkip() bool { return w.partial && w.trailer == nil }
 
-// Skip leaves a hole of so many bytes.
+// Skip leaves a hole of so many bytes. It may be called only if CanSkip is true.
 func (w *Writer) Skip(bytes int64) error {
 	w.size += bytes
 	return localError(w.local, CutAt(w.f, w.size))
 }
 
-// Begin keeps the chunks of file that an earlier download has left in the partial file, and
-// returns their length. The trailer shows that they are of the same version; their CRC-32C only
-// shows that they are undamaged.
-func (w *Writer) Begin(file protocol.File) (good int64, err error) {
+// Begin prepares the download of file, and returns the offset from which to download. It keeps the leading chunks
+// that an earlier download has left in the partial file, and cuts off the rest. The trailer proves that those chunks
+// are of the same version; their CRC-32C only shows that they are undamaged.
+func (w *Writer) Begin(file protocol.File) (kept int64, err error) {
 	if !w.partial {
 		return 0, nil
 	}
-	// The last chunk is always fetched, so a small file needs no trailer. Extents have no checksums.
-	if len(file.Chunks) > 1 && file.Window == nil {
-		if w.trailer = trailerOf(file); w.endsInTrailer() {
-			good = w.intact(file.Chunks[:len(file.Chunks)-1])
+	// The last chunk is always fetched, so a file of one chunk has nothing to resume. A file with a Window consists
+	// of extents, which have no checksums to verify the kept bytes with.
+	if resumable := len(file.Chunks) > 1 && file.Window == nil; resumable {
+		w.trailer = trailerOf(file)
+		if w.endsInTrailer() {
+			kept = w.intact(file.Chunks[:len(file.Chunks)-1])
 		}
 	}
-	w.size = good
-	if err = CutAt(w.f, good); err == nil && good > 0 {
-		_, err = w.f.WriteAt(w.trailer, good)
+	w.size = kept
+	err = CutAt(w.f, kept)
+	if err == nil && kept > 0 { // the cut has removed the trailer
+		_, err = w.f.WriteAt(w.trailer, kept)
 	}
-	return good, localError(w.local, err)
+	return kept, localError(w.local, err)
 }
 
 // trailerOf identifies one version of a file. Version numbers and chunk IDs are unique only
@@ -146,54 +149,71 @@ func (w *Writer) intact(chunks []protocol.LocatedChunk) (good int64) {
 	return good
 }
 
-// finish cuts off the trailer, sets the metadata, syncs the file and renames it to place. Lacks reports metadata of
-// Preserved that could not be set; the file is in place nevertheless.
-func (w *Writer) finish(place string, replaced fs.FileInfo, permissions fs.FileMode) (lacks, err error) {
+// finish cuts off the trailer, sets the metadata, syncs the file and renames it to place. The result notKept reports
+// metadata of w.Preserved that could not be set; the file is in place nevertheless.
+func (w *Writer) finish(place string, replaced fs.FileInfo, permissions fs.FileMode) (notKept, err error) {
 	if w.trailer != nil {
 		err = w.f.Truncate(w.size)
 	}
-	if err == nil && replaced != nil {
-		err = inherit(w.f, place, replaced, w.Preserved)
-	}
-	if err == nil && replaced == nil && permissions&ownerBits != ownerBits {
-		var info fs.FileInfo
-		if info, err = w.f.Stat(); err == nil {
-			err = w.f.Chmod(info.Mode() & permissions)
-		}
+	if err == nil {
+		err = w.setPermissions(place, replaced, permissions)
 	}
 	if err == nil && w.Preserved != nil {
-		if err = w.Preserved.Give(w.f, w.Preserved.Scope); errors.Is(err, posix.ErrNotKept) {
-			lacks, err = dfs.Errorf(dfs.Invalid, "%s is copied, but %w", w.local, err), nil
+		err = w.Preserved.Give(w.f, w.Preserved.Scope)
+		if errors.Is(err, posix.ErrNotKept) {
+			notKept = dfs.Errorf(dfs.Invalid, "%s is copied, but %w", w.local, err)
+			err = nil
 		}
 		err = cmp.Or(err, posix.SetMTime(unix.AT_FDCWD, w.f.Name(), w.Preserved.MTime))
 	}
 	if err = cmp.Or(err, w.f.Sync()); err != nil {
 		return nil, err
 	}
-	return lacks, os.Rename(w.f.Name(), place)
+	return notKept, os.Rename(w.f.Name(), place)
 }
 
-// ownerBits are what a partial file has in any case, so that its download can be resumed.
+// setPermissions lets the partial file inherit from the file that it replaces. If it replaces none, it loses those
+// ownerBits that were added to its permissions when it was created.
+func (w *Writer) setPermissions(place string, replaced fs.FileInfo, permissions fs.FileMode) error {
+	if replaced != nil {
+		return inherit(w.f, place, replaced, w.Preserved)
+	}
+	if permissions&ownerBits == ownerBits {
+		return nil
+	}
+	info, err := w.f.Stat()
+	if err != nil {
+		return err
+	}
+	return w.f.Chmod(info.Mode() & permissions)
+}
+
+// ownerBits are added to the permissions of a new file while it is partial, so that a later download can open it
+// to resume.
 const ownerBits = 0o600
 
-// replace writes a partial file and renames it to place. Info describes the file that is there now, and is nil if
-// there is none.
-func replace(local, place string, info fs.FileInfo, permissions fs.FileMode, write func(*Writer) error) error {
-	f, err := createBeside(place, info, permissions|ownerBits)
+// replace writes a partial file and renames it to place. The argument replaced describes the file that is there now,
+// and is nil if there is none.
+func replace(local, place string, replaced fs.FileInfo, permissions fs.FileMode, write func(*Writer) error) error {
+	f, err := createBeside(place, replaced, permissions|ownerBits)
 	if err != nil {
-		return dfs.Errorf(dfs.CodeOf(localError(local, err)), "%s: no file can be made in its directory: %s", local, reason(err))
+		code := dfs.CodeOf(localError(local, err))
+		return dfs.Errorf(code, "%s: no file can be made in its directory: %s", local, reason(err))
 	}
-	defer owner.UnlockAndClose(f) // last, for its lock; Sync has said what there is to say
+	// The lock is held until the file is renamed or removed. Closing reports no error that Sync has not.
+	defer owner.UnlockAndClose(f)
 	w := &Writer{f: f, local: local, partial: true}
-	var lacks error
+	var notKept error
 	if err = write(w); err == nil {
-		lacks, err = w.finish(place, info, permissions)
+		notKept, err = w.finish(place, replaced, permissions)
 		err = localError(local, err)
 	}
 	if err == nil {
-		return cmp.Or(SyncDirectory(filepath.Dir(place)), lacks)
+		return cmp.Or(SyncDirectory(filepath.Dir(place)), notKept)
 	}
-	if left, _ := f.Stat(); !w.Keep || !waiting.Passes(err) || left == nil || left.Size() == 0 {
+	info, statErr := f.Stat()
+	hasContent := statErr == nil && info.Size() > 0
+	if keep := w.Keep && waiting.Passes(err) && hasContent; !keep {
 		_ = os.Remove(f.Name()) // the first error is the one to tell
 	}
 	return err
@@ -218,8 +238,8 @@ func createBeside(place string, replaced fs.FileInfo, permissions fs.FileMode) (
 	return os.OpenFile(dir+partialPrefix+dfs.RandomHex(), os.O_RDWR|os.O_CREATE|os.O_EXCL, permissions)
 }
 
-// removeAbandoned removes a partial file that nobody is writing. OpenOwn refuses one whose download was
-// killed after it had given the file its owner or its mode.
+// removeAbandoned removes a partial file unless a download is writing it, and tells whether it did. This frees the
+// name of a file that OpenOwn refuses, because its download was killed after setting the final owner or mode.
 func removeAbandoned(name string) bool {
 	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {
@@ -227,12 +247,16 @@ func removeAbandoned(name string) bool {
 	}
 	defer owner.UnlockAndClose(f) // only read from
 	var opened, named unix.Stat_t
-	err = cmp.Or(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.Fstat(int(f.Fd()), &opened), unix.Lstat(name, &named))
-	return err == nil && opened.Ino == named.Ino && unix.Unlink(name) == nil
+	lockErr := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	err = cmp.Or(lockErr, unix.Fstat(int(f.Fd()), &opened), unix.Lstat(name, &named))
+	if err != nil || opened.Ino != named.Ino { // by now the name may belong to another download's file
+		return false
+	}
+	return unix.Unlink(name) == nil
 }
 
-// OpenOwn opens or makes a file whose name others can guess, and locks it. It refuses one that
-// another process uses, or that somebody else may have put there.
+// OpenOwn opens or makes a file whose name others can guess, and locks it. It refuses an existing file that
+// another process has locked, or that somebody else may have put there.
 func OpenOwn(name string, permissions fs.FileMode) (*os.File, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, permissions)
 	made := err == nil
@@ -243,16 +267,24 @@ func OpenOwn(name string, permissions fs.FileMode) (*os.File, error) {
 		return nil, err
 	}
 	var opened, named unix.Stat_t
-	locking := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	if made && locking != unix.EWOULDBLOCK { // where there are no locks, nobody else will take it
-		locking = nil
+	lockErr := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	if made && lockErr != unix.EWOULDBLOCK {
+		lockErr = nil // a new file is safe on a file system without locks, since every later OpenOwn fails to lock it
 	}
-	err = cmp.Or(locking, unix.Fstat(int(f.Fd()), &opened), unix.Lstat(name, &named))
-	own := int(opened.Uid) == os.Geteuid() && opened.Nlink == 1 && fs.FileMode(opened.Mode)&^(permissions|0o600) == unix.S_IFREG
-	if err != nil || opened.Ino != named.Ino || !made && !own {
+	err = cmp.Or(lockErr, unix.Fstat(int(f.Fd()), &opened), unix.Lstat(name, &named))
+	renamed := opened.Ino != named.Ino // between the open and the lock
+	trusted := made || isOwnFile(&opened, permissions)
+	if err != nil || renamed || !trusted {
 		return nil, errors.Join(cmp.Or(err, fs.ErrExist), f.Close())
 	}
 	return f, nil
+}
+
+// isOwnFile tells whether stat describes a regular file of this user with no other hard link, whose mode allows
+// no more than permissions and ownerBits.
+func isOwnFile(stat *unix.Stat_t, permissions fs.FileMode) bool {
+	typeAndExtraBits := fs.FileMode(stat.Mode) &^ (permissions | ownerBits)
+	return int(stat.Uid) == os.Geteuid() && stat.Nlink == 1 && typeAndExtraBits == unix.S_IFREG
 }
 
 // CutAt sets the length of a file to size, and moves its offset there.

@@ -23,12 +23,12 @@ var ErrChanged = errors.New("the file changed")
 type Source struct {
 	f      *os.File
 	name   string
-	before unix.Stat_t // as it was opened
-	read   atomic.Int64
+	before unix.Stat_t  // as it was opened
+	read   atomic.Int64 // bytes that were read, or skipped as holes
 }
 
-// Open makes the zero Source a local file. It waits for somebody at the other end of a named
-// pipe, until ctx ends; notice is told so.
+// Open opens a local file into s, which must be the zero Source. For a named pipe it waits for a writer until ctx
+// ends, and calls notice with a message for the user if that takes long.
 func (s *Source) Open(ctx context.Context, name string, notice func(string)) error {
 	f, err := openLocal(ctx, name, os.O_RDONLY, notice)
 	if err != nil {
@@ -46,11 +46,13 @@ func (s *Source) Open(ctx context.Context, name string, notice func(string)) err
 	return nil
 }
 
+// stat is fstat(2) of the open file.
 func (s *Source) stat(into *unix.Stat_t) error {
 	raw, err := s.f.SyscallConn()
 	if err == nil {
-		var failure error
-		err = errors.Join(raw.Control(func(fd uintptr) { failure = unix.Fstat(int(fd), into) }), failure)
+		var statErr error
+		controlErr := raw.Control(func(fd uintptr) { statErr = unix.Fstat(int(fd), into) })
+		err = errors.Join(controlErr, statErr)
 	}
 	if err != nil {
 		return dfs.Errorf(dfs.Internal, "cannot stat %s: %w", s.name, err)
@@ -73,9 +75,11 @@ func (s *Source) Size() int64 {
 // somebody who goes on writing might otherwise keep an upload from ever ending.
 func (s *Source) Read(p []byte) (int, error) {
 	n, err := s.f.Read(p)
-	if all := s.read.Add(int64(n)); n > 0 && s.regular() && all > s.before.Size {
-		if changed := s.changed(); changed != nil {
-			return 0, changed
+	total := s.read.Add(int64(n))
+	pastOldEnd := n > 0 && total > s.before.Size
+	if pastOldEnd && s.regular() { // a file in /proc gets here without having changed, since its size is 0
+		if err := s.checkUnchanged(); err != nil {
+			return 0, err
 		}
 	}
 	return n, err
@@ -94,11 +98,13 @@ func (s *Source) HasHoles() bool {
 	return err == nil && hole < s.before.Size
 }
 
-// NextData skips a hole, and returns the bytes up to the next one, which Read gives then. At the
-// end it returns io.EOF.
+// NextData moves past a hole, if there is one at the offset, and returns the range of data up to the next hole. Read
+// then continues at from. If no data is left, NextData returns io.EOF.
 func (s *Source) NextData() (from, to int64, err error) {
 	from, err = s.f.Seek(s.read.Load(), unix.SEEK_DATA)
-	if errors.Is(err, unix.ENXIO) || err == nil && from >= s.before.Size {
+	noMoreData := errors.Is(err, unix.ENXIO)
+	pastOldEnd := err == nil && from >= s.before.Size
+	if noMoreData || pastOldEnd {
 		s.read.Store(s.before.Size)
 		return 0, 0, io.EOF
 	}
@@ -109,7 +115,7 @@ func (s *Source) NextData() (from, to int64, err error) {
 		_, err = s.f.Seek(from, io.SeekStart)
 	}
 	if err != nil {
-		return 0, 0, cmp.Or(s.changed(), dfs.Errorf(dfs.Internal, "the holes of %s cannot be found: %w", s.name, err))
+		return 0, 0, cmp.Or(s.checkUnchanged(), dfs.Errorf(dfs.Internal, "the holes of %s cannot be found: %w", s.name, err))
 	}
 	s.read.Store(from)
 	return from, min(to, s.before.Size), nil
@@ -120,18 +126,18 @@ func (s *Source) Check() error {
 	if !s.regular() {
 		return nil
 	}
-	if err := s.changed(); err != nil {
+	if err := s.checkUnchanged(); err != nil {
 		return err
 	}
 	// A file that the kernel generates, as in /proc or /sys, has no blocks, and its size means nothing.
-	if all := s.read.Load(); all != s.before.Size && s.before.Blocks > 0 {
-		return s.rejection(fmt.Sprintf("%d bytes of its %d could be read", all, s.before.Size))
+	if total := s.read.Load(); total != s.before.Size && s.before.Blocks > 0 {
+		return s.rejection(fmt.Sprintf("%d bytes of its %d could be read", total, s.before.Size))
 	}
 	return nil
 }
 
-// changed compares the file, and what its name stands for, with what was opened.
-func (s *Source) changed() error {
+// checkUnchanged fails with ErrChanged if the file has changed since Open, or its name no longer leads to it.
+func (s *Source) checkUnchanged() error {
 	var now, named unix.Stat_t
 	if err := s.stat(&now); err != nil {
 		return err
