@@ -14,14 +14,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// ask makes a metadata request whose first try is in a batch. Alone builds the same request for sending by itself.
+// ask makes a metadata request within the session's timeout. The first try goes in a batch. If further tries are
+// needed, the callback alone builds the same request in its unbatched form.
 func ask[Q, A any](ctx context.Context, c *Caller, calls leader.Batched[Q, A], request Q, alone func() leader.Request) (A, error) {
 	ctx, done := waiting.WithTimeout(ctx, c.session.Timeout)
 	defer done()
 	return calls.Do(ctx, request, alone)
 }
 
-// askAbout is ask for what lies at a path.
+// askAbout is ask for a request that consists of only a path.
 func askAbout[A any](ctx context.Context, c *Caller, calls leader.Batched[string, A], path dfs.Path) (A, error) {
 	return ask(ctx, c, calls, path.String(), func() leader.Request { return leader.Request{Query: PathQuery(path)} })
 }
@@ -31,12 +32,14 @@ func (c *Caller) Stat(ctx context.Context, path dfs.Path) (protocol.Entry, error
 	return askAbout(ctx, c, c.stats, path)
 }
 
-// File returns the file at a path if inode is 0, and otherwise the file with that inode, which was pinned there.
+// File returns the description of a file, with its chunks. If inode is 0, that is whichever file is at the path.
+// Otherwise it is the file with that inode, which was pinned at the path.
 func (c *Caller) File(ctx context.Context, path dfs.Path, inode uint64) (file protocol.File, err error) {
 	if inode == 0 {
 		return askAbout(ctx, c, c.gets, path)
 	}
-	err = c.Call(ctx, protocol.GetFile, leader.Request{Query: withQuery(PathQuery(path), protocol.QueryInode, strconv.FormatUint(inode, 10)), Out: &file})
+	query := withQuery(PathQuery(path), protocol.QueryInode, strconv.FormatUint(inode, 10))
+	err = c.Call(ctx, protocol.GetFile, leader.Request{Query: query, Out: &file})
 	return file, err
 }
 
@@ -75,34 +78,43 @@ func (c *Caller) List(ctx context.Context, path dfs.Path, cursor string) (protoc
 // Keys returns a page of what lies below a directory.
 func (c *Caller) Keys(ctx context.Context, path dfs.Path, keys frame.Keys) (page protocol.Listing, err error) {
 	alone := func() leader.Request {
-		query := withQuery(withQuery(PathQuery(path), protocol.QueryCursor, keys.Cursor), protocol.QueryPrefix, keys.Prefix)
-		if query.Set(protocol.QueryLimit, strconv.Itoa(keys.Limit)); keys.Shallow {
+		query := PathQuery(path)
+		query = withQuery(query, protocol.QueryCursor, keys.Cursor)
+		query = withQuery(query, protocol.QueryPrefix, keys.Prefix)
+		query.Set(protocol.QueryLimit, strconv.Itoa(keys.Limit))
+		if keys.Shallow {
 			query.Set(protocol.QueryDelimiter, "/")
 		}
-		return leader.Request{Query: query, Out: &page}
+		return leader.Request{Query: query}
 	}
 	// Text that is too long or not UTF-8 would make the whole batch invalid, so such a request goes alone.
 	if text := keys.Prefix + "/" + keys.Cursor; len(text) > dfs.MaxPathLength || !utf8.ValidString(text) {
-		err = c.Call(ctx, protocol.ListTree, alone())
+		request := alone()
+		request.Out = &page
+		err = c.Call(ctx, protocol.ListTree, request)
 		return page, err
 	}
 	return ask(ctx, c, c.trees, keys, alone)
 }
 
-// Put makes a small file in one call. Timeout is the UnavailableTimeout of a leader.Request.
-func (c *Caller) Put(ctx context.Context, request protocol.PutRequest, timeout time.Duration) (protocol.PutReply, error) {
-	id, puts := dfs.RequestIDIn(ctx), c.puts
+// Put makes a small file in one call. It gives up when the NameNodes have refused it with dfs.Unavailable for
+// unavailableTimeout; 0 sets no such limit.
+func (c *Caller) Put(ctx context.Context, request protocol.PutRequest, unavailableTimeout time.Duration) (protocol.PutReply, error) {
+	id := dfs.RequestIDIn(ctx) // all tries share the ID, so that the file is made once
+	puts := c.puts
 	if request.Conditions != nil && request.Conditions.Object != nil {
 		puts = c.objectPuts
 	}
 	return ask(ctx, c, puts, frame.File{RequestID: id, PutRequest: request}, func() leader.Request {
-		return leader.Request{RequestID: id, Body: request, UnavailableTimeout: timeout}
+		return leader.Request{RequestID: id, Body: request, UnavailableTimeout: unavailableTimeout}
 	})
 }
 
 // PutEarly is Put for a chunk that is still on its way to the DataNodes.
-func (c *Caller) PutEarly(ctx context.Context, request protocol.PutRequest, timeout time.Duration) (reply protocol.PutReply, err error) {
-	err = c.Call(ctx, protocol.PutFile, leader.Request{Body: request, Out: &reply, UnavailableTimeout: timeout, Early: true})
+func (c *Caller) PutEarly(ctx context.Context, request protocol.PutRequest, unavailableTimeout time.Duration) (reply protocol.PutReply, err error) {
+	err = c.Call(ctx, protocol.PutFile, leader.Request{
+		Body: request, Out: &reply, UnavailableTimeout: unavailableTimeout, Early: true,
+	})
 	return reply, err
 }
 

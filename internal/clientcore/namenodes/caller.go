@@ -28,7 +28,9 @@ type Caller struct {
 	session *clientcore.Session
 	log     hclog.Logger
 
-	crew  *batch.Crew
+	crew *batch.Crew
+
+	// Each of these batches the concurrent requests of one kind.
 	ids   leader.Batched[int, frame.Reserved]
 	puts  leader.Batched[frame.File, protocol.PutReply]
 	gets  leader.Batched[string, protocol.File]
@@ -39,12 +41,12 @@ type Caller struct {
 	objectPuts  leader.Batched[frame.File, protocol.PutReply]
 	objects     leader.Batched[frame.WantedObject, protocol.Object]
 	objectPages leader.Batched[frame.ObjectQuery, protocol.ObjectPage]
-	level       knownLevel
 
-	changes leader.Changes
+	changes leader.Changes // sends all other requests, and batches the short ones
+	level   knownLevel
 }
 
-// New returns a Caller whose batches the crew carries. Session and crew stay the caller's to close.
+// New returns a Caller that sends its batches on the goroutines of crew. It closes neither the session nor the crew.
 func New(s *clientcore.Session, crew *batch.Crew, log hclog.Logger) *Caller {
 	return &Caller{
 		session: s,
@@ -68,14 +70,18 @@ func New(s *clientcore.Session, crew *batch.Crew, log hclog.Logger) *Caller {
 // to repeat is sent again, for up to freeingWait.
 func (c *Caller) Call(ctx context.Context, route protocol.Route, request leader.Request) error {
 	began := time.Now()
-	err := c.call(ctx, route, request)
-	for leader.StillFreeing(err) && route.Is(protocol.Harmless) && ctx.Err() == nil && time.Since(began) < freeingWait {
-		err = c.call(ctx, route, request)
+	err := c.callWithTimeout(ctx, route, request)
+	for leader.StillFreeing(err) && route.Is(protocol.Harmless) {
+		if ctx.Err() != nil || time.Since(began) >= freeingWait {
+			break
+		}
+		err = c.callWithTimeout(ctx, route, request)
 	}
 	return err
 }
 
-func (c *Caller) call(ctx context.Context, route protocol.Route, request leader.Request) error {
+// callWithTimeout makes a request within the session's timeout, in a batch if possible.
+func (c *Caller) callWithTimeout(ctx context.Context, route protocol.Route, request leader.Request) error {
 	ctx, done := waiting.WithTimeout(ctx, c.session.Timeout)
 	defer done()
 	if create, ok := request.Body.(protocol.CreateRequest); ok && create.NumChunks > 1 {
@@ -99,7 +105,7 @@ func PathQuery(path dfs.Path) url.Values {
 	return url.Values{protocol.QueryPath: {path.String()}}
 }
 
-// withQuery adds a parameter, unless its value is empty.
+// withQuery sets a parameter in query, unless its value is empty, and returns the same query.
 func withQuery(query url.Values, name, value string) url.Values {
 	if value != "" {
 		query.Set(name, value)

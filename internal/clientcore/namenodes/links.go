@@ -24,14 +24,14 @@ func WithoutLinks(ctx context.Context) context.Context {
 
 // At calls do with the path that a name stands for. NameNodes follow no symbolic link, so when
 // one is in the way, the links are read here and do is called again. Paths without links cost
-// nothing more, and each step is checked against the caller's grants. Last is FollowLast or KeepLast.
-func (c *Caller) At(ctx context.Context, name string, last bool, do func(dfs.Path) error) error {
+// nothing more, and each step is checked against the caller's grants. Pass FollowLast or KeepLast as followLast.
+func (c *Caller) At(ctx context.Context, name string, followLast bool, do func(dfs.Path) error) error {
 	path, err := dfs.ParsePath(name)
 	if err == nil {
 		err = do(path)
 	}
 	if dfs.CodeOf(err) == dfs.IsSymlink && ctx.Value(noLinks{}) == nil {
-		if path, err = c.follow(ctx, path, last); err == nil {
+		if path, err = c.follow(ctx, path, followLast); err == nil {
 			err = do(path)
 		}
 	}
@@ -45,14 +45,16 @@ func (c *Caller) Between(ctx context.Context, from, to string, do func(from, to 
 	})
 }
 
-// RealPath resolves the symbolic links of a path that probably has none, without a request per component. NameNodes
-// follow no links, so a successful Stat proves that no link is on the way. NotFound proves nothing: the path may
-// only be hidden from the caller, who can see a link above it. So RealPath goes on with the parent.
+// RealPath returns path with its symbolic links resolved. A path that exists and has no links costs one request:
+// NameNodes follow no links, so a successful Stat proves that no link is on the way.
 func (c *Caller) RealPath(ctx context.Context, path dfs.Path) (dfs.Path, error) {
 	for at := path; !at.IsRoot(); at = at.Parent() {
 		entry, err := c.Stat(ctx, at)
-		switch _, isLink := entry.Attributes.Get(dfs.AttrTarget); {
+		_, isLink := entry.Attributes.Get(dfs.AttrTarget)
+		switch {
 		case dfs.CodeOf(err) == dfs.NotFound:
+			// This proves nothing: the path may only be hidden from the caller, who can see a link above it.
+			// Go on with the parent.
 		case dfs.Unanswered(err):
 			return path, err
 		case err != nil || isLink:
@@ -64,46 +66,53 @@ func (c *Caller) RealPath(ctx context.Context, path dfs.Path) (dfs.Path, error) 
 	return path, nil
 }
 
-// follow returns a path without links, as path_resolution(7) finds it. What does not exist stays.
-func (c *Caller) follow(ctx context.Context, path dfs.Path, last bool) (dfs.Path, error) {
-	done, links := dfs.Root, 0
+// follow resolves the symbolic links of a path as path_resolution(7) does, with one request per component.
+// Components that do not exist are kept as they are.
+func (c *Caller) follow(ctx context.Context, path dfs.Path, followLast bool) (dfs.Path, error) {
+	resolved, links := dfs.Root, 0
 	for rest := path.Names(); len(rest) > 0; {
 		name := rest[0]
-		switch rest = rest[1:]; name {
+		rest = rest[1:]
+		switch name {
 		case "", ".":
 			continue
 		case "..":
-			done = done.Parent()
+			resolved = resolved.Parent()
 			continue
 		}
-		next, err := done.Join(name)
-		if err != nil || len(rest) == 0 && !last {
+		next, err := resolved.Join(name)
+		if err != nil {
 			return next, err
 		}
-		entry, err := askAbout(ctx, c, c.stats, next)
+		if len(rest) == 0 && !followLast {
+			return next, nil
+		}
+		entry, err := c.Stat(ctx, next)
 		if err != nil && dfs.CodeOf(err) != dfs.NotFound {
 			return next, err
 		}
 		target, isLink := entry.Attributes.Get(dfs.AttrTarget)
 		if !isLink {
-			done = next
+			resolved = next
 			continue
 		}
 		if links++; links > maxLinks {
 			return next, dfs.Errorf(dfs.Invalid, "%s leads through more than %d symbolic links, so they probably form a loop; look at %s", path, maxLinks, next)
 		}
-		if rest = append(strings.Split(target, "/"), rest...); strings.HasPrefix(target, "/") {
-			done = dfs.Root
+		rest = append(strings.Split(target, "/"), rest...)
+		if strings.HasPrefix(target, "/") {
+			resolved = dfs.Root
 		}
 	}
-	return done, nil
+	return resolved, nil
 }
 
 // Find returns the file that a name leads to.
 func (c *Caller) Find(ctx context.Context, name string) (path dfs.Path, file protocol.File, err error) {
 	err = c.At(ctx, name, FollowLast, func(at dfs.Path) (err error) {
 		path = at
-		file, err = c.File(ctx, at, 0)
+		const anyInode = 0
+		file, err = c.File(ctx, at, anyInode)
 		return err
 	})
 	return path, file, err

@@ -28,7 +28,8 @@ type LoginConfig struct {
 	Logger    hclog.Logger
 }
 
-// LoginFollower holds the login that a client shows. It is safe for concurrent use.
+// LoginFollower holds the login with which a client authenticates, and switches to a newer login of the same user
+// when one appears. So a long-running client outlives its first login. It is safe for concurrent use.
 type LoginFollower struct {
 	config      LoginConfig
 	tlsIdentity atomic.Pointer[credential.TLSIdentity]
@@ -37,7 +38,7 @@ type LoginFollower struct {
 
 	// These belong to run.
 	user      *protocol.WhoamiReply // of the first login; nil until it is known
-	refused   string                // the last text that was not taken
+	refused   string                // the text of the last login that was rejected
 	refusedAt time.Time
 }
 
@@ -68,6 +69,7 @@ func (f *LoginFollower) Close() {
 	f.ended.Wait()
 }
 
+// run first learns whose the current login is, and from then on polls for a newer login of that user.
 func (f *LoginFollower) run(ctx context.Context) {
 	ticker := time.NewTicker(loginPollInterval)
 	defer ticker.Stop()
@@ -78,7 +80,7 @@ func (f *LoginFollower) run(ctx context.Context) {
 		case <-ticker.C:
 		}
 		if f.user != nil {
-			f.look(ctx)
+			f.adoptLatest(ctx)
 			continue
 		}
 		// The text of a login does not say whose it is, and the cluster tells only while it is valid.
@@ -86,15 +88,16 @@ func (f *LoginFollower) run(ctx context.Context) {
 		if err == nil {
 			f.user = &user
 		} else if dfs.CodeOf(err) == dfs.Unauthenticated {
-			return
+			return // the user can no longer be learnt, so no newer login could be checked against it
 		}
 	}
 }
 
-// look takes the newest login if the cluster accepts it, and it is of the same user.
-func (f *LoginFollower) look(ctx context.Context) {
+// adoptLatest switches to the newest login, if the cluster accepts that login and it is of the same user.
+func (f *LoginFollower) adoptLatest(ctx context.Context) {
 	text := f.config.Latest()
-	if !IsLogin(text) || text == f.refused && time.Since(f.refusedAt) < loginRetryInterval {
+	refusedLately := text == f.refused && time.Since(f.refusedAt) < loginRetryInterval
+	if !IsLogin(text) || refusedLately {
 		return
 	}
 	next, err := credential.ParseTLSIdentity(text)
@@ -117,17 +120,21 @@ func (f *LoginFollower) look(ctx context.Context) {
 	}
 }
 
-// sameUser also keeps a job from going on with the rights of another job that has the same subject.
-func sameUser(a, b *protocol.WhoamiReply) bool {
-	if a.Key == nil || b.Key == nil || a.User == nil || b.User == nil || b.Temporary == nil {
+// sameUser tells whether next describes a login of the same user as first. Different jobs (workloads) may share a
+// subject, so for a job the groups must match too. Otherwise it could go on with the rights of another job.
+func sameUser(first, next *protocol.WhoamiReply) bool {
+	firstComplete := first.Key != nil && first.User != nil
+	nextComplete := next.Key != nil && next.User != nil && next.Temporary != nil
+	if !firstComplete || !nextComplete {
 		return false
 	}
-	if a.Key.ID != b.Key.ID || a.User.Issuer != b.User.Issuer || a.User.Subject != b.User.Subject {
+	if first.Key.ID != next.Key.ID || first.User.Issuer != next.User.Issuer || first.User.Subject != next.User.Subject {
 		return false
 	}
-	return !b.User.Workload || slices.Equal(a.User.Groups, b.User.Groups)
+	return !next.User.Workload || slices.Equal(first.User.Groups, next.User.Groups)
 }
 
+// whoami asks the cluster whose login tlsIdentity is, over connections that it opens with that login.
 func (f *LoginFollower) whoami(ctx context.Context, tlsIdentity *credential.TLSIdentity) (who protocol.WhoamiReply, _ error) {
 	config := f.config.NameNodes
 	config.TLSIdentity = func() *credential.TLSIdentity { return tlsIdentity }

@@ -27,13 +27,18 @@ type levelSighting struct {
 	at    time.Time
 }
 
-// Reached tells whether the cluster has a feature level. It is false with an error.
+// Reached tells whether the cluster's feature level is at least level. It asks only if the cache cannot tell.
 func (c *Caller) Reached(ctx context.Context, level uint64) (bool, error) {
-	if last := c.level.last.Load(); last != nil && (last.level >= level || time.Since(last.at) < levelAge) {
-		return last.level >= level, nil
+	if last := c.level.last.Load(); last != nil {
+		if last.level >= level {
+			return true, nil
+		}
+		if time.Since(last.at) < levelAge {
+			return false, nil
+		}
 	}
-	now, err := c.askLevel(ctx)
-	return now >= level, err
+	current, err := c.askLevel(ctx)
+	return current >= level, err
 }
 
 func (c *Caller) askLevel(ctx context.Context) (uint64, error) {
@@ -57,9 +62,9 @@ func (c *Caller) Object(ctx context.Context, wanted frame.WantedObject) (protoco
 func (c *Caller) Objects(ctx context.Context, q frame.ObjectQuery) (protocol.ObjectPage, error) {
 	return ask(ctx, c, c.objectPages, q, func() leader.Request {
 		query := url.Values{protocol.QueryPath: {q.Path}, protocol.QueryLimit: {strconv.Itoa(q.Limit)}, protocol.QueryVersions: {strconv.FormatBool(q.Versions)}}
-		withQuery(query, protocol.QueryPrefix, q.Prefix)
-		withQuery(query, protocol.QueryDelimiter, q.Delimiter)
-		withQuery(query, protocol.QueryKey, q.AfterKey)
+		query = withQuery(query, protocol.QueryPrefix, q.Prefix)
+		query = withQuery(query, protocol.QueryDelimiter, q.Delimiter)
+		query = withQuery(query, protocol.QueryKey, q.AfterKey)
 		return leader.Request{Query: withQuery(query, protocol.QueryVersion, q.AfterVersion.String())}
 	})
 }
@@ -67,7 +72,7 @@ func (c *Caller) Objects(ctx context.Context, q frame.ObjectQuery) (protocol.Obj
 // Versions returns a page of the versions of the keys with a prefix, newest first. It continues after
 // the previous page, which is zero at first.
 func (c *Caller) Versions(ctx context.Context, bucket, prefix string, previous protocol.ObjectPage) (protocol.ObjectPage, error) {
-	const limit = 64 // a reader looks for a recent one
+	const limit = 64 // a small page, since a reader usually looks for a recent version
 	return c.Objects(ctx, frame.ObjectQuery{Path: bucket, Prefix: prefix, Versions: true, Limit: limit, AfterKey: previous.NextKey, AfterVersion: previous.NextVersion})
 }
 
