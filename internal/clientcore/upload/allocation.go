@@ -15,11 +15,10 @@ const (
 	maxBatch   = 64 // chunks asked for at once
 )
 
-// allocated is a chunk to write. Its trial names DataNodes that failed before
-// and should get another chance with this chunk.
+// allocated is a chunk that the leader has issued, and that is still to be written.
 type allocated struct {
 	protocol.AllocatedChunk
-	trial       []dfs.NodeID
+	trial       []dfs.NodeID      // DataNodes that have failed before, and get another chance with this chunk
 	replacement bool              // it replaces a chunk that too few DataNodes took
 	stream      *datanodes.Stream // has sent the chunk while it was read; may be nil
 }
@@ -44,9 +43,12 @@ func (a *allocator) next(ctx context.Context) (allocated, error) {
 			return chunk, nil
 		}
 	}
-	aged := len(a.queue) > 0 && datanodes.HasAccessTokens(a.queue[0].Targets) && time.Since(a.filled) > accessTokenAge
-	a.slow = a.slow || aged
-	if a.u.accessTokensExpired.Swap(false) || aged || len(a.queue) > 0 && a.outdated() {
+	aged := a.tokensAged()
+	if aged {
+		a.slow = true
+	}
+	expired := a.u.accessTokensExpired.Swap(false)
+	if expired || aged || a.outdated() {
 		a.remaining += int64(len(a.queue))
 		a.queue = nil
 	}
@@ -60,14 +62,25 @@ func (a *allocator) next(ctx context.Context) (allocated, error) {
 	return allocated{AllocatedChunk: chunk}, nil
 }
 
-// accessTokenAge is half the time that an access token lives at least.
+// accessTokenAge is the age beyond which an access token is no longer used: half of its shortest lifetime.
 const accessTokenAge = 5 * time.Minute
+
+// tokensAged tells whether the queued chunks have access tokens that are older than accessTokenAge.
+func (a *allocator) tokensAged() bool {
+	return len(a.queue) > 0 && datanodes.HasAccessTokens(a.queue[0].Targets) && time.Since(a.filled) > accessTokenAge
+}
 
 // outdated tells whether, since the queue was filled, a target of its first chunk has failed, or any DataNode has
 // recovered. The queued chunks may have been placed without the recovered DataNode.
 func (a *allocator) outdated() bool {
+	if len(a.queue) == 0 {
+		return false
+	}
 	failures, recoveries := a.u.nodes.Counts()
-	return a.recoveries != recoveries || a.failures != failures && a.u.nodes.AnyFailed(a.queue[0].Targets)
+	if recoveries != a.recoveries {
+		return true
+	}
+	return failures != a.failures && a.u.nodes.AnyFailed(a.queue[0].Targets)
 }
 
 // onTrial asks for a single chunk that may be placed on the failed DataNodes in trial. If those still fail, only
@@ -76,13 +89,14 @@ func (a *allocator) onTrial(ctx context.Context, trial []dfs.NodeID) (allocated,
 	exclude := slices.DeleteFunc(a.u.nodes.Failed(), func(id dfs.NodeID) bool { return slices.Contains(trial, id) })
 	chunks, err := a.u.addChunks(ctx, 1, exclude...)
 	if err != nil || len(chunks) == 0 {
-		a.u.by.Log.Debug("no chunk for a DataNode that failed before", "nodes", trial, "error", err)
+		a.u.uploader.Log.Debug("no chunk for a DataNode that failed before", "nodes", trial, "error", err)
 		return allocated{}, false
 	}
 	a.remaining = max(0, a.remaining-1)
 	return allocated{AllocatedChunk: chunks[0], trial: trial}, true
 }
 
+// fill asks the leader for the next batch of chunks, and makes that the queue.
 func (a *allocator) fill(ctx context.Context) error {
 	count := min(a.remaining, maxBatch)
 	if count <= 0 { // of unknown length, or longer than announced
@@ -111,7 +125,9 @@ func (a *allocator) fill(ctx context.Context) error {
 func (u *Upload) allocate(ctx context.Context, count int64) ([]protocol.AllocatedChunk, error) {
 	exclude := u.nodes.Failed()
 	chunks, err := u.addChunks(ctx, count, exclude...)
-	if code := dfs.CodeOf(err); len(exclude) > 0 && (code == dfs.Unavailable || code == dfs.NoSpace) && ctx.Err() == nil {
+	code := dfs.CodeOf(err)
+	tooFewNodes := code == dfs.Unavailable || code == dfs.NoSpace
+	if tooFewNodes && len(exclude) > 0 && ctx.Err() == nil {
 		chunks, err = u.addChunks(ctx, count)
 	}
 	if err == nil && len(chunks) == 0 {

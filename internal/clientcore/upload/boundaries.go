@@ -20,20 +20,20 @@ var gear = func() (table [256]uint64) {
 // The table and the sizes are a stored format in effect: with others, new uploads would no longer
 // match old ones.
 type boundarySearch struct {
-	below uint64 // a hash below this ends the chunk
-	hash  uint64
-	next  int // of the bytes to look at
-	limit int
+	threshold uint64 // a hash below this ends the chunk
+	hash      uint64
+	next      int // the index of the next byte to hash
+	limit     int // the largest length of the chunk
 }
 
 // newBoundarySearch begins the search for a chunk of at most limit bytes. The chunk has at least limit/16 bytes,
 // and about 5*limit/16 on average.
 func newBoundarySearch(limit int) boundarySearch {
-	return boundarySearch{below: math.MaxUint64 / uint64(max(1, limit/4)), next: limit / 16, limit: limit}
+	return boundarySearch{threshold: math.MaxUint64 / uint64(max(1, limit/4)), next: limit / 16, limit: limit}
 }
 
-// End returns the length of the chunk that begins with data, or 0 if it does not end there. Each
-// call must bring the data of the last one, and more.
+// End returns the length of the chunk at the start of data, or 0 if the chunk does not end within data. After a 0,
+// call End again with the same bytes and further ones appended.
 func (s *boundarySearch) End(data []byte) int {
 	data = data[:min(len(data), s.limit)]
 	if s.next >= len(data) {
@@ -41,7 +41,8 @@ func (s *boundarySearch) End(data []byte) int {
 	}
 	hash := s.hash
 	for i, b := range data[s.next:] {
-		if hash = hash<<1 + gear[b]; hash < s.below {
+		hash = hash<<1 + gear[b]
+		if hash < s.threshold {
 			return s.next + i + 1
 		}
 	}

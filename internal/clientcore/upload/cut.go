@@ -13,16 +13,16 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Cut stores what r gives as chunks, several at once, and returns them in order.
+// Cut reads r to its end, stores the bytes as chunks, several at once, and returns the chunks in order.
 func (u *Upload) Cut(ctx context.Context, r io.Reader) ([]protocol.CommittedChunk, error) {
-	var sent []*protocol.CommittedChunk
-	buffers := u.by.Buffers.Limit(u.buffers, u.buffer).Hoard(u.buffers).BorrowFrom(u.lender)
+	var sent []*protocol.CommittedChunk // each is filled in by the goroutine that sends it
+	buffers := u.uploader.Buffers.Limit(u.maxBuffers, u.bufferSize).Hoard(u.maxBuffers).BorrowFrom(u.lender)
 	defer buffers.Release()
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(u.by.Parallelism)
+	group.SetLimit(u.uploader.Parallelism)
 	read := func(ctx context.Context, buffer *[]byte, next *allocated) (n int, err error) {
 		length := u.streamLength(len(sent), *buffer)
-		if length == 0 {
+		if length == 0 { // this chunk is read whole before it is sent
 			return u.readChunk(ctx, r, buffer)
 		}
 		if *next, err = u.admit(ctx, length); err != nil {
@@ -59,21 +59,25 @@ func (u *Upload) tooManyChunks() error {
 	return dfs.Errorf(dfs.TooLarge, "the file has more than %d chunks of %d bytes: choose a larger chunk size", dfs.MaxChunksPerFile, u.chunkSize)
 }
 
-// chunkReader fills a buffer with a chunk. It may already allocate next for it, and begin its stream.
+// chunkReader fills a buffer with the bytes of one chunk, and returns their count. If it sends the bytes while it
+// reads them, it sets *next to the chunk that it has allocated for them. Otherwise it leaves *next zero.
 type chunkReader func(ctx context.Context, buffer *[]byte, next *allocated) (int, error)
 
-// cutOne reads the next chunk and has it sent. It returns io.EOF when there is
-// no more.
-func (u *Upload) cutOne(ctx context.Context, read chunkReader, buffers *datanodes.Buffers, group *errgroup.Group, sent []*protocol.CommittedChunk) ([]*protocol.CommittedChunk, error) {
+// cutOne reads the next chunk, starts a goroutine in group that sends it, and returns sent with the chunk appended.
+// The error is io.EOF once the source has ended.
+func (u *Upload) cutOne(
+	ctx context.Context, read chunkReader, buffers *datanodes.Buffers, group *errgroup.Group,
+	sent []*protocol.CommittedChunk,
+) ([]*protocol.CommittedChunk, error) {
 	buffer, err := buffers.Get(ctx)
 	if err != nil {
 		return sent, err
 	}
 	var next allocated
 	n, readErr := read(ctx, buffer, &next)
-	// Close the stream on every early return. The goroutine below takes it over.
-	unsent := next.stream
-	defer func() { unsent.Close() }()
+	// Close the stream, which may be nil, on every early return. Otherwise the goroutine below takes it over.
+	streamToClose := next.stream
+	defer func() { streamToClose.Close() }()
 	if ctx.Err() != nil {
 		return sent, ctx.Err() // the buffer is lost: a Read may still be using it
 	}
@@ -88,20 +92,21 @@ func (u *Upload) cutOne(ctx context.Context, read chunkReader, buffers *datanode
 		return sent, u.tooManyChunks()
 	}
 	position := len(sent)
-	if safe := u.journal.safe(position, (*buffer)[:n]); safe != nil {
+	if stored := u.journal.lookup(position, (*buffer)[:n]); stored != nil {
 		buffers.Put(buffer)
-		if u.resumed += int64(n); u.progress != nil {
+		u.resumed += int64(n)
+		if u.progress != nil {
 			u.progress(int64(n))
 		}
-		return append(sent, safe), readErr
+		return append(sent, stored), readErr
 	}
-	if next.ID == 0 {
+	if next.ID == 0 { // read has allocated no chunk
 		if next, err = u.prepare(ctx, n); err != nil {
 			return sent, err
 		}
 	}
 	chunk := new(protocol.CommittedChunk)
-	unsent = nil
+	streamToClose = nil
 	group.Go(func() (err error) {
 		defer buffers.Put(buffer)
 		defer next.stream.Close()
@@ -115,14 +120,14 @@ func (u *Upload) cutOne(ctx context.Context, read chunkReader, buffers *datanode
 
 // Unreadable wraps an error of the upload's source in a dfs.Error, unless it has a code already.
 func Unreadable(err error) error {
-	if coded := (*dfs.Error)(nil); errors.As(err, &coded) {
+	if _, coded := errors.AsType[*dfs.Error](err); coded {
 		return err // the source says itself what is wrong
 	}
 	return dfs.Errorf(dfs.Internal, "the source cannot be read: %w", err)
 }
 
-// readChunk fills the buffer with a chunk, and lets it grow first when more
-// comes than was announced.
+// readChunk reads one chunk into the buffer. A buffer that was sized for a short file is replaced by one of the full
+// chunk size if the source turns out longer than announced.
 func (u *Upload) readChunk(ctx context.Context, r io.Reader, buffer *[]byte) (int, error) {
 	n, err := readFull(ctx, r, *buffer)
 	if err != nil || int64(n) == u.chunkSize {
@@ -145,8 +150,10 @@ func readFull(ctx context.Context, r io.Reader, buffer []byte) (int, error) {
 
 // fillFrom is readFull without a context.
 func fillFrom(r io.Reader, buffer []byte) (n int, err error) {
-	for more := 0; n < len(buffer) && err == nil; n += more {
+	for n < len(buffer) && err == nil {
+		var more int
 		more, err = r.Read(buffer[n:])
+		n += more
 	}
 	return n, err
 }

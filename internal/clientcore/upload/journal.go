@@ -27,16 +27,17 @@ import (
 // maxJournal bounds, in bytes, what is read of a journal.
 const maxJournal = 64 << 20
 
-// journal is a local file with a line of JSON for an upload, and one for each chunk that is safe.
-// It is only a hint: DataNodes confirm its chunks, and the source is read again and compared by
-// SHA-256. So it is not synced, and when it fails, more is sent. The nil journal notes nothing.
+// journal lets an interrupted upload resume. It is a local file of JSON lines: a journalHead, and then a journalLine
+// for each chunk that is stored. It is only a hint: DataNodes confirm its chunks, and the source is read again and
+// compared by SHA-256. So it is not synced, and its failure only means that more is sent again. The nil journal
+// records nothing.
 type journal struct {
 	file     *os.File
 	log      hclog.Logger
 	head     journalHead
 	known    map[int]journalLine // from earlier tries, by position
-	recorded atomic.Bool
-	kept     bool
+	recorded atomic.Bool         // this try has written a line for a chunk
+	kept     bool                // close leaves the file for a later try
 }
 
 type journalHead struct {
@@ -51,6 +52,8 @@ type journalLine struct {
 	SHA256   []byte // the CRC-32C of the chunk does not identify its content
 }
 
+// openJournal opens the journal that the options name, or returns nil. It loads the chunks of an earlier try if that
+// had the same path and options.
 func (up *Uploader) openJournal(path dfs.Path, o Options) *journal {
 	if o.Journal == "" {
 		return nil
@@ -61,10 +64,15 @@ func (up *Uploader) openJournal(path dfs.Path, o Options) *journal {
 		return nil
 	}
 	j := &journal{file: file, log: up.Log, known: make(map[int]journalLine)}
-	requested := fmt.Sprintln(path, o.Size, o.ChunkSize, *cmp.Or(o.Replication, new(0)), o.Overwrite, o.conditions() != nil)
+	replication := *cmp.Or(o.Replication, new(0))
+	requested := fmt.Sprintln(path, o.Size, o.ChunkSize, replication, o.Overwrite, o.late())
 	lines := json.NewDecoder(io.LimitReader(file, maxJournal))
 	if lines.Decode(&j.head) == nil && j.head.Asked == requested {
-		for line := (journalLine{}); lines.Decode(&line) == nil && line.Chunk != nil; line = (journalLine{}) {
+		for {
+			var line journalLine
+			if lines.Decode(&line) != nil || line.Chunk == nil {
+				break
+			}
 			j.known[line.Position] = line
 		}
 	}
@@ -72,8 +80,9 @@ func (up *Uploader) openJournal(path dfs.Path, o Options) *journal {
 	return j
 }
 
-// resume takes up the upload of the journal, if that is still open, with the chunks that enough
-// DataNodes still hold. An error means that nobody could be asked.
+// resume continues the upload that the journal names, if that is still open, and tells whether it did. It keeps the
+// chunks that enough DataNodes still hold. It fails only if ctx has ended or the cluster cannot be asked for now;
+// after any other error the caller begins a new upload.
 func (u *Upload) resume(ctx context.Context, options Options) (bool, error) {
 	j := u.journal
 	if j == nil || len(j.known) == 0 {
@@ -86,22 +95,27 @@ func (u *Upload) resume(ctx context.Context, options Options) (bool, error) {
 		chunks[i], sums[i] = *j.known[position].Chunk, j.known[position].SHA256
 	}
 	var allocation protocol.Allocation
-	holders, err := u.askHolders(ctx, time.Now().Add(u.by.Timeout), chunks)
-	if err == nil {
-		err = u.by.Names.Call(ctx, protocol.AddChunks, leader.Request{Args: []string{u.id.String()}, Body: protocol.AddChunksRequest{}, Out: &allocation})
+	holders, err := u.askHolders(ctx, time.Now().Add(u.uploader.Timeout), chunks)
+	if err == nil { // ask for no chunks, only to learn the upload's path and parameters
+		request := leader.Request{Args: []string{u.id.String()}, Body: protocol.AddChunksRequest{}, Out: &allocation}
+		err = u.uploader.Names.Call(ctx, protocol.AddChunks, request)
 	}
 	if err != nil && (ctx.Err() != nil || waiting.Passes(err)) {
 		j.keep()
 		return false, err
 	}
 	clear(j.known)
-	if err != nil || allocation.Path != j.head.Path.String() || u.take(&allocation, options, false) != nil {
+	if err != nil || allocation.Path != j.head.Path.String() {
+		return false, nil
+	}
+	if u.applyAllocation(&allocation, options, uploadOnly) != nil {
 		return false, nil
 	}
 	u.path = j.head.Path
 	j.begin(u)
 	for i, position := range positions {
-		if chunks[i].Nodes = idsOf(holders[i]); len(holders[i]) >= u.minReplicas {
+		chunks[i].Nodes = idsOf(holders[i])
+		if len(holders[i]) >= u.minReplicas {
 			j.known[position] = journalLine{position, &chunks[i], sums[i]}
 			j.write(j.known[position])
 			u.allocator.remaining--
@@ -110,15 +124,18 @@ func (u *Upload) resume(ctx context.Context, options Options) (bool, error) {
 	return true, nil
 }
 
-// begin writes the journal anew.
+// begin empties the file, and writes the head for u.
 func (j *journal) begin(u *Upload) {
 	if j != nil {
 		j.head.Upload, j.head.Path = u.id, u.path
-		j.check(cmp.Or(localfile.CutAt(j.file, 0), json.NewEncoder(j.file).Encode(j.head)))
+		truncateErr := localfile.CutAt(j.file, 0)
+		writeErr := json.NewEncoder(j.file).Encode(j.head)
+		j.logFailure(cmp.Or(truncateErr, writeErr))
 	}
 }
 
-// record may be called by several goroutines: each line is one write.
+// record adds a line for a chunk that this upload has stored; a chunk that deduplication has found gets none.
+// Several goroutines may call record at once, because each line is a single write.
 func (j *journal) record(position int, chunk *protocol.CommittedChunk, data []byte) {
 	if j != nil && chunk.Form != protocol.FormClaimed {
 		j.write(journalLine{position, chunk, sha256Of(data)})
@@ -126,7 +143,7 @@ func (j *journal) record(position int, chunk *protocol.CommittedChunk, data []by
 }
 
 func (j *journal) write(line journalLine) {
-	j.check(json.NewEncoder(j.file).Encode(line))
+	j.logFailure(json.NewEncoder(j.file).Encode(line))
 	j.recorded.Store(true)
 }
 
@@ -135,8 +152,8 @@ func sha256Of(data []byte) []byte {
 	return sum[:]
 }
 
-// safe returns the chunk in which an earlier try has stored these bytes at this position, or nil.
-func (j *journal) safe(position int, data []byte) *protocol.CommittedChunk {
+// lookup returns the chunk in which an earlier try has stored these bytes at this position, or nil.
+func (j *journal) lookup(position int, data []byte) *protocol.CommittedChunk {
 	if j == nil {
 		return nil
 	}
@@ -146,12 +163,13 @@ func (j *journal) safe(position int, data []byte) *protocol.CommittedChunk {
 	return nil
 }
 
-// keep tells whether the journal has any chunks. If so, close leaves the file for a later try.
+// keep makes close leave the file for a later try if the journal has any chunks, and tells whether it has.
 func (j *journal) keep() bool {
-	if j != nil {
-		j.kept = j.recorded.Load() || len(j.known) > 0
+	if j == nil {
+		return false
 	}
-	return j != nil && j.kept
+	j.kept = j.recorded.Load() || len(j.known) > 0
+	return j.kept
 }
 
 func (j *journal) close() {
@@ -159,12 +177,12 @@ func (j *journal) close() {
 		return
 	}
 	if !j.kept {
-		j.check(os.Remove(j.file.Name()))
+		j.logFailure(os.Remove(j.file.Name()))
 	}
-	j.check(owner.UnlockAndClose(j.file))
+	j.logFailure(owner.UnlockAndClose(j.file))
 }
 
-func (j *journal) check(err error) {
+func (j *journal) logFailure(err error) {
 	if err != nil {
 		j.log.Debug("the journal of an upload has failed", "error", err)
 	}

@@ -60,33 +60,44 @@ type Describer interface {
 	Describe() (dfs.Attributes, error)
 }
 
-// Prepare checks the options. If it has to choose a chunk size, that is at least the cluster's.
+// Prepare validates the options. If the file would have too many chunks of the default size, Prepare sets a larger
+// ChunkSize, which is at least the cluster's.
 func (o *Options) Prepare(clusterChunkSize int64) error {
 	if _, err := dfs.ParsePath(cmp.Or(o.Consume, "/")); err != nil {
 		return err
 	}
-	if len(o.If.Tokens) > dfs.MaxTokens { // that would spoil a batch that others share
+	if len(o.If.Tokens) > dfs.MaxTokens { // such a request would fail the batch that it shares with others
 		return dfs.Errorf(dfs.TooLarge, "a condition may name %d locks, not %d", dfs.MaxTokens, len(o.If.Tokens))
 	}
 	return fitChunkSize(o, clusterChunkSize)
 }
 
-// edits tells whether the path names what exists: a file that gets the content, or a bucket. Then a
-// link to it is followed.
+// edits tells whether the path names something that exists already: a file that gets the content, or a bucket. If
+// so, a symbolic link at the end of the path is followed.
 func (o *Options) edits() bool { return o.Append || o.Inode != 0 || o.Object != nil }
 
-// replacesPlainly tells whether the upload must fail if its path changes meanwhile, although it overwrites.
+// replacesPlainly tells whether the upload is a plain overwrite, without conditions. Such an upload replaces only
+// the version that is at the path when it begins, and fails if the path changes meanwhile.
 func (o *Options) replacesPlainly() bool { return o.Overwrite && o.conditions() == nil }
 
-// conditions returns nil for an upload that is not late.
+// late tells whether any of the fields that make an upload late is set.
+func (o *Options) late() bool {
+	return o.Late || o.edits() || o.Implicit || o.Anchor != 0 || o.Describer != nil || o.Consume != "" ||
+		o.Attributes != "" || !o.If.IsZero()
+}
+
+// conditions returns what the commit is to validate, or nil for an upload that is not late.
 func (o *Options) conditions() *dfs.Conditions {
-	if !o.Late && !o.edits() && !o.Implicit && o.Anchor == 0 && o.Describer == nil && o.Consume == "" && o.Attributes == "" && o.If.IsZero() {
+	if !o.late() {
 		return nil
 	}
-	conditions := &dfs.Conditions{If: o.If, Inode: o.Inode, Append: o.Append, Implicit: o.Implicit, Anchor: o.Anchor, Attributes: o.Attributes, Object: o.Object}
+	conditions := &dfs.Conditions{
+		If: o.If, Inode: o.Inode, Append: o.Append, Implicit: o.Implicit, Anchor: o.Anchor,
+		Attributes: o.Attributes, Object: o.Object,
+	}
 	conditions.If.Tokens = slices.Clone(o.If.Tokens) // a batch may read them after Store has returned
 	if o.Consume != "" {
-		conditions.Consume, _ = dfs.ParsePath(o.Consume) // Prepare has seen it
+		conditions.Consume, _ = dfs.ParsePath(o.Consume) // Prepare has validated it
 	}
 	return conditions
 }
@@ -108,10 +119,12 @@ func fitChunkSize(options *Options, clusterChunkSize int64) error {
 	return nil
 }
 
-// neededChunkSize returns the least chunk size for a file, rounded up; 0 if its size is unknown.
+// neededChunkSize returns the least multiple of 64 KiB that cuts a file into at most dfs.MaxChunksPerFile chunks.
+// It returns 0 if the size is unknown.
 func neededChunkSize(size int64) int64 {
 	const unit = 64 << 10
-	return chunksOf(chunksOf(size, dfs.MaxChunksPerFile), unit) * unit
+	exact := chunksOf(size, dfs.MaxChunksPerFile)
+	return chunksOf(exact, unit) * unit
 }
 
 func orDefaultSize(size int64) int64 {
@@ -121,6 +134,7 @@ func orDefaultSize(size int64) int64 {
 	return size
 }
 
+// chunksOf divides size by chunkSize, and rounds up. It returns 0 for an unknown size.
 func chunksOf(size, chunkSize int64) int64 {
 	if size <= 0 {
 		return 0

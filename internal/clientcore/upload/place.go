@@ -30,15 +30,15 @@ const (
 
 // placement is one chunk on its way to its targets.
 type placement struct {
-	u        *Upload
-	chunk    allocated
-	write    datanodes.Chunk
-	untried  []protocol.Target // have not had their turn as the first of a pipeline
-	durable  []dfs.NodeID      // hold the chunk
-	slow     []dfs.NodeID      // were not waited for; not in untried
-	failures datanodes.Failures
-	busy     map[dfs.NodeID]protocol.Target // have no slot free; not in untried
-	wait     time.Duration                  // that a busy node asked for
+	u          *Upload
+	chunk      allocated
+	write      datanodes.Chunk   // what is sent
+	untried    []protocol.Target // have not had their turn as the first of a pipeline
+	durable    []dfs.NodeID      // hold the chunk
+	slow       []dfs.NodeID      // were not waited for; not in untried
+	failures   datanodes.Failures
+	busy       map[dfs.NodeID]protocol.Target // have no slot free; not in untried
+	retryAfter time.Duration                  // the longest pause that a busy node has asked for
 }
 
 // place sends the chunk to its targets, and returns those that hold it. It tries all targets that have not failed
@@ -46,7 +46,7 @@ type placement struct {
 // chunk twice to a node is harmless. A busy node is waited for, up to StallTimeout: it is alive, and a replacement
 // chunk would find no free slot there either.
 func (u *Upload) place(ctx context.Context, chunk allocated, data []byte, sum dfs.Checksum) ([]dfs.NodeID, datanodes.Failures) {
-	chunk.Targets = u.by.Data.Local.FirstToWrite(chunk.Targets)
+	chunk.Targets = u.uploader.Data.Local.FirstToWrite(chunk.Targets)
 	p := &placement{
 		u: u, chunk: chunk, write: datanodes.Chunk{ID: chunk.ID, Data: data, Sum: sum, Needed: 1},
 		untried: chunk.Targets, failures: make(datanodes.Failures), busy: make(map[dfs.NodeID]protocol.Target),
@@ -62,7 +62,7 @@ func (u *Upload) place(ctx context.Context, chunk allocated, data []byte, sum df
 	}
 	p.skipSlow()
 	defer p.blameSlow()
-	until := time.Now().Add(u.by.StallTimeout)
+	until := time.Now().Add(u.uploader.StallTimeout)
 	for pause := firstBusyPause; ; pause = min(2*pause, longestBusyPause) {
 		p.round(ctx)
 		if len(p.busy) == 0 || ctx.Err() != nil {
@@ -74,7 +74,7 @@ func (u *Upload) place(ctx context.Context, chunk allocated, data []byte, sum df
 			}
 			return p.durable, p.failures
 		}
-		wait := max(pause, p.wait)
+		wait := max(pause, p.retryAfter)
 		if dfs.Sleep(ctx, wait+rand.N(wait/2)) != nil {
 			return p.durable, p.failures
 		}
@@ -82,18 +82,22 @@ func (u *Upload) place(ctx context.Context, chunk allocated, data []byte, sum df
 	}
 }
 
-// round sends the chunk to the targets that pipeline chooses, until none is left untried.
+// round sends the chunk to the targets that pipeline chooses, until it chooses none. A small chunk first goes to
+// all of them at once, and through pipelines only if too few could be reached.
 func (p *placement) round(ctx context.Context) {
-	if len(p.write.Data) <= p.u.by.FanOut {
+	if len(p.write.Data) <= p.u.uploader.FanOut {
 		p.fanOut(ctx)
-		if len(p.durable)+len(p.busy)+len(p.slow) >= p.u.minReplicas {
+		reachable := len(p.durable) + len(p.busy) + len(p.slow)
+		if reachable >= p.u.minReplicas {
 			return
 		}
-		// What cannot be reached from here may be reached from another DataNode.
-		reached := p.durable
+		// A target that this client cannot reach may be reachable from another DataNode. So start again with
+		// pipelines, in which the nodes that hold the chunk take part to forward it. Those nodes are set aside
+		// until the round ends, or pipeline would count them twice.
+		holders := p.durable
 		p.durable = nil
-		p.untried = slices.DeleteFunc(without(p.chunk.Targets, p.slow...), func(t protocol.Target) bool { _, busy := p.busy[t.ID]; return busy })
-		defer func() { p.hold(reached) }()
+		defer func() { p.addDurable(holders) }()
+		p.untried = slices.DeleteFunc(without(p.chunk.Targets, p.slow...), p.isBusy)
 	}
 	for ctx.Err() == nil {
 		pipeline := p.pipeline()
@@ -101,32 +105,36 @@ func (p *placement) round(ctx context.Context) {
 			return
 		}
 		first := pipeline[0]
-		reply, direct, err := p.u.by.Data.PutPipeline(ctx, p.write, pipeline)
-		if direct != nil {
-			p.record(ctx, pipeline, direct)
+		reply, direct, err := p.u.uploader.Data.PutPipeline(ctx, p.write, pipeline)
+		if direct != nil { // the pipeline lagged, and direct writes to its nodes have finished first
+			p.recordDirect(ctx, pipeline, direct)
 			continue
 		}
 		if err != nil {
 			p.untried = without(p.untried, first.ID)
 			if ctx.Err() == nil {
-				p.failed(first, err)
+				p.recordFailure(first, err)
 			}
 			continue
 		}
-		p.stored(reply.Nodes)
-		p.evaluate(pipeline, reply)
+		p.recordStored(reply.Nodes)
+		p.recordFailedHops(pipeline, reply)
 	}
 }
 
-// stored notes the nodes of a pipeline that have taken the chunk.
-func (p *placement) stored(nodes []dfs.NodeID) {
-	p.hold(nodes)
+func (p *placement) isBusy(target protocol.Target) bool {
+	_, busy := p.busy[target.ID]
+	return busy
+}
+
+// recordStored notes the nodes of a pipeline that have taken the chunk.
+func (p *placement) recordStored(nodes []dfs.NodeID) {
+	p.addDurable(nodes)
 	p.u.nodes.Succeed(nodes...)
 	p.untried = without(p.untried, nodes...)
 }
 
-// hold notes nodes that hold the chunk.
-func (p *placement) hold(nodes []dfs.NodeID) {
+func (p *placement) addDurable(nodes []dfs.NodeID) {
 	for _, node := range nodes {
 		if !slices.Contains(p.durable, node) {
 			p.durable = append(p.durable, node)
@@ -134,25 +142,26 @@ func (p *placement) hold(nodes []dfs.NodeID) {
 	}
 }
 
-// fanOut sends the chunk to all targets that are worth it at the same time.
+// fanOut sends the chunk directly, and at the same time, to each of the targets that pipeline chooses.
 func (p *placement) fanOut(ctx context.Context) {
 	targets := p.pipeline()
-	p.record(ctx, targets, p.u.by.Data.PutEach(ctx, p.write, targets))
+	p.recordDirect(ctx, targets, p.u.uploader.Data.PutEach(ctx, p.write, targets))
 }
 
-// record notes what came of sending the chunk to each of the targets directly.
-func (p *placement) record(ctx context.Context, targets []protocol.Target, errs []error) {
+// recordDirect notes what came of sending the chunk to each of the targets directly.
+func (p *placement) recordDirect(ctx context.Context, targets []protocol.Target, errs []error) {
 	for i, target := range targets {
 		p.untried = without(p.untried, target.ID)
 		switch {
 		case errs[i] == nil:
-			p.hold([]dfs.NodeID{target.ID})
+			p.addDurable([]dfs.NodeID{target.ID})
 			p.u.nodes.Succeed(target.ID)
 		case errs[i] == datanodes.ErrSlow:
-			p.u.by.Log.Warn("a DataNode is much slower than the others and is not waited for", "node", target.ID, "chunk", p.chunk.ID)
+			p.u.uploader.Log.Warn("a DataNode is much slower than the others and is not waited for",
+				"node", target.ID, "chunk", p.chunk.ID)
 			p.leaveOut(target.ID)
 		case ctx.Err() == nil:
-			p.failed(target, errs[i])
+			p.recordFailure(target, errs[i])
 		}
 	}
 }
@@ -161,7 +170,7 @@ func (p *placement) record(ctx context.Context, targets []protocol.Target, errs 
 // background. Only a node that stays slow is excluded from new chunks. To exclude one after a single hiccup would
 // cost more replicas than it saves.
 func (p *placement) skipSlow() {
-	slow := p.u.by.Data.Slow.Among(p.untried)
+	slow := p.u.uploader.Data.Slow.Among(p.untried)
 	if len(slow) == 0 {
 		return
 	}
@@ -169,20 +178,24 @@ func (p *placement) skipSlow() {
 	for _, target := range slow {
 		good = without(good, target.ID)
 	}
-	if len(p.durable)+len(good) < max(p.write.Needed, len(slow)) {
+	others := len(p.durable) + len(good)
+	if others < p.write.Needed || others < len(slow) { // a majority of slow nodes is never left out
 		return
 	}
 	nodes := p.u.nodes
 	for _, target := range slow {
 		p.leaveOut(target.ID)
-		if lasting := p.u.by.Data.Try(p.write, target, func() { nodes.Succeed(target.ID) }); lasting {
+		onRecovery := func() { nodes.Succeed(target.ID) }
+		staysSlow := p.u.uploader.Data.Try(p.write, target, onRecovery)
+		if staysSlow {
 			nodes.Fail(target.ID, time.Now())
 		}
 	}
 }
 
 func (p *placement) leaveOut(slow dfs.NodeID) {
-	p.slow, p.untried = append(p.slow, slow), without(p.untried, slow)
+	p.slow = append(p.slow, slow)
+	p.untried = without(p.untried, slow)
 	p.failures[slow] = datanodes.ErrSlow
 }
 
@@ -214,31 +227,37 @@ func (p *placement) pipeline() []protocol.Target {
 	return slices.Concat(good, bad)
 }
 
-// evaluate notes the first node of a pipeline that failed. Those behind it are
-// reported as well, but may be fine.
-func (p *placement) evaluate(pipeline []protocol.Target, reply protocol.ChunkReply) {
-	blamed := false
+// recordFailedHops notes the nodes that the reply of a pipeline reports as failed. Only the first of them can be
+// blamed. The nodes behind it may be fine, so their errors are merely kept for messages.
+func (p *placement) recordFailedHops(pipeline []protocol.Target, reply protocol.ChunkReply) {
+	first := true
 	for _, target := range pipeline {
 		for _, hop := range reply.Failed {
 			if hop.ID != target.ID || slices.Contains(reply.Nodes, hop.ID) {
 				continue
 			}
-			if !blamed {
-				// Why a node refuses a token, it only says as the first of a pipeline.
+			if first {
+				first = false
+				// A node says why it refuses an access token only when it leads a pipeline. It stays untried, so
+				// it is judged then.
 				if err := hop.Error.Err(); dfs.CodeOf(err) != dfs.Unauthenticated {
-					p.failed(target, err)
+					p.recordFailure(target, err)
 				}
-				blamed = true
-			} else if _, there := p.failures[hop.ID]; !there && !slices.Contains(p.chunk.trial, hop.ID) {
+				continue
+			}
+			// A node on trial gets no entry, because pipeline would take that for a failed trial.
+			_, recorded := p.failures[hop.ID]
+			if !recorded && !slices.Contains(p.chunk.trial, hop.ID) {
 				p.failures[hop.ID] = hop.Error.Err()
 			}
 		}
 	}
 }
 
-// failed records that a target did not take the chunk, and blames the target, with two exceptions. A busy target is
-// retried. An expired access token is not the target's fault either: all tokens expire when any key loses a right.
-func (p *placement) failed(target protocol.Target, err error) {
+// recordFailure notes that a target did not take the chunk, and blames the target, with two exceptions. A busy
+// target is retried. An expired access token is not the target's fault either: all tokens expire when any key loses
+// a right. That excuse does not hold for a replacement chunk, whose token has just been issued.
+func (p *placement) recordFailure(target protocol.Target, err error) {
 	p.failures[target.ID] = err
 	if dfs.MessageOf(err) == dfs.MessageOf(accesstoken.ErrExpired) && !p.chunk.replacement {
 		p.u.accessTokensExpired.Store(true)
@@ -249,26 +268,27 @@ func (p *placement) failed(target protocol.Target, err error) {
 		return
 	}
 	if busy, ok := errors.AsType[*datanodes.BusyError](err); ok {
-		p.wait = max(p.wait, busy.After)
+		p.retryAfter = max(p.retryAfter, busy.After)
 	}
 	p.busy[target.ID] = target
 	p.untried = without(p.untried, target.ID)
 }
 
-// retryBusy puts the nodes that were busy back in their place.
+// retryBusy makes the busy nodes untried again, for the next round.
 func (p *placement) retryBusy() {
 	for _, target := range p.chunk.Targets {
-		if _, busy := p.busy[target.ID]; busy {
+		if p.isBusy(target) {
 			delete(p.failures, target.ID)
 			p.untried = append(p.untried, target)
 		}
 	}
 	clear(p.busy)
-	p.wait = 0
+	p.retryAfter = 0
 }
 
 // blame leaves a DataNode out for a while.
 func (u *Upload) blame(chunk dfs.ChunkID, id dfs.NodeID, err error) {
 	penalty := u.nodes.Fail(id, time.Now())
-	u.by.Log.Warn("a DataNode failed and is left out for a while", "node", id, "chunk", chunk, "for", penalty, "error", err)
+	u.uploader.Log.Warn("a DataNode failed and is left out for a while",
+		"node", id, "chunk", chunk, "for", penalty, "error", err)
 }

@@ -17,7 +17,8 @@ import (
 // This file applies the storage policy of a directory, its "reduction": it compresses chunks, and deduplicates them
 // by SHA-256. For deduplication the source is cut where its content says (see boundaries.go).
 
-// encode returns what is stored for data.
+// encode returns the bytes to store for data, and their form. It compresses data if the policy asks for that and
+// data shrinks. The form is empty if the policy does not compress.
 func (u *Upload) encode(data []byte) ([]byte, protocol.Form) {
 	if !u.reduction.Compress {
 		return data, ""
@@ -28,7 +29,7 @@ func (u *Upload) encode(data []byte) ([]byte, protocol.Form) {
 	return data, protocol.FormPlain
 }
 
-// decode undoes encode for a chunk that holds length bytes.
+// decode undoes encode for a chunk whose content has length bytes. A chunk of that very length is not compressed.
 func decode(stored []byte, length int64) ([]byte, error) {
 	if int64(len(stored)) == length {
 		return stored, nil
@@ -46,7 +47,7 @@ func decode(stored []byte, length int64) ([]byte, error) {
 func (u *Upload) examine(ctx context.Context, chunk protocol.CommittedChunk) (content dfs.Content, err error) {
 	if chunk.Form == protocol.FormCompressed || u.reduction.Dedup {
 		request := leader.Request{Args: []string{u.id.String()}, Body: protocol.ExamineRequest{Chunk: chunk}, Out: &content}
-		err = u.by.Names.Call(ctx, protocol.ExamineChunk, request)
+		err = u.uploader.Names.Call(ctx, protocol.ExamineChunk, request)
 	}
 	return content, err
 }
@@ -64,7 +65,11 @@ func (u *Upload) storeContent(ctx context.Context, next allocated, data []byte) 
 		content, err = u.examine(ctx, chunk)
 		return err
 	})
-	if err == nil && content.Length > 0 && (int(content.Length) != len(data) || content.Checksum != dfs.ChecksumOf(data)) {
+	examined := content.Length > 0
+	if err != nil || !examined {
+		return chunk, content, err
+	}
+	if int(content.Length) != len(data) || content.Checksum != dfs.ChecksumOf(data) {
 		err = dfs.Errorf(dfs.Corrupt, "the DataNodes read other bytes from chunk %s than it was made of", chunk.ID)
 	}
 	return chunk, content, err
@@ -76,12 +81,14 @@ type repeats struct {
 	first map[dfs.SHA256]*firstChunk
 }
 
+// firstChunk is the first chunk of an upload with a certain digest.
 type firstChunk struct {
-	done  chan struct{}
+	done  chan struct{}            // closed when chunk is final
 	chunk *protocol.CommittedChunk // nil if it cannot be shared
 }
 
-func (r *repeats) enter(digest dfs.SHA256) (first *firstChunk, mine bool) {
+// enter returns the entry for a digest. If the entry is new, the caller must set its chunk and close its done.
+func (r *repeats) enter(digest dfs.SHA256) (first *firstChunk, isNew bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if first = r.first[digest]; first != nil {
@@ -97,8 +104,8 @@ func (r *repeats) enter(digest dfs.SHA256) (first *firstChunk, mine bool) {
 // deduplicate returns a chunk with data: one of this upload, one that the cluster has, or a new one.
 func (u *Upload) deduplicate(ctx context.Context, data []byte) (protocol.CommittedChunk, error) {
 	digest := dfs.SHA256(sha256.Sum256(data))
-	first, mine := u.repeats.enter(digest)
-	if !mine {
+	first, isNew := u.repeats.enter(digest)
+	if !isNew {
 		select {
 		case <-ctx.Done():
 			return protocol.CommittedChunk{}, ctx.Err()
@@ -113,10 +120,11 @@ func (u *Upload) deduplicate(ctx context.Context, data []byte) (protocol.Committ
 	defer close(first.done)
 	var reply protocol.ClaimReply
 	request := leader.Request{Args: []string{u.id.String()}, Body: protocol.ClaimRequest{Digest: digest}, Out: &reply}
-	if err := u.by.Names.Call(ctx, protocol.ClaimChunk, request); err != nil {
+	if err := u.uploader.Names.Call(ctx, protocol.ClaimChunk, request); err != nil {
 		return protocol.CommittedChunk{}, err
 	}
-	if first.chunk = reply.Chunk; reply.Chunk != nil {
+	if reply.Chunk != nil {
+		first.chunk = reply.Chunk
 		return *reply.Chunk, nil
 	}
 	chunk, content, err := u.storeNew(ctx, data)
@@ -137,11 +145,11 @@ func (u *Upload) storeNew(ctx context.Context, data []byte) (protocol.CommittedC
 // readStep is how many bytes are read before a boundary is looked for; the rest is carried over.
 const readStep = 256 << 10
 
-// cutSize returns the size by which the content of an upload is cut for dedup. Data only matches what
-// was cut by the same size, so the cluster's setting chunk-size does not count. A chunk size that the
-// caller has chosen does, and so does one that a very large file needs.
+// cutSize returns the largest length of a chunk that is cut by content. Data is deduplicated only against data that
+// was cut with the same size. So an upload that follows the cluster's setting chunk-size, which may change, cuts at
+// dfs.DefaultChunkSize instead, or at what a very large file needs. A size that the caller has chosen is used as is.
 func (u *Upload) cutSize() int {
-	if u.chunkSize != u.by.ChunkSize() {
+	if u.chunkSize != u.uploader.ChunkSize() {
 		return int(u.chunkSize)
 	}
 	return int(min(u.chunkSize, max(dfs.DefaultChunkSize, neededChunkSize(u.size))))
@@ -150,12 +158,12 @@ func (u *Upload) cutSize() int {
 // contentCutter reads chunks that end where their content says.
 type contentCutter struct {
 	source  io.Reader
-	limit   int   // of a chunk
-	cutSize int   // of a chunk that is cut by content; at most limit
-	left    int64 // bytes that will come; negative when unknown
-	chunks  int64 // read so far
-	carried []byte
-	ended   error // of the source
+	limit   int    // the largest length of any chunk
+	cutSize int    // the largest length of a chunk that is cut by content; at most limit
+	left    int64  // bytes that will come; negative when unknown
+	chunks  int64  // read so far
+	carried []byte // bytes that were read beyond the last boundary
+	ended   error  // the error with which the source has ended, or nil
 }
 
 // read fills the buffer with the next chunk, like Upload.readChunk. It keeps the bytes behind the boundary
@@ -164,9 +172,11 @@ func (c *contentCutter) read(ctx context.Context, buffer *[]byte) (int, error) {
 	if len(c.carried) > len(*buffer) { // it was read into a buffer that had grown
 		*buffer = make([]byte, c.limit)
 	}
-	search, n, end := newBoundarySearch(c.cutSize), copy(*buffer, c.carried), 0
+	search := newBoundarySearch(c.cutSize)
+	n := copy(*buffer, c.carried) // bytes in the buffer
+	end := 0                      // of the chunk; 0 until a boundary is found
 	for {
-		if !c.crowded() {
+		if !c.needsFullChunks() {
 			end = search.End((*buffer)[:n])
 		}
 		if end > 0 || n == c.limit || c.ended != nil {
@@ -176,14 +186,18 @@ func (c *contentCutter) read(ctx context.Context, buffer *[]byte) (int, error) {
 			*buffer = slices.Grow((*buffer)[:n:n], c.limit-n)[:c.limit:c.limit]
 		}
 		more, err := readFull(ctx, c.source, (*buffer)[n:min(len(*buffer), n+readStep)])
-		if n, c.ended = n+more, err; err != nil && err != io.EOF {
+		n += more
+		c.ended = err
+		if err != nil && err != io.EOF {
 			return 0, err
 		}
 	}
 	if end == 0 {
 		end = n
 	}
-	c.carried, c.chunks, c.left = append(c.carried[:0], (*buffer)[end:n]...), c.chunks+1, c.left-int64(end)
+	c.carried = append(c.carried[:0], (*buffer)[end:n]...)
+	c.chunks++
+	c.left -= int64(end)
 	if len(c.carried) > 0 {
 		return end, nil
 	}
@@ -193,8 +207,9 @@ func (c *contentCutter) read(ctx context.Context, buffer *[]byte) (int, error) {
 // maxContentCuts is how many chunks of an upload of unknown size are cut by content.
 const maxContentCuts = dfs.MaxChunksPerFile / 2
 
-// crowded tells whether chunks must be full from now on, lest the file have too many.
-func (c *contentCutter) crowded() bool {
+// needsFullChunks tells whether cutting by content must stop, because one more short chunk could give the file more
+// than dfs.MaxChunksPerFile.
+func (c *contentCutter) needsFullChunks() bool {
 	if c.left < 0 {
 		return c.chunks >= maxContentCuts
 	}
@@ -204,13 +219,14 @@ func (c *contentCutter) crowded() bool {
 // maxPolicies bounds the directories whose policy is remembered.
 const maxPolicies = 1024
 
-// policies remembers what the NameNode has said of directories, for small files, which do not ask
-// before they are sent. The NameNode refuses one that goes by an outdated policy.
+// policies caches the storage policies of directories. A small file needs the cache because it is sent before the
+// NameNode is asked. The NameNode refuses a file that was sent under an outdated policy.
 type policies struct {
 	mu    sync.Mutex
 	byDir map[string]protocol.Reduction
 }
 
+// at returns the cached policy that is nearest at or above path, or the zero value.
 func (p *policies) at(path dfs.Path) protocol.Reduction {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -227,8 +243,12 @@ func (p *policies) at(path dfs.Path) protocol.Reduction {
 func (p *policies) learn(path dfs.Path, r *protocol.Reduction) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for ; len(p.byDir) > 0 && (r == nil || r.Dir != path.String()); path = path.Parent() {
-		if delete(p.byDir, path.String()); path.IsRoot() {
+	for ; len(p.byDir) > 0; path = path.Parent() {
+		if r != nil && r.Dir == path.String() {
+			break
+		}
+		delete(p.byDir, path.String())
+		if path.IsRoot() {
 			break
 		}
 	}

@@ -12,17 +12,17 @@ import (
 // scratch keeps bytes of an upload on DataNodes in place of memory. They are the small chunks of a
 // second upload to the same path, which is never committed.
 type scratch struct {
-	of      *Upload // the upload whose bytes are kept
-	options Options // of that upload
+	owner   *Upload // the upload whose bytes are kept
+	options Options // of the owner
 
-	u      *Upload // the second upload; nil while scratch is empty
-	stop   context.CancelFunc
-	alive  sync.WaitGroup
+	u      *Upload            // the second upload; nil while scratch is empty
+	stop   context.CancelFunc // ends the keepalive of u
+	alive  sync.WaitGroup     // waits for that keepalive
 	chunks []protocol.CommittedChunk
 	size   int64 // bytes
 }
 
-// add returns when the data is stored behind what is there.
+// add appends data to the kept bytes, and returns once it is stored.
 func (s *scratch) add(ctx context.Context, data []byte) error {
 	for piece := range slices.Chunk(data, pieceSize) {
 		if s.u == nil {
@@ -50,11 +50,11 @@ func (s *scratch) add(ctx context.Context, data []byte) error {
 
 func (s *scratch) open(ctx context.Context) error {
 	options := s.options
-	options.Size = s.of.chunkSize
+	options.Size = s.owner.chunkSize
 	options.ChunkSize = pieceSize
-	u := s.of.by.newUpload(s.of.path, options)
-	u.nodes = s.of.nodes
-	if err := u.begin(ctx, options, false); err != nil {
+	u := s.owner.uploader.newUpload(s.owner.path, options)
+	u.nodes = s.owner.nodes
+	if err := u.begin(ctx, options, uploadOnly); err != nil {
 		return err
 	}
 	s.u = u
@@ -69,8 +69,8 @@ func (s *scratch) drain(ctx context.Context, buffer []byte) (n int, _ error) {
 		return 0, nil
 	}
 	err := s.u.retry(ctx, func() error {
-		holders, err := s.u.askHolders(ctx, time.Now().Add(s.u.by.Timeout), s.chunks)
-		n = 0
+		holders, err := s.u.askHolders(ctx, time.Now().Add(s.u.uploader.Timeout), s.chunks)
+		n = 0 // a retry starts from the beginning
 		for i := 0; i < len(s.chunks) && err == nil; i++ {
 			end := n + int(s.chunks[i].Size)
 			err = s.u.fetchBack(ctx, &s.chunks[i], holders[i], buffer[n:end])
@@ -82,7 +82,7 @@ func (s *scratch) drain(ctx context.Context, buffer []byte) (n int, _ error) {
 	return n, err
 }
 
-// drop gives the bytes up.
+// drop discards the kept bytes, by aborting the second upload.
 func (s *scratch) drop(ctx context.Context) {
 	if s.u == nil {
 		return

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	maxReplacements  = 5 // chunk IDs asked for because nobody took the last one
-	firstReplacePace = 200 * time.Millisecond
+	maxReplacements       = 5 // how often a chunk is sent again under a new ID because too few DataNodes took it
+	firstReplacementPause = 200 * time.Millisecond
 )
 
 // admit waits until so many bytes may be sent, and returns a chunk for them.
@@ -55,11 +55,10 @@ func (u *Upload) send(ctx context.Context, chunk allocated, data []byte) (protoc
 	return stored, err
 }
 
-// store makes data durable on enough DataNodes: on all targets of the allocated
-// chunk if that goes, on minReplicas of them at least, and under a new ID on
-// other DataNodes when even that fails.
+// store makes data durable on as many targets of the chunk as possible. If fewer than minReplicas take it, store
+// sends it again under a new ID, to other DataNodes.
 func (u *Upload) store(ctx context.Context, chunk allocated, data []byte) (protocol.CommittedChunk, error) {
-	pause := firstReplacePace
+	pause := firstReplacementPause
 	for replaced := 0; ; replaced++ {
 		stored, failures := u.storeOnce(ctx, chunk, data)
 		if len(stored.Nodes) >= u.minReplicas {
@@ -90,7 +89,7 @@ func (u *Upload) storeOnce(ctx context.Context, chunk allocated, data []byte) (p
 	nodes, failures := u.place(ctx, chunk, data, sum)
 	u.sent.Add(int64(len(data)))
 	if len(nodes) < u.minReplicas && ctx.Err() == nil {
-		u.by.Log.Warn("a chunk found too few DataNodes", "chunk", chunk.ID, "nodes", nodes, "failures", failures)
+		u.uploader.Log.Warn("a chunk found too few DataNodes", "chunk", chunk.ID, "nodes", nodes, "failures", failures)
 	}
 	return protocol.CommittedChunk{ID: chunk.ID, Size: int64(len(data)), CRC32C: sum, Nodes: nodes}, failures
 }

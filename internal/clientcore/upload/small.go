@@ -29,8 +29,7 @@ type head struct {
 	whole  bool // nothing comes after data
 }
 
-// readHead reads a stream as far as is needed to know whether it is a small
-// file.
+// readHead reads as much of a stream as is needed to know whether it ends within limit bytes.
 func (up *Uploader) readHead(ctx context.Context, r io.Reader, limit int64) (head, error) {
 	buffer, err := up.Buffers.Limit(1, limit+1).Get(ctx) // one more, to see the end
 	if err != nil {
@@ -43,7 +42,7 @@ func (up *Uploader) readHead(ctx context.Context, r io.Reader, limit int64) (hea
 	case err != nil && err != io.EOF:
 		return head{}, Unreadable(err)
 	}
-	return head{buffer, (*buffer)[:n], err == io.EOF && int64(n) <= limit}, nil
+	return head{buffer: buffer, data: (*buffer)[:n], whole: err == io.EOF && int64(n) <= limit}, nil
 }
 
 // storeOneChunk stores a file that is announced as one chunk, with a single entry of the namespace's
@@ -57,7 +56,7 @@ func (up *Uploader) storeOneChunk(ctx context.Context, path dfs.Path, r io.Reade
 	if err != nil {
 		return Result{}, NotStored(ctx, path, err)
 	}
-	if u.id != 0 {
+	if u.id != 0 { // the leader has begun an upload, and handed out no chunk from its pool
 		return u.run(ctx, r)
 	}
 	head, err := up.readHead(ctx, r, options.Size)
@@ -73,53 +72,55 @@ func (up *Uploader) storeOneChunk(ctx context.Context, path dfs.Path, r io.Reade
 	return u.run(ctx, io.MultiReader(bytes.NewReader(head.data), r))
 }
 
-// storeWhole stores a file that has been read to its end. Begun, unless nil, is an Upload that already has a chunk
-// for the file.
+// storeWhole stores a file that has been read to its end. If an Upload already has a chunk for the file, the caller
+// passes it as begun; otherwise begun is nil.
 func (up *Uploader) storeWhole(ctx context.Context, path dfs.Path, file head, options Options, begun *Upload) (result Result, err error) {
 	if len(file.data) == 0 {
-		begun = nil
+		begun = nil // an empty file has no chunk
 	}
-	var again bool
+	var regular bool
 	err = up.Names.At(ctx, path.String(), options.edits(), func(path dfs.Path) (err error) {
-		result, again, err = up.uploadSmall(ctx, path, file.data, options, begun)
-		begun = nil
+		result, regular, err = up.uploadSmall(ctx, path, file.data, options, begun)
+		begun = nil // if At calls again, it has followed a link to another path
 		return err
 	})
-	if !again { // after a regular upload, an abandoned Read may still use the buffer
+	if !regular { // after a regular upload, an abandoned Read may still use the buffer
 		up.Buffers.Put(file.buffer)
 	}
 	return result, err
 }
 
 // uploadSmall stores a file of one chunk, or an empty one, with a put. If a put cannot do it, the file starts over
-// as a regular upload, and so is rejected in the same way as a large file. Again says that it took that way. U is
-// an Upload that has its chunk already, or nil.
-func (up *Uploader) uploadSmall(ctx context.Context, path dfs.Path, data []byte, options Options, u *Upload) (result Result, again bool, err error) {
+// as a regular upload, and so is rejected in the same way as a large file. The result regular tells whether it came
+// to a regular upload. The argument u is an Upload that has its chunk already, or nil.
+func (up *Uploader) uploadSmall(ctx context.Context, path dfs.Path, data []byte, options Options, u *Upload) (result Result, regular bool, err error) {
 	if err := options.Throttle.wait(ctx, len(data)); err != nil {
 		return Result{}, false, NotStored(ctx, path, err)
 	}
-	options.Size, options.Throttle = int64(len(data)), nil
+	options.Throttle = nil // the bytes are throttled only once
+	options.Size = int64(len(data))
 	stock := up.stockFor(options)
 	if u != nil {
-		u.size, u.throttle = options.Size, nil
-	} else if u = up.newUpload(path, options); len(data) > 0 {
-		if err := u.beginSmall(ctx, options, stock); err != nil {
-			return Result{}, false, NotStored(ctx, path, err)
+		u.size = options.Size
+		u.throttle = nil
+	} else {
+		u = up.newUpload(path, options)
+		if len(data) > 0 {
+			if err := u.beginSmall(ctx, options, stock); err != nil {
+				return Result{}, false, NotStored(ctx, path, err)
+			}
 		}
 	}
 	if u.id == 0 {
-		result, again, err = u.put(ctx, data, options)
+		result, startOver, err := u.put(ctx, data, options)
 		if stock != nil && len(data) > 0 {
-			// Chunks in stock are placed for the default replication. If a policy has chosen another, making up the
-			// difference is cheap only for a small file. So a larger file drops the stock.
-			misplaced := len(data) > MaxSmall && options.Replication == nil && result.Replication != dfs.DefaultReplication
-			stock.record(time.Now(), err == nil && len(u.nodes.Failed()) == 0 && !u.accessTokensExpired.Load() && !misplaced)
+			stock.record(time.Now(), err == nil && u.mayKeepStock(options, result))
 		}
-		if !again {
+		if !startOver {
 			return result, false, err
 		}
 		up.Log.Info("the fast upload of a small file failed; retrying as a regular upload", "path", path, "error", err)
-		if err := u.begin(ctx, options, false); err != nil {
+		if err := u.begin(ctx, options, uploadOnly); err != nil {
 			return Result{}, true, NotStored(ctx, path, err)
 		}
 	}
@@ -127,35 +128,54 @@ func (up *Uploader) uploadSmall(ctx context.Context, path dfs.Path, data []byte,
 	return result, true, err
 }
 
-// beginSmall gets a chunk of a pool, or an upload where the storage policy needs one.
-func (u *Upload) beginSmall(ctx context.Context, options Options, stock *stock) error {
-	u.reduction = u.by.policies.at(u.conditions.Target(u.path))
-	if !u.needsUpload() {
-		if u.fromStock(stock) {
-			return nil
-		}
-		if err := u.begin(ctx, options, true); err != nil || u.id != 0 || !u.needsUpload() {
-			return err
-		}
+// mayKeepStock tells, after a successful put, whether the chunks in stock are still good for the next files.
+func (u *Upload) mayKeepStock(options Options, result Result) bool {
+	if len(u.nodes.Failed()) > 0 || u.accessTokensExpired.Load() {
+		return false
 	}
-	return u.begin(ctx, options, false)
+	// Chunks in stock are placed for the default replication. If a policy has chosen another, making up the
+	// difference is cheap only for a small file.
+	placedRight := options.Replication != nil || result.Replication == dfs.DefaultReplication
+	return placedRight || options.Size <= MaxSmall
 }
 
-// needsUpload tells whether a file cannot be reduced as a chunk of a pool. A write of up to MaxSmall
-// is reduced only if it begins its file: the others are stored as they are, and fast.
+// beginSmall gets a chunk from the stock or from the leader's pool. It begins an upload instead if the pool is empty
+// or the storage policy needs an upload.
+func (u *Upload) beginSmall(ctx context.Context, options Options, stock *stock) error {
+	u.reduction = u.uploader.policies.at(u.conditions.Target(u.path))
+	if u.needsUpload() {
+		return u.begin(ctx, options, uploadOnly)
+	}
+	if u.fromStock(stock) {
+		return nil
+	}
+	if err := u.begin(ctx, options, uploadOrChunk); err != nil {
+		return err
+	}
+	// The response has set u.reduction to the current policy, which may rule out a chunk from the pool after all.
+	if u.id == 0 && u.needsUpload() {
+		return u.begin(ctx, options, uploadOnly)
+	}
+	return nil
+}
+
+// needsUpload tells whether the storage policy can be applied to these bytes only in a regular upload.
 func (u *Upload) needsUpload() bool {
 	if u.size > MaxSmall {
 		return reduces(u.reduction)
 	}
-	if u.write == nil {
+	if u.write == nil { // a put can compress a small file, but not deduplicate it
 		return u.reduction.Dedup
 	}
-	begins := slices.ContainsFunc(u.write.Request.Edits, func(e dfs.Edit) bool { return e.Op == dfs.OpPut && e.Offset == 0 })
-	return begins && reduces(u.reduction)
+	// A small write is reduced only if it begins its file. Other small writes are stored as they are, which is fast.
+	beginsFile := slices.ContainsFunc(u.write.Request.Edits, func(e dfs.Edit) bool {
+		return e.Op == dfs.OpPut && e.Offset == 0
+	})
+	return beginsFile && reduces(u.reduction)
 }
 
-// put sends the chunk, if there is one, and makes the file. Again says that the put has failed, can never take
-// effect later, and that a regular upload may succeed.
+// put sends the chunk, if there is one, and makes the file. The result again says that the put has failed, can never
+// take effect later, and that the file should start over as a regular upload.
 func (u *Upload) put(ctx context.Context, data []byte, options Options) (result Result, again bool, err error) {
 	if len(data) > 0 && options.Size > u.chunkSize {
 		return Result{}, true, dfs.Errorf(dfs.TooLarge, "the chunks of this cluster have only %d bytes", u.chunkSize)
@@ -172,18 +192,17 @@ func (u *Upload) put(ctx context.Context, data []byte, options Options) (result 
 	var commit smallCommit
 	switch {
 	case len(data) == 0:
-		commit = u.commitSmall(ctx, request, nil, false)
-	case u.write != nil:
+		commit = u.commitSmall(ctx, request, nil, afterChunk)
+	case u.write != nil: // a write on this path is never compressed; see needsUpload
 		commit = u.storeAndCommit(ctx, request, data, "")
 	default:
 		encoded, form := u.encode(data)
 		commit = u.storeAndCommit(ctx, request, encoded, form)
 	}
-	if commit.unsent != nil {
-		return Result{}, commit.again, NotStored(ctx, u.path, commit.unsent)
+	if commit.notSent != nil {
+		return Result{}, commit.startOver, NotStored(ctx, u.path, commit.notSent)
 	}
 	reply, chunks, err := commit.reply, commit.chunks, commit.err
-	until := commit.began.Add(u.by.Timeout)
 	switch code := dfs.CodeOf(err); {
 	case err == nil:
 		u.replication = reply.Replication
@@ -193,18 +212,25 @@ func (u *Upload) put(ctx context.Context, data []byte, options Options) (result 
 		return u.result(reply.CommitReply, chunks), false, nil
 	case code == dfs.UnknownOutcome:
 		return u.result(reply.CommitReply, chunks), false, err
-	case ctx.Err() == nil && (time.Now().Before(until) || waiting.Persistent(ctx)):
-		stale := code == dfs.Forbidden && u.claim != "" // the secret that made the claim may have been dropped
+	case ctx.Err() == nil && u.hasTimeLeft(ctx, commit.began):
+		// The claim on the chunk is stale if the cluster has dropped the secret with which it was made.
+		stale := code == dfs.Forbidden && u.claim != ""
 		again = stale || slices.Contains(codesToStartOver(), code)
 	}
 	return Result{}, again, NotStored(ctx, u.path, err)
 }
 
-// smallCommit is what came of a small file or write.
-type smallCommit struct {
-	unsent error // why there was no commit
-	again  bool  // with unsent: a regular upload may succeed
+// hasTimeLeft tells whether the timeout allows another try of a commit that began at the given time.
+func (u *Upload) hasTimeLeft(ctx context.Context, began time.Time) bool {
+	return time.Since(began) < u.uploader.Timeout || waiting.Persistent(ctx)
+}
 
+// smallCommit is the outcome of the commit of a small file or write.
+type smallCommit struct {
+	notSent   error // why the commit was not sent; nil if it was
+	startOver bool  // with notSent: a regular upload may succeed
+
+	// These are set if the commit was sent.
 	chunks []protocol.CommittedChunk
 	began  time.Time
 	reply  protocol.PutReply
@@ -214,21 +240,22 @@ type smallCommit struct {
 // commitSmall makes a small file, or sends a small write. The chunk is nil for an empty file.
 func (u *Upload) commitSmall(ctx context.Context, request protocol.PutRequest, chunk *protocol.CommittedChunk, early bool) smallCommit {
 	if err := u.check(); err != nil {
-		return smallCommit{unsent: err}
+		return smallCommit{notSent: err}
 	}
 	request.Conditions = u.conditions
 	c := smallCommit{began: time.Now()}
 	if chunk != nil {
-		request.Chunk, c.chunks = chunk, []protocol.CommittedChunk{*chunk}
+		request.Chunk = chunk
+		c.chunks = []protocol.CommittedChunk{*chunk}
 	}
 	switch {
 	case u.write != nil:
 		c.reply.Replication = u.replication
 		c.reply.CommitReply, c.err = u.sendWrite(ctx, c.chunks, request.Replication, early)
 	case early:
-		c.reply, c.err = u.by.Names.PutEarly(ctx, request, rescueAfter)
+		c.reply, c.err = u.uploader.Names.PutEarly(ctx, request, rescueAfter)
 	default:
-		c.reply, c.err = u.by.Names.Put(ctx, request, rescueAfter)
+		c.reply, c.err = u.uploader.Names.Put(ctx, request, rescueAfter)
 	}
 	return c
 }

@@ -12,11 +12,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// An upload with Options.AwaitBuffer owns only a piece of memory. It borrows the buffer of each chunk,
+// An upload with Options.AwaitBuffer owns only pieceSize bytes of memory. It borrows the buffer of each chunk,
 // and never holds one while it waits long for its source. The source is in one of two states:
 //
 //   - Fast, as at first: it is read into the borrowed buffer. It becomes slow when the first piece of a
-//     chunk takes probeTimeout, or the rest fillTimeout. What the buffer has then goes to the scratch upload.
+//     chunk takes probeTimeout, or the rest takes fillTimeout. The bytes in the buffer then go to the scratch upload.
 //   - Slow: its pieces go to the scratch upload until they make a chunk, and are then fetched back
 //     into a borrowed buffer. It becomes fast when it has given a chunk within fillTimeout.
 //
@@ -30,20 +30,24 @@ const (
 // spooler cuts the chunks of such an upload.
 type spooler struct {
 	u       *Upload
-	source  pieces
-	scratch scratch // has the bytes that come before those of the source
-	slow    bool
+	source  pieceReader
+	scratch scratch // holds the bytes that were taken from the source, but are in no chunk yet
+	slow    bool    // the state of the source
 	sending *errgroup.Group
-	sent    []*protocol.CommittedChunk
-	offset  int64 // of the next chunk
+	sent    []*protocol.CommittedChunk // each is filled in when it is stored
+	offset  int64                      // of the next chunk
 }
 
 // cutSpooled is Cut for an upload that borrows all its buffers.
 func (u *Upload) cutSpooled(ctx context.Context, r io.Reader, options Options) ([]protocol.CommittedChunk, error) {
-	s := &spooler{u: u, source: pieces{source: r, buffer: make([]byte, pieceSize)}, scratch: scratch{of: u, options: options}}
+	s := &spooler{
+		u:       u,
+		source:  pieceReader{source: r, buffer: make([]byte, pieceSize)},
+		scratch: scratch{owner: u, options: options},
+	}
 	defer s.scratch.drop(ctx)
 	s.sending, ctx = errgroup.WithContext(ctx)
-	s.sending.SetLimit(max(1, u.buffers-1))
+	s.sending.SetLimit(max(1, u.maxBuffers-1))
 	var err error
 	for err == nil {
 		err = s.next(ctx, options.AwaitBuffer)
@@ -54,10 +58,12 @@ func (u *Upload) cutSpooled(ctx context.Context, r io.Reader, options Options) (
 	return valuesOf(s.sent), nil
 }
 
-// next fills one buffer and has it sent, or finds the source slow. It returns io.EOF when nothing is left.
-func (s *spooler) next(ctx context.Context, await BufferWaiter) error {
+// next borrows one buffer, fills it, and sends its chunks in the background. If the source turns slow meanwhile,
+// nothing is sent. It returns io.EOF when nothing is left.
+func (s *spooler) next(ctx context.Context, awaitBuffer BufferWaiter) error {
 	if !s.slow {
-		s.slow = !s.source.await(ctx, time.After(probeTimeout))
+		inTime := s.source.await(ctx, time.After(probeTimeout))
+		s.slow = !inTime
 	}
 	if s.slow {
 		if err := s.spool(ctx); err != nil {
@@ -70,30 +76,32 @@ func (s *spooler) next(ctx context.Context, await BufferWaiter) error {
 	if s.source.exhausted() && s.scratch.size == 0 {
 		return io.EOF
 	}
-	giveBack, err := await(ctx, s.u.chunkSize)
+	giveBack, err := awaitBuffer(ctx, s.u.chunkSize)
 	if err != nil {
 		return err
 	}
-	pool := s.u.by.Buffers.Limit(1, s.u.chunkSize)
+	pool := s.u.uploader.Buffers.Limit(1, s.u.chunkSize)
 	buffer, err := pool.Get(ctx)
 	if err != nil {
 		giveBack()
 		return err
 	}
 	chunks, err := s.fill(ctx, *buffer)
-	send := func() error {
+	if err != nil || len(chunks) == 0 {
+		pool.Put(buffer)
+		giveBack()
+		return err
+	}
+	s.sending.Go(func() error {
 		defer giveBack()
 		defer pool.Put(buffer)
 		return s.send(ctx, chunks)
-	}
-	if err != nil || len(chunks) == 0 {
-		return cmp.Or(err, send()) // which only gives the buffer back
-	}
-	s.sending.Go(send)
+	})
 	return nil
 }
 
-// spool moves the source to the scratch upload until that has a whole chunk.
+// spool moves bytes from the source to the scratch upload until that has a whole chunk, or the source ends. It then
+// decides, by how long it has waited for the source, whether the source is still slow.
 func (s *spooler) spool(ctx context.Context) error {
 	var waited time.Duration
 	for s.scratch.size < s.u.chunkSize && !s.source.exhausted() {
@@ -117,15 +125,16 @@ type unsent struct {
 	stored *protocol.CommittedChunk
 }
 
-// fill returns the chunks that it has read into the buffer. What makes no chunk yet goes to the scratch upload.
+// fill fills the buffer, first from the scratch upload and then from the source, and returns the chunks that it cuts
+// from it. Bytes that make no chunk yet go to the scratch upload: all of them if the source turns slow.
 func (s *spooler) fill(ctx context.Context, buffer []byte) ([]unsent, error) {
 	n, err := s.scratch.drain(ctx, buffer)
 	if err != nil {
 		return nil, err
 	}
-	late := time.After(fillTimeout)
+	timeout := time.After(fillTimeout)
 	for n < len(buffer) && !s.source.exhausted() {
-		inTime := s.source.await(ctx, late)
+		inTime := s.source.await(ctx, timeout)
 		if err := s.source.failure(ctx); err != nil {
 			return nil, err
 		}
@@ -133,7 +142,8 @@ func (s *spooler) fill(ctx context.Context, buffer []byte) ([]unsent, error) {
 			s.slow = true
 			return nil, s.scratch.add(ctx, buffer[:n])
 		}
-		n += copy(buffer[n:], s.source.take(int64(len(buffer)-n)))
+		piece := s.source.take(int64(len(buffer) - n))
+		n += copy(buffer[n:], piece)
 	}
 	var chunks []unsent
 	rest := buffer[:n]
@@ -155,14 +165,15 @@ func (s *spooler) fill(ctx context.Context, buffer []byte) ([]unsent, error) {
 
 // boundary returns the length of the chunk that data begins with, or 0 if that needs more data.
 func (s *spooler) boundary(data []byte) int {
-	progress := contentCutter{limit: int(s.u.chunkSize), left: s.u.size - s.offset, chunks: int64(len(s.sent))}
-	if s.u.reduction.Dedup && !progress.crowded() {
+	// This cutter reads nothing. It only judges whether the file has room for short chunks.
+	cutter := contentCutter{limit: int(s.u.chunkSize), left: s.u.size - s.offset, chunks: int64(len(s.sent))}
+	if s.u.reduction.Dedup && !cutter.needsFullChunks() {
 		search := newBoundarySearch(s.u.cutSize())
 		if end := search.End(data); end > 0 {
 			return end
 		}
 	}
-	if len(data) == progress.limit || s.source.exhausted() {
+	if len(data) == int(s.u.chunkSize) || s.source.exhausted() {
 		return len(data)
 	}
 	return 0
@@ -181,13 +192,14 @@ func (s *spooler) send(ctx context.Context, chunks []unsent) error {
 	return nil
 }
 
-// pieces reads a source into one small buffer, so that nobody has to wait for it with a large one.
-type pieces struct {
+// pieceReader reads a source into one small buffer, so that nobody has to wait for it with a large one. A Read cannot
+// be interrupted, so it runs in a goroutine, which goes on when await times out.
+type pieceReader struct {
 	source  io.Reader
 	buffer  []byte
-	reading chan pieceRead // nil unless a read is under way, which ends by itself like that of readFull
-	unread  []byte         // of the buffer
-	end     error          // of the source
+	reading chan pieceRead // gets the result of the read that is under way; nil if there is none
+	unread  []byte         // the part of the buffer that take has not returned yet
+	end     error          // the error with which the source has ended, or nil
 }
 
 type pieceRead struct {
@@ -195,8 +207,9 @@ type pieceRead struct {
 	err error
 }
 
-// await tells whether there are bytes to take, or the source has ended, before late or the end of ctx.
-func (p *pieces) await(ctx context.Context, late <-chan time.Time) bool {
+// await waits until there are bytes to take, or the source has ended. It returns false if the timeout, which may be
+// nil, or the end of ctx comes first.
+func (p *pieceReader) await(ctx context.Context, timeout <-chan time.Time) bool {
 	if len(p.unread) > 0 || p.end != nil {
 		return true
 	}
@@ -214,22 +227,22 @@ func (p *pieces) await(ctx context.Context, late <-chan time.Time) bool {
 		p.unread = p.buffer[:read.n]
 		p.end = read.err
 		return true
-	case <-late:
+	case <-timeout:
 	case <-ctx.Done():
 	}
 	return false
 }
 
-// take returns at most so many bytes. They are good until the next await.
-func (p *pieces) take(most int64) []byte {
-	taken := p.unread[:min(most, int64(len(p.unread)))]
+// take consumes and returns up to limit bytes. They are valid until the next await.
+func (p *pieceReader) take(limit int64) []byte {
+	taken := p.unread[:min(limit, int64(len(p.unread)))]
 	p.unread = p.unread[len(taken):]
 	return taken
 }
 
-func (p *pieces) exhausted() bool { return p.end != nil && len(p.unread) == 0 }
+func (p *pieceReader) exhausted() bool { return p.end != nil && len(p.unread) == 0 }
 
-func (p *pieces) failure(ctx context.Context) error {
+func (p *pieceReader) failure(ctx context.Context) error {
 	if p.end != nil && p.end != io.EOF {
 		return Unreadable(p.end)
 	}

@@ -20,27 +20,31 @@ type Staged struct {
 	*protocol.CommittedChunk // is filled in when it is sent
 	From, To                 int64
 
-	unsent *[]byte // its bytes, if it could not be stored
+	unsent *[]byte // points to the bytes of the chunk until they are stored, and to nil afterwards
 }
 
 // Staging is an upload that stays open while a write buffer fills. Its chunks hold one sequence of bytes.
 // They are sent in the background, and can be read back before they are committed.
 //
-// After its first failure it takes no more chunks, but all can still be read until Abort: it keeps the
+// After its first failure it stores no more chunks, but all chunks can still be read until Abort: it keeps the
 // buffers of those that were not stored, and keeps the upload alive for the others.
 type Staging struct {
-	Chunks []Staged // the caller may cut them off
+	Chunks []Staged // in order; the caller may truncate the slice
 
-	u              *Upload
-	begin          func() error    // opens the upload, and keeps it alive
-	life           context.Context // ends with the upload
-	ctx            context.Context // for sending; ends with the first failure, which is its cause
-	end, fail      context.CancelCauseFunc
-	alive, sending sync.WaitGroup
-	buffers        *datanodes.Buffers
+	u       *Upload
+	begin   func() error // opens the upload, and keeps it alive
+	buffers *datanodes.Buffers
 
-	last     *protocol.CommittedChunk // that was read back
-	lastData []byte
+	uploadCtx context.Context         // lasts as long as the upload
+	end       context.CancelCauseFunc // cancels uploadCtx
+	alive     sync.WaitGroup          // waits for the keepalive
+
+	sendCtx context.Context         // a child of uploadCtx that also ends with the first failure, which is its cause
+	fail    context.CancelCauseFunc // cancels sendCtx
+	sending sync.WaitGroup          // waits for the chunks that are being sent
+
+	cached     *protocol.CommittedChunk // the chunk that Read has fetched last
+	cachedData []byte                   // its content
 }
 
 // Stage opens a Staging without conditions. Commit supplies those, because the file may move until then. Of the
@@ -61,25 +65,27 @@ func (up *Uploader) Stage(ctx context.Context, path dfs.Path, file Options) (*St
 }
 
 func (s *Staging) open(ctx context.Context, options Options) error {
-	if err := s.u.begin(ctx, options, false); err != nil {
+	if err := s.u.begin(ctx, options, uploadOnly); err != nil {
 		return NotStored(ctx, s.u.path, err)
 	}
-	s.u.buffer = s.u.chunkSize
-	s.life, s.end = context.WithCancelCause(ctx)
-	s.ctx, s.fail = context.WithCancelCause(s.life)
+	s.u.bufferSize = s.u.chunkSize
+	s.uploadCtx, s.end = context.WithCancelCause(ctx)
+	s.sendCtx, s.fail = context.WithCancelCause(s.uploadCtx)
 	s.alive.Go(func() {
-		if err := s.u.keepAlive(s.life, nil); err != nil {
+		if err := s.u.keepAlive(s.uploadCtx, nil); err != nil {
 			s.end(err)
 		}
 	})
 	return nil
 }
 
-// prepare returns the next chunk. An upload without chunks expires after a minute of silence; it is then replaced.
+// prepare allocates the next chunk. If the upload has expired before its first chunk, which a minute of silence
+// causes, nothing is lost, so prepare begins a new upload.
 func (s *Staging) prepare(bytes int) (allocated, error) {
-	next, err := s.u.prepare(s.ctx, bytes)
-	err = cmp.Or(context.Cause(s.ctx), err)
-	if len(s.Chunks) > 0 || dfs.CodeOf(err) != dfs.NotFound {
+	next, err := s.u.prepare(s.sendCtx, bytes)
+	err = cmp.Or(context.Cause(s.sendCtx), err)
+	expiredEmpty := len(s.Chunks) == 0 && dfs.CodeOf(err) == dfs.NotFound
+	if !expiredEmpty {
 		return next, err
 	}
 	s.end(err)
@@ -88,14 +94,14 @@ func (s *Staging) prepare(bytes int) (allocated, error) {
 	if err := s.begin(); err != nil {
 		return allocated{}, err
 	}
-	return s.u.prepare(s.ctx, bytes)
+	return s.u.prepare(s.sendCtx, bytes)
 }
 
 // Buffer waits for memory that takes a whole chunk.
 func (s *Staging) Buffer() (*[]byte, error) {
-	buffer, err := s.buffers.Get(s.ctx)
+	buffer, err := s.buffers.Get(s.sendCtx)
 	if err != nil {
-		return nil, context.Cause(s.ctx)
+		return nil, context.Cause(s.sendCtx)
 	}
 	return buffer, nil
 }
@@ -108,7 +114,7 @@ func (s *Staging) Size() int64 {
 	return s.Chunks[len(s.Chunks)-1].To
 }
 
-// Behind returns the chunks that end behind an offset.
+// Behind returns the chunk that holds the byte at offset, and all later chunks.
 func (s *Staging) Behind(offset int64) []Staged {
 	i, _ := slices.BinarySearchFunc(s.Chunks, offset+1, func(c Staged, to int64) int { return cmp.Compare(c.To, to) })
 	return s.Chunks[i:]
@@ -126,7 +132,7 @@ func (s *Staging) Enough() int {
 	return int(s.u.chunkSize)
 }
 
-// Boundary returns where Cut would end the chunk that data begins with.
+// Boundary returns the length of the chunk at the start of data. Without deduplication, that is all of data.
 func (s *Staging) Boundary(data []byte) int {
 	if !s.cutsByContent() {
 		return len(data)
@@ -135,31 +141,32 @@ func (s *Staging) Boundary(data []byte) int {
 	return cmp.Or(search.End(data), len(data))
 }
 
-// Send takes over one of the buffers, and makes a chunk of its first n bytes, also if it fails.
+// Send takes over a buffer from Buffer, and stores its first n bytes as a chunk, in the background. It appends the
+// chunk to Chunks even if it fails, so that Read still finds the bytes.
 func (s *Staging) Send(buffer *[]byte, n int) error {
 	next, err := s.prepare(n)
 	data := (*buffer)[:n]
 	chunk := new(protocol.CommittedChunk)
-	s.Chunks = append(s.Chunks, Staged{chunk, s.Size(), s.Size() + int64(n), &data})
+	s.Chunks = append(s.Chunks, Staged{CommittedChunk: chunk, From: s.Size(), To: s.Size() + int64(n), unsent: &data})
 	if err != nil {
 		s.fail(err)
 		return err
 	}
 	s.sending.Go(func() {
-		if *chunk, err = s.u.send(s.ctx, next, data); err != nil {
+		if *chunk, err = s.u.send(s.sendCtx, next, data); err != nil {
 			s.fail(err)
 			return
 		}
-		data = nil
+		data = nil // Read sees this through Staged.unsent, and fetches the chunk from now on
 		s.buffers.Put(buffer)
 	})
 	return nil
 }
 
-// Wait returns nil when all chunks are stored.
+// Wait waits for the chunks that are being sent. It returns the first failure, or nil if all are stored.
 func (s *Staging) Wait() error {
 	s.sending.Wait()
-	return context.Cause(s.ctx)
+	return context.Cause(s.sendCtx)
 }
 
 // Read returns the bytes from an offset to the end of their chunk, in memory that the next call uses again.
@@ -169,32 +176,40 @@ func (s *Staging) Read(offset int64) ([]byte, error) {
 	if data := *staged.unsent; data != nil {
 		return data[offset-staged.From:], nil
 	}
-	if err := context.Cause(s.life); err != nil {
+	if err := context.Cause(s.uploadCtx); err != nil {
 		return nil, err
 	}
-	if chunk := staged.CommittedChunk; s.last != chunk {
-		holders, err := s.u.askHolders(s.life, time.Now().Add(s.u.by.Timeout), []protocol.CommittedChunk{*chunk})
+	if chunk := staged.CommittedChunk; s.cached != chunk {
+		until := time.Now().Add(s.u.uploader.Timeout)
+		holders, err := s.u.askHolders(s.uploadCtx, until, []protocol.CommittedChunk{*chunk})
 		if err != nil {
 			return nil, err
 		}
-		s.last, s.lastData = nil, slices.Grow(s.lastData[:0], int(chunk.Size))[:chunk.Size]
-		if err := s.u.fetchBack(s.life, chunk, holders[0], s.lastData); err != nil {
+		s.cached = nil // until its buffer is valid again
+		s.cachedData = slices.Grow(s.cachedData[:0], int(chunk.Size))[:chunk.Size]
+		if err := s.u.fetchBack(s.uploadCtx, chunk, holders[0], s.cachedData); err != nil {
 			return nil, err
 		}
-		if s.lastData, err = decode(s.lastData, staged.To-staged.From); err != nil {
+		if s.cachedData, err = decode(s.cachedData, staged.To-staged.From); err != nil {
 			return nil, err
 		}
-		s.last = chunk
+		s.cached = chunk
 	}
-	return s.lastData[offset-staged.From:], nil
+	return s.cachedData[offset-staged.From:], nil
 }
 
-// Commit ends the staging on the terms of the options. The file consists of the chunks that
-// compose returns, and those that it adopts. If keeps accepts its error, the staging stays open until Abort.
-func (s *Staging) Commit(ctx context.Context, options Options, keeps func(error) bool, compose func(context.Context, *Upload) ([]protocol.CommittedChunk, error)) (Result, error) {
-	s.u.conditions, s.u.write, s.u.keeps = options.conditions(), options.Write, keeps
+// Commit commits the upload with the conditions and the Write of the options, and ends the staging. The file consists
+// of the chunks that compose returns, and those that compose adopts. If staysOpen returns true for the error of the
+// commit, the chunks stay readable until Abort.
+func (s *Staging) Commit(
+	ctx context.Context, options Options, staysOpen func(error) bool,
+	compose func(context.Context, *Upload) ([]protocol.CommittedChunk, error),
+) (Result, error) {
+	s.u.conditions = options.conditions()
+	s.u.write = options.Write
+	s.u.staysOpen = staysOpen
 	result, err := s.u.RunWith(ctx, func(ctx context.Context) ([]protocol.CommittedChunk, error) { return compose(ctx, s.u) })
-	if keeps(err) {
+	if staysOpen(err) {
 		s.fail(err)
 	} else {
 		s.stop()
@@ -205,7 +220,7 @@ func (s *Staging) Commit(ctx context.Context, options Options, keeps func(error)
 // Abort ends the staging, and gives its chunks up.
 func (s *Staging) Abort(ctx context.Context) {
 	s.stop()
-	s.u.keeps = nil
+	s.u.staysOpen = nil
 	s.u.giveUp(ctx, nil)
 }
 

@@ -15,8 +15,8 @@ const (
 	stockAfter = 4
 	// maxStock is enough for two full batches of files.
 	maxStock = 2 * frame.MaxItems
-	// A warm stock has warmChunks that last for warmLife, so that the first file after a pause
-	// finds one. A crowded leader takes a chunk back after 25 s.
+	// In a warm stock, the last warmChunks chunks of each refill are kept for warmLife, so that the first file
+	// after a pause finds one. That is less than the 25 s after which a crowded leader takes a chunk back.
 	warmChunks = 2
 	warmLife   = 20 * time.Second
 )
@@ -30,7 +30,7 @@ type stock struct {
 
 	mu        sync.Mutex // guards what follows
 	chunks    []stocked  // the oldest first
-	demand    int        // files that were stored since the last pause or waste, at most maxStock
+	demand    int        // files stored since the last pause, at most maxStock; halved for each chunk that expires
 	stored    time.Time  // when the last file was stored
 	refilling bool
 	drops     int // how often the stock was dropped; a refill from before a drop is discarded
@@ -47,6 +47,7 @@ type stocked struct {
 func (up *Uploader) stockFor(options Options) *stock {
 	switch {
 	case options.replacesPlainly(), options.Size > frame.MaxReserved:
+		return nil
 	case options.Replication == nil:
 		return &up.stocks[0]
 	case dfs.CheckReplication(*options.Replication) == nil:
@@ -60,63 +61,65 @@ func (u *Upload) fromStock(s *stock) bool {
 	if s == nil {
 		return false
 	}
-	if u.size > MaxSmall && s.empty() {
+	chunk, ok := s.take(time.Now())
+	if !ok {
 		return false
 	}
-	chunk, ok := s.take(time.Now())
-	if ok {
-		u.pool, u.claim, u.chunkSize = chunk.Pool, chunk.Claim, frame.MaxReserved
-		u.replication, u.minReplicas = chunk.Replication, max(1, min(dfs.MinReplicas(chunk.Replication), len(chunk.Targets)))
-		u.allocator = &allocator{u: u, queue: []protocol.AllocatedChunk{chunk.AllocatedChunk}}
-	}
-	return ok
+	u.pool, u.claim = chunk.Pool, chunk.Claim
+	u.chunkSize = frame.MaxReserved
+	u.replication = chunk.Replication
+	u.minReplicas = max(1, min(dfs.MinReplicas(chunk.Replication), len(chunk.Targets)))
+	u.allocator = &allocator{u: u, queue: []protocol.AllocatedChunk{chunk.AllocatedChunk}}
+	return true
 }
 
-func (s *stock) empty() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.chunks) == 0
-}
-
+// take removes and returns the oldest chunk that has not expired, and refills the stock if that is due.
 func (s *stock) take(now time.Time) (chunk frame.Reserved, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.chunks) > 0 && now.After(s.chunks[0].until) {
-		s.chunks, s.demand = s.chunks[1:], s.demand/2
+		s.chunks = s.chunks[1:]
+		s.demand /= 2
 	}
-	if ok = len(s.chunks) > 0; ok {
-		chunk, s.chunks = s.chunks[0].Reserved, s.chunks[1:]
-		s.refill(now)
+	if len(s.chunks) == 0 {
+		return frame.Reserved{}, false
 	}
-	return chunk, ok
+	chunk = s.chunks[0].Reserved
+	s.chunks = s.chunks[1:]
+	s.refill(now)
+	return chunk, true
 }
 
-// record is told whether a file was stored without trouble. Trouble drops the stock: the leader may
-// know better DataNodes by now, and can refuse the next file before its bytes are stored.
-func (s *stock) record(now time.Time, well bool) {
+// record counts a stored file towards the demand. If the file met any trouble, record drops the stock instead. The
+// next file then asks the leader, which may know better DataNodes by now, or can refuse the file before it is sent.
+func (s *stock) record(now time.Time, wentWell bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !well {
+	if !wentWell {
 		s.chunks, s.demand = nil, 0
 		s.drops++
 		return
 	}
-	if now.Sub(s.stored) > frame.ReservedLife/stockAfter {
+	const pause = frame.ReservedLife / stockAfter // at a slower pace, chunks would expire in the stock
+	if now.Sub(s.stored) > pause {
 		s.demand = 0
 	}
-	s.stored, s.demand = now, min(s.demand+1, maxStock)
+	s.stored = now
+	s.demand = min(s.demand+1, maxStock)
 	s.refill(now)
 }
 
-// refill asks for more when half the stock is gone. The caller holds mu.
+// refill fetches, in the background, chunks for half the demand if the stock has fewer than that. Under low demand
+// only a warm stock is refilled, when it is empty. The caller holds mu.
 func (s *stock) refill(now time.Time) {
-	count, drops := 0, s.drops
+	count := 0
 	if s.demand >= stockAfter {
 		count = s.demand / 2
 	} else if s.warm && len(s.chunks) == 0 {
 		count = warmChunks
 	}
 	if len(s.chunks) < count && !s.refilling {
+		drops := s.drops // read while mu is held
 		s.refilling = s.start(func() { s.add(s.fetch(count), now, drops) })
 	}
 }

@@ -19,13 +19,13 @@ import (
 
 const maxExpiry = 1 << 30 // seconds; a longer lifetime is cut to this, so that it fits a time.Duration
 
-// run does all of an upload that has begun.
+// run stores r as the chunks of an upload that has begun, and commits them.
 func (u *Upload) run(ctx context.Context, r io.Reader) (Result, error) {
 	return u.RunWith(ctx, func(ctx context.Context) ([]protocol.CommittedChunk, error) { return u.Cut(ctx, r) })
 }
 
-// RunWith has send store the chunks while the upload is kept alive, and commits them. It ends
-// the upload in any case.
+// RunWith keeps the upload alive while it calls send, and then commits the chunks that send has stored. After a
+// failure it aborts the upload, unless the outcome is unknown, or a journal or a Staging still needs the upload.
 func (u *Upload) RunWith(ctx context.Context, send func(context.Context) ([]protocol.CommittedChunk, error)) (Result, error) {
 	var chunks []protocol.CommittedChunk
 	err := u.whileAlive(ctx, func(ctx context.Context) (err error) {
@@ -55,10 +55,14 @@ func (u *Upload) RunWith(ctx context.Context, send func(context.Context) ([]prot
 }
 
 func (u *Upload) result(reply protocol.CommitReply, chunks []protocol.CommittedChunk) Result {
-	result := Result{Path: reply.Path, Size: reply.Size, Version: reply.Version, VersionID: reply.VersionID.String(), Resumed: u.resumed, Sent: u.sent.Load(), Chunks: len(chunks), Replication: u.replication}
+	result := Result{
+		Path: reply.Path, Size: reply.Size, Version: reply.Version, VersionID: reply.VersionID.String(),
+		Resumed: u.resumed, Sent: u.sent.Load(), Chunks: len(chunks), Replication: u.replication,
+	}
 	for _, chunk := range chunks {
 		replicas := len(chunk.Nodes)
-		if replicas >= u.replication || chunk.Form == protocol.FormClaimed {
+		deduplicated := chunk.Form == protocol.FormClaimed // the cluster had it already
+		if replicas >= u.replication || deduplicated {
 			continue
 		}
 		if result.UnderReplicated == 0 || replicas < result.LeastReplicas {
@@ -95,11 +99,11 @@ func deepest(err error) error {
 
 // Upload is the state of one upload that is under way. doc.go explains the steps and the terms.
 type Upload struct {
-	by          *Uploader
+	uploader    *Uploader
 	id          dfs.UploadID // 0 if there is only a chunk from the leader's pool, and no upload
 	pool        dfs.UploadID // the pool of that chunk
 	claim       string       // proves that the chunk was handed out to this client's key
-	base        uint64       // the version that was at the path then; 0 for none
+	base        uint64       // the version at the path when the leader handed out the chunk; 0 for none
 	path        dfs.Path
 	chunkSize   int64
 	replication int           // replicas wanted
@@ -109,20 +113,20 @@ type Upload struct {
 	throttle    Throttle
 	check       func() error // runs before the commit; an error prevents it
 	allocator   *allocator
-	nodes       *datanodes.Record
-	buffer      int64            // the initial size of each buffer, in bytes
-	buffers     int              // how many buffers there may be at once
-	lender      datanodes.Lender // grants the memory of all buffers but the first; may be nil
+	nodes       *datanodes.Record // which DataNodes have failed this upload
+	bufferSize  int64             // the initial size of each buffer, in bytes
+	maxBuffers  int               // how many buffers there may be at once
+	lender      datanodes.Lender  // grants the memory of all buffers but the first; may be nil
 	conditions  *dfs.Conditions
-	adopted     []protocol.Adoption
-	write       *Write           // may be nil
-	journal     *journal         // may be nil
-	keeps       func(error) bool // whether it stays open after an error; may be nil
-	resumed     int64            // bytes
-	size        int64            // the announced size; negative when unknown
+	adopted     []protocol.Adoption // chunks of other files that the commit takes over
+	write       *Write              // may be nil
+	journal     *journal            // may be nil
+	staysOpen   func(error) bool    // whether the upload is not to be aborted after an error; may be nil
+	resumed     int64               // bytes that an earlier try had stored
+	size        int64               // the announced size; negative when unknown
 	reduction   protocol.Reduction
 	repeats     repeats
-	admitting   iolock.Mutex
+	admitting   iolock.Mutex // held by admit; guards allocator
 	sent        atomic.Int64 // bytes, counting one replica
 
 	stoppedStreaming    atomic.Bool // the source is slow, or a DataNode has not taken a stream
@@ -130,9 +134,13 @@ type Upload struct {
 }
 
 func (up *Uploader) newUpload(path dfs.Path, options Options) *Upload {
-	u := &Upload{by: up, path: path, size: options.Size, progress: options.Progress, throttle: options.Throttle, nodes: datanodes.NewRecord(), conditions: options.conditions(), write: options.Write, lender: options.Borrow}
-	if u.buffers = up.Parallelism + 1; options.Buffers > 0 { // one is being filled
-		u.buffers = min(u.buffers, options.Buffers)
+	u := &Upload{
+		uploader: up, path: path, size: options.Size, progress: options.Progress, throttle: options.Throttle,
+		nodes: datanodes.NewRecord(), conditions: options.conditions(), write: options.Write, lender: options.Borrow,
+	}
+	u.maxBuffers = up.Parallelism + 1 // one is filled while the others are sent
+	if options.Buffers > 0 {
+		u.maxBuffers = min(u.maxBuffers, options.Buffers)
 	}
 	check, describer := options.Check, options.Describer
 	u.check = func() (err error) {
@@ -143,32 +151,39 @@ func (up *Uploader) newUpload(path dfs.Path, options Options) *Upload {
 			return err
 		}
 		attributes, err := describer.Describe()
-		u.conditions = new(*u.conditions) // a batch may still read the earlier ones
+		u.conditions = new(*u.conditions) // change a copy: a batched request may still read the original
 		u.conditions.Attributes = attributes
 		return err
 	}
 	return u
 }
 
-// open goes on with the upload of the journal, or begins one.
+// open resumes the upload that the journal names, or else begins a new one.
 func (u *Upload) open(ctx context.Context, options Options) error {
 	if resumed, err := u.resume(ctx, options); resumed || err != nil {
 		return err
 	}
-	err := u.by.Names.At(ctx, u.path.String(), options.edits(), func(path dfs.Path) error {
+	err := u.uploader.Names.At(ctx, u.path.String(), options.edits(), func(path dfs.Path) error {
 		u.path = path
-		return u.begin(ctx, options, false)
+		return u.begin(ctx, options, uploadOnly)
 	})
 	u.journal.begin(u)
 	return err
 }
 
-// begin asks the leader for an upload and its first chunks. With single, the leader may instead hand out one chunk
-// from its pool; u then has a pool and no id.
+// The values of the parameter single of begin and applyAllocation.
+const (
+	uploadOnly    = false // the leader must begin an upload
+	uploadOrChunk = true  // the leader may instead hand out a single chunk from its pool
+)
+
+// begin asks the leader for an upload and its first chunks. If the leader hands out a chunk from its pool instead,
+// u then has a pool and no id.
 func (u *Upload) begin(ctx context.Context, options Options, single bool) error {
-	request := protocol.CreateRequest{
+	totalChunks := chunksOf(options.Size, orDefaultSize(options.ChunkSize))
+	body := protocol.CreateRequest{
 		Path:        u.path.String(),
-		NumChunks:   min(maxBatch, chunksOf(options.Size, orDefaultSize(options.ChunkSize))),
+		NumChunks:   min(maxBatch, totalChunks),
 		Single:      single,
 		Replication: options.Replication,
 		Overwrite:   options.Overwrite,
@@ -177,41 +192,46 @@ func (u *Upload) begin(ctx context.Context, options Options, single bool) error 
 	}
 	switch {
 	case options.Size < 0:
-		request.NumChunks = firstBatch
+		body.NumChunks = firstBatch
 	case len(u.nodes.Failed()) > 0:
-		request.NumChunks = 0 // the allocator knows how to ask for others
+		body.NumChunks = 0 // the allocator asks for them later, and excludes the failed DataNodes
 	}
 	if options.ChunkSize != 0 {
-		request.ChunkSize = &options.ChunkSize
+		body.ChunkSize = &options.ChunkSize
 	}
 	var allocation protocol.Allocation
-	req := leader.Request{Body: request, Out: &allocation}
-	if options.ExactSize && chunksOf(options.Size, orDefaultSize(options.ChunkSize)) > maxBatch { // else all its chunks are placed now
-		req.FileSize = options.Size
+	request := leader.Request{Body: body, Out: &allocation}
+	// Let the leader refuse a file that cannot fit. For a file within one batch, placing its chunks shows that.
+	if options.ExactSize && totalChunks > maxBatch {
+		request.FileSize = options.Size
 	}
-	err := u.retry(ctx, func() error { return u.by.Names.Call(ctx, protocol.CreateFile, req) })
+	err := u.retry(ctx, func() error { return u.uploader.Names.Call(ctx, protocol.CreateFile, request) })
 	if err != nil {
 		return err
 	}
-	return u.take(&allocation, options, single)
+	return u.applyAllocation(&allocation, options, single)
 }
 
-// take validates the leader's allocation, and sets up u and its allocator from it.
-func (u *Upload) take(allocation *protocol.Allocation, options Options, single bool) error {
-	stock := single && allocation.Pool != 0 && len(allocation.Chunks) == 1
-	if err := dfs.CheckChunkSize(allocation.ChunkSize); err != nil || (allocation.UploadID == 0) != stock {
+// applyAllocation validates the leader's allocation, and sets up u and its allocator from it.
+func (u *Upload) applyAllocation(allocation *protocol.Allocation, options Options, single bool) error {
+	isUpload := allocation.UploadID != 0
+	isPoolChunk := single && allocation.Pool != 0 && len(allocation.Chunks) == 1
+	exactlyOneKind := isUpload != isPoolChunk
+	if !exactlyOneKind || dfs.CheckChunkSize(allocation.ChunkSize) != nil {
 		return dfs.Errorf(dfs.Internal, "the NameNode returned an invalid upload: ID %s, chunk size %d", allocation.UploadID, allocation.ChunkSize)
 	}
 	u.id, u.pool, u.base, u.claim = allocation.UploadID, allocation.Pool, allocation.Base, allocation.Claim
-	if u.reduction = (protocol.Reduction{}); allocation.Reduction != nil {
+	u.reduction = protocol.Reduction{}
+	if allocation.Reduction != nil {
 		u.reduction = *allocation.Reduction
 	}
-	u.by.policies.learn(u.conditions.Target(u.path), allocation.Reduction)
-	u.chunkSize, u.buffer = allocation.ChunkSize, allocation.ChunkSize
-	u.replication, u.minReplicas = allocation.Replication, max(1, allocation.MinReplicas)
+	u.uploader.policies.learn(u.conditions.Target(u.path), allocation.Reduction)
+	u.chunkSize, u.bufferSize = allocation.ChunkSize, allocation.ChunkSize
+	u.replication = allocation.Replication
+	u.minReplicas = max(1, allocation.MinReplicas)
 	u.lifetime = time.Duration(min(max(0, allocation.ExpiresIn), maxExpiry)) * time.Second
 	if options.Size >= 0 {
-		u.buffer = min(u.buffer, options.Size+1) // one more, to see the end
+		u.bufferSize = min(u.bufferSize, options.Size+1) // one more, to see the end
 	}
 	u.accessTokensExpired.Store(false)
 	u.allocator = &allocator{
@@ -251,20 +271,20 @@ func (u *Upload) keepAlive(ctx context.Context, done <-chan struct{}) error {
 			return ctx.Err()
 		case <-ticker.C:
 		}
-		_, err := u.addChunks(ctx, 0)
+		_, err := u.addChunks(ctx, 0) // a request for no chunks only renews the upload
 		switch dfs.CodeOf(err) {
-		case "":
+		case "": // no error
 		case dfs.NotFound, dfs.Conflict:
 			return err // there is nothing to keep alive any more
 		default:
-			u.by.Log.Warn("the upload could not be kept alive", "upload", u.id, "error", err)
+			u.uploader.Log.Warn("the upload could not be kept alive", "upload", u.id, "error", err)
 		}
 	}
 }
 
 func (u *Upload) addChunks(ctx context.Context, count int64, exclude ...dfs.NodeID) ([]protocol.AllocatedChunk, error) {
 	var allocation protocol.Allocation
-	err := u.by.Names.Call(ctx, protocol.AddChunks, leader.Request{
+	err := u.uploader.Names.Call(ctx, protocol.AddChunks, leader.Request{
 		Args: []string{u.id.String()},
 		Body: protocol.AddChunksRequest{NumChunks: count, Exclude: exclude},
 		Out:  &allocation,
@@ -273,16 +293,18 @@ func (u *Upload) addChunks(ctx context.Context, count int64, exclude ...dfs.Node
 }
 
 // giveUp aborts the upload, unless its owner keeps it, or the journal lets another try go on with it.
-func (u *Upload) giveUp(ctx context.Context, why error) {
-	if u.keeps != nil && u.keeps(NotStored(ctx, u.path, why)) {
+func (u *Upload) giveUp(ctx context.Context, cause error) {
+	if u.staysOpen != nil && u.staysOpen(NotStored(ctx, u.path, cause)) {
 		return
 	}
-	if passing := ctx.Err() != nil || waiting.Passes(why); !passing || !u.journal.keep() {
-		u.by.Names.Tidy(ctx, protocol.AbortUpload, leader.Request{Args: []string{u.id.String()}})
+	transient := ctx.Err() != nil || waiting.Passes(cause)
+	if transient && u.journal.keep() {
+		return
 	}
+	u.uploader.Names.Tidy(ctx, protocol.AbortUpload, leader.Request{Args: []string{u.id.String()}})
 }
 
 // retry repeats a step through an outage, if ctx is persistent.
 func (u *Upload) retry(ctx context.Context, step func() error) error {
-	return waiting.Retry(ctx, u.by.Timeout, step)
+	return waiting.Retry(ctx, u.uploader.Timeout, step)
 }

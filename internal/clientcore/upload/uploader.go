@@ -15,8 +15,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
 
-// rescueAfter is how long a commit is refused before the client looks why: longer than a DataNode
-// takes to start again.
+// rescueAfter is how long the leader may keep refusing a commit before the client looks for chunks that have lost
+// replicas (rescue.go). It is longer than a DataNode takes to start again.
 const rescueAfter = 3 * time.Second
 
 // Config is what an Uploader works with.
@@ -28,7 +28,7 @@ type Config struct {
 	Start        func(func()) bool // runs a function in the background, unless the client is closed
 	Parallelism  int               // chunks in flight in each upload
 	Timeout      time.Duration     // of one metadata call with all its retries
-	StallTimeout time.Duration     // with a DataNode that is busy
+	StallTimeout time.Duration     // how long a chunk waits for a DataNode that is busy
 	Warm         bool              // for a program that runs for long: keep chunks in stock through pauses, and commit early
 	ChunkSize    func() int64      // of the cluster, as last heard
 	Streams      bool              // for sources on the network: send chunks while they arrive
@@ -38,7 +38,7 @@ type Config struct {
 // must not be changed once it is used.
 type Uploader struct {
 	Config
-	FanOut int // bytes of a chunk at most that is sent to all its targets at once
+	FanOut int // a chunk of at most so many bytes is sent to all its targets at once
 
 	stocks   [dfs.MaxReplication + 1]stock // by replication; 0 for the default
 	policies policies
@@ -63,7 +63,7 @@ type Result struct {
 	Chunks          int
 	Replication     int // replicas wanted of each chunk
 	UnderReplicated int // chunks that have fewer
-	LeastReplicas   int // of those
+	LeastReplicas   int // the lowest replica count among the under-replicated chunks
 	Version         uint64
 	Resumed         int64 // bytes that an earlier try had stored, by the journal
 	VersionID       string
@@ -71,8 +71,8 @@ type Result struct {
 }
 
 // Store reads r to its end and stores it as a file, by one of the three paths of doc.go. A file that is not small
-// first waits for its share of the Budget large, which may be nil.
-func (up *Uploader) Store(ctx context.Context, path dfs.Path, r io.Reader, options Options, large *Budget) (Result, error) {
+// first waits for its share of the budget, which may be nil.
+func (up *Uploader) Store(ctx context.Context, path dfs.Path, r io.Reader, options Options, budget *Budget) (Result, error) {
 	if err := options.Prepare(up.ChunkSize()); err != nil {
 		return Result{}, NotStored(ctx, path, err)
 	}
@@ -86,17 +86,19 @@ func (up *Uploader) Store(ctx context.Context, path dfs.Path, r io.Reader, optio
 		}
 		r = io.MultiReader(bytes.NewReader(head.data), r)
 		if options.Size == 0 {
-			options.Size = -1 // 0 was only the zero value of the option
+			options.Size = -1 // the file is not empty, so the caller has left Size unset
 		}
 	}
-	give, err := large.Take(ctx, options.Size)
+	release, err := budget.Take(ctx, options.Size)
 	if err != nil {
 		return Result{}, NotStored(ctx, path, err)
 	}
-	defer give()
+	defer release()
 	// A plain overwrite must not take storeOneChunk: a rejected put starts over, and would then replace what
 	// another writer has committed.
-	if options.Size > MaxSmall && options.Size <= orDefaultSize(options.ChunkSize) && !options.replacesPlainly() && options.AwaitBuffer == nil {
+	oneChunk := options.Size > MaxSmall && options.Size <= orDefaultSize(options.ChunkSize)
+	spooled := options.AwaitBuffer != nil
+	if oneChunk && !spooled && !options.replacesPlainly() {
 		return up.storeOneChunk(ctx, path, r, options)
 	}
 	u := up.newUpload(path, options)
@@ -105,8 +107,10 @@ func (up *Uploader) Store(ctx context.Context, path dfs.Path, r io.Reader, optio
 	if err := u.open(ctx, options); err != nil {
 		return Result{}, NotStored(ctx, path, err)
 	}
-	if options.AwaitBuffer != nil {
-		return u.RunWith(ctx, func(ctx context.Context) ([]protocol.CommittedChunk, error) { return u.cutSpooled(ctx, r, options) })
+	if spooled {
+		return u.RunWith(ctx, func(ctx context.Context) ([]protocol.CommittedChunk, error) {
+			return u.cutSpooled(ctx, r, options)
+		})
 	}
 	return u.run(ctx, r)
 }

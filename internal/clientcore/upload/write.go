@@ -14,7 +14,8 @@ type Write struct {
 	Around  Around                // may be nil
 }
 
-// Around makes each request of a Write, by calling send with the operations that come before it, or nil.
+// Around wraps each request of a Write. It calls send to make the request, and passes the operations that are to be
+// applied before the write, or nil.
 type Around func(ctx context.Context, send func(before *protocol.Operations) (*protocol.WriteReply, error)) error
 
 // SendWrite sends a write that has no payload.
@@ -22,12 +23,14 @@ func (up *Uploader) SendWrite(ctx context.Context, w *Write) error {
 	return up.callWrite(ctx, w, w.Request, leader.Request{})
 }
 
-// callWrite sends request, through w.Around if that is set. It fills in the Body, Out and UnavailableTimeout of req.
-func (up *Uploader) callWrite(ctx context.Context, w *Write, request protocol.WriteRequest, req leader.Request) error {
+// callWrite sends body as the Body of request, through w.Around if that is set. The reply goes to w.Reply.
+func (up *Uploader) callWrite(ctx context.Context, w *Write, body protocol.WriteRequest, request leader.Request) error {
 	send := func(before *protocol.Operations) (*protocol.WriteReply, error) {
-		request.Before = before
-		req.Body, req.Out, req.UnavailableTimeout = request, &w.Reply, rescueAfter
-		return &w.Reply, up.Names.Call(ctx, protocol.WriteFile, req)
+		body.Before = before
+		request.Body = body
+		request.Out = &w.Reply
+		request.UnavailableTimeout = rescueAfter
+		return &w.Reply, up.Names.Call(ctx, protocol.WriteFile, request)
 	}
 	if w.Around != nil {
 		return w.Around(ctx, send)
@@ -36,12 +39,14 @@ func (up *Uploader) callWrite(ctx context.Context, w *Write, request protocol.Wr
 	return err
 }
 
-// sendWrite ends the upload, or uses its chunk in stock, with the write.
+// sendWrite commits the chunks as the payload of u.write. The replication is sent only with a chunk from the pool,
+// and may be nil.
 func (u *Upload) sendWrite(ctx context.Context, chunks []protocol.CommittedChunk, replication *int, early bool) (protocol.CommitReply, error) {
 	request, reply := u.write.Request, &u.write.Reply
-	if request.Upload, request.Chunks = u.id, chunks; u.id == 0 {
+	request.Upload, request.Chunks = u.id, chunks
+	if u.id == 0 { // the chunk is from the pool
 		request.Pool, request.Claim, request.Replication = u.pool, u.claim, replication
 	}
-	err := u.by.callWrite(ctx, u.write, request, leader.Request{Early: early, Revise: u.reviser(chunks)})
+	err := u.uploader.callWrite(ctx, u.write, request, leader.Request{Early: early, Revise: u.reviser(chunks)})
 	return protocol.CommitReply{Path: request.Path, Size: reply.Size, Version: reply.Version}, err
 }
