@@ -9,7 +9,7 @@ import (
 )
 
 // ParseBaseURL accepts http://host:port and https://host:port, without user, path,
-// query or fragment (one trailing slash is dropped), and returns it in that form.
+// query or fragment (one trailing slash is dropped), and returns it in that form. A missing port becomes 80 or 443.
 func ParseBaseURL(s string) (string, error) {
 	fail := func(why string) (string, error) {
 		return "", Errorf(Invalid, "%.120q is not the address of a daemon: %s; write it like http://host:8000", s, why)
@@ -21,14 +21,14 @@ func ParseBaseURL(s string) (string, error) {
 	switch {
 	case err != nil:
 		return fail("it is not a URL")
-	case usualPort(u.Scheme) == "":
+	case defaultPort(u.Scheme) == "":
 		return fail("the scheme is neither http nor https")
 	case u.User != nil || u.Path != "" || u.Opaque != "" || strings.ContainsAny(s, "?#"):
 		return fail("there is more than host and port")
 	}
 	host := u.Host
 	if u.Port() == "" {
-		host = net.JoinHostPort(u.Hostname(), usualPort(u.Scheme))
+		host = net.JoinHostPort(u.Hostname(), defaultPort(u.Scheme))
 	}
 	if _, err := ParseHostPort(host); err != nil {
 		return fail("host or port is not valid")
@@ -40,8 +40,8 @@ func ParseBaseURL(s string) (string, error) {
 	return base, nil
 }
 
-// usualPort returns the default port of a scheme, and "" for a scheme other than http and https.
-func usualPort(scheme string) string {
+// defaultPort returns the default port of a scheme, and "" for a scheme other than http and https.
+func defaultPort(scheme string) string {
 	switch scheme {
 	case "http":
 		return "80"
@@ -84,8 +84,8 @@ func ParseHostPort(s string) (string, error) {
 	return "", Errorf(Invalid, "%.120q is not an address: write it like host:7000", s)
 }
 
-// isHost tells whether s has only what a name or an IP address has: it is put
-// into URLs, headers and logs.
+// isHost tells whether s is not empty and has only the characters of host names and IP addresses. Other characters
+// would be unsafe in the URLs, headers and logs that s is put into.
 func isHost(s string) bool {
 	for i := range len(s) {
 		if c := s[i]; !isAlphanumeric(c) && c != '.' && c != '-' && c != '_' && c != ':' {

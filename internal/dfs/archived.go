@@ -10,7 +10,7 @@ type ArchivedVersion struct {
 	Serial uint64     `json:"serial"`         // orders the versions; 0 for a file from before versioning
 	Null   bool       `json:"null,omitempty"` // its ID is NullVersion, and not the serial
 	Marker bool       `json:"delete_marker,omitempty"`
-	Since  int64      `json:"noncurrent_ms,omitempty"` // 0 for the current version
+	Since  int64      `json:"noncurrent_ms,omitempty"` // when it became noncurrent; 0 for the current version
 	Lock   ObjectLock `json:"lock,omitzero"`
 }
 
@@ -24,9 +24,10 @@ func (v ArchivedVersion) ID() VersionID {
 
 // Check refuses what no cluster can have exported.
 func (v ArchivedVersion) Check() error {
-	const endOfYear9999 = 253402300799999 // Unix milliseconds
+	const endOfYear9999 = 253402300799999             // Unix milliseconds
+	hasReservedID := !v.Null && v.ID() <= NullVersion // 0 and 1 are no IDs of real versions
 	switch {
-	case v.Serial > maxArchivedSerial || !v.Null && v.ID() <= NullVersion: // 0 and 1 are no IDs of real versions
+	case v.Serial > maxArchivedSerial || hasReservedID:
 		return Errorf(Invalid, "%d cannot be the serial of this version", v.Serial)
 	case v.Since < 0 || v.Since > endOfYear9999:
 		return Errorf(Invalid, "a version cannot have become noncurrent at %d ms", v.Since)
@@ -39,7 +40,7 @@ func (v ArchivedVersion) Check() error {
 // ArchivedBucket is the settings of a bucket that are not attributes of its directory.
 type ArchivedBucket struct {
 	Config   BucketConfig      `json:"config,omitzero"`
-	Name     string            `json:"name,omitempty"` // by which its policy names it
+	Name     string            `json:"name,omitempty"` // the bucket's name in the resources of its policy
 	Owner    string            `json:"owner,omitempty"`
 	Settings []ArchivedSetting `json:"settings,omitempty"`
 }
@@ -56,9 +57,10 @@ type ArchivedAccess struct {
 	Credentials []ArchivedCredential `json:"credentials,omitempty"`
 	Webhooks    []ArchivedWebhook    `json:"webhooks,omitempty"`
 	Providers   []ArchivedProvider   `json:"providers,omitempty"`
-	Lost        []string             `json:"lost,omitempty"` // those whose secret the cluster can no longer decrypt
+	Lost        []string             `json:"lost,omitempty"` // entries whose secret can no longer be decrypted
 
-	// Private says that the cluster enforced private files. Otherwise its keys and rules need AllUsers.
+	// Private says that the cluster enforced private files. If it did not, a restore must grant AllUsers to the
+	// keys and provider rules, so that they keep their access.
 	Private bool `json:"private_files,omitempty"`
 }
 
@@ -72,7 +74,7 @@ type ArchivedKey struct {
 	Root    string   `json:"root"`            // the directory that its holder sees as /
 	Grants  []string `json:"grants,omitempty"`
 	Policy  string   `json:"policy,omitempty"`
-	Buckets string   `json:"buckets,omitempty"` // the directory of those that the policy names
+	Buckets string   `json:"buckets,omitempty"` // the directory of the buckets that Policy names
 
 	Disabled bool           `json:"disabled,omitempty"`
 	User     *FederatedUser `json:"user,omitempty"` // such a key has no texts, and its grants come from rules

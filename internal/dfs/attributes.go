@@ -9,14 +9,13 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 	"unicode/utf8"
 )
 
 // Limits of attributes.
 const (
 	MaxAttributes     = 256      // of one file or directory
-	MaxAttributeBytes = 64 << 10 // of their names and values together, and 2 for each
+	MaxAttributeBytes = 64 << 10 // of all names and values together, plus 2 bytes per attribute
 )
 
 // Attributes with a meaning. All other names are the user's.
@@ -34,9 +33,8 @@ func BoundToContent(name string) bool {
 	return name == AttrMTime || name == "etag" || strings.HasPrefix(name, "content-") || strings.HasPrefix(name, "checksum-")
 }
 
-// Attributes are the names and values of a file or directory. They lie in one string, which
-// takes little memory and never changes: sorted by name, with a NUL behind each name and
-// each value. In JSON they are an object.
+// Attributes are the named values of a file or directory. They are packed into one string, which takes little memory
+// and is immutable: sorted by name, with a NUL after each name and each value. In JSON they are an object.
 type Attributes string
 
 // NewAttributes checks and packs attributes. Errors: Invalid, TooLarge.
@@ -56,7 +54,7 @@ func NewAttributes(all map[string]string) (Attributes, error) {
 
 func checkAttribute(name, value string) error {
 	switch {
-	case name == "" || len(name) > MaxNameLength || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl):
+	case name == "" || !isPlainText(name, MaxNameLength):
 		return Errorf(Invalid, "%.40q cannot name an attribute: choose 1 to %d bytes of UTF-8 without control characters", name, MaxNameLength)
 	case !utf8.ValidString(value) || strings.Contains(value, "\x00"):
 		return Errorf(Invalid, "the value of attribute %.40q must be UTF-8 without NUL; encode other bytes, in base64 for example", name)
@@ -65,7 +63,7 @@ func checkAttribute(name, value string) error {
 			return Errorf(Invalid, "%.40q is not a mode: write it in octal, like 644", value)
 		}
 	case name == AttrMTime:
-		// Only the one spelling, so that no version of Go validates it differently.
+		// Accept only what FormatTime writes: which other spellings time.Parse accepts may change with Go's version.
 		if at, err := time.Parse(time.RFC3339Nano, value); err != nil || FormatTime(at) != value {
 			return Errorf(Invalid, "%.40q is not a time: write it in UTC, like 2030-01-31T12:00:00Z", value)
 		}
@@ -76,25 +74,28 @@ func checkAttribute(name, value string) error {
 // FormatTime writes the value of AttrMTime.
 func FormatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
-// Valid tells whether NewAttributes can have made a.
+// Valid tells whether the string is well-formed, as a result of NewAttributes is.
 func (a Attributes) Valid() bool {
-	last, count, length := "", 0, 0
+	previous, count, length := "", 0, 0
 	for name, value := range a.All() {
-		if name <= last || checkAttribute(name, value) != nil {
+		if name <= previous || checkAttribute(name, value) != nil {
 			return false
 		}
-		last, count, length = name, count+1, length+len(name)+len(value)+2 // 2 for the NULs
+		previous = name
+		count++
+		length += len(name) + len(value) + 2 // 2 for the NULs
 	}
 	return length == len(a) && length <= MaxAttributeBytes && count <= MaxAttributes
 }
 
-// All yields names and values, by name.
+// All yields names and values, sorted by name.
 func (a Attributes) All() iter.Seq2[string, string] {
 	return func(yield func(name, value string) bool) {
 		for rest := string(a); rest != ""; {
 			var name, value string
 			name, rest, _ = strings.Cut(rest, "\x00")
-			if value, rest, _ = strings.Cut(rest, "\x00"); !yield(name, value) {
+			value, rest, _ = strings.Cut(rest, "\x00")
+			if !yield(name, value) {
 				return
 			}
 		}
@@ -111,10 +112,11 @@ func (a Attributes) Get(wanted string) (string, bool) {
 	return "", false
 }
 
-// MTime returns the time that AttrMTime says, or else committed.
+// MTime returns the modification time, in UTC: that in AttrMTime or, without the attribute, the time of the commit.
 func (a Attributes) MTime(committed time.Time) time.Time {
 	if text, ok := a.Get(AttrMTime); ok {
-		committed, _ = time.Parse(time.RFC3339Nano, text) // checkAttribute has seen it
+		mtime, _ := time.Parse(time.RFC3339Nano, text) // checkAttribute has validated it
+		return mtime.UTC()
 	}
 	return committed.UTC()
 }
@@ -128,11 +130,12 @@ func (a Attributes) HasSettings() bool {
 	return lifecycle || cors || storage
 }
 
-// Without returns the attributes other than one.
+// Without returns all attributes except the named one.
 func (a Attributes) Without(unwanted string) Attributes {
 	return a.only(func(name string) bool { return name != unwanted })
 }
 
+// only returns the attributes whose names are wanted.
 func (a Attributes) only(wanted func(name string) bool) Attributes {
 	var rest strings.Builder
 	for name, value := range a.All() {
@@ -143,7 +146,7 @@ func (a Attributes) only(wanted func(name string) bool) Attributes {
 	return Attributes(rest.String())
 }
 
-// Change removes some attributes and then sets others. Errors: Invalid, TooLarge.
+// Change returns the attributes with some removed, and then others set. Errors: Invalid, TooLarge.
 func (a Attributes) Change(set Attributes, remove []string) (Attributes, error) {
 	if _, ok := set.Get(AttrTarget); ok || slices.Contains(remove, AttrTarget) {
 		return "", Errorf(Invalid, "the attribute %q cannot be changed; make a new symbolic link", AttrTarget)
@@ -181,11 +184,11 @@ func (a *Attributes) UnmarshalJSON(data []byte) (err error) {
 	}
 	all := make(map[string]string)
 	for d.More() && len(all) <= MaxAttributes { // stops at one too many, which NewAttributes refuses
-		first, _ := d.Token()
-		second, _ := d.Token()
-		name, _ := first.(string)
-		value, ok := second.(string)
-		if _, twice := all[name]; twice || !ok {
+		nameToken, _ := d.Token()
+		valueToken, _ := d.Token()
+		name, _ := nameToken.(string)
+		value, isString := valueToken.(string)
+		if _, twice := all[name]; twice || !isString {
 			return rejection
 		}
 		all[name] = value

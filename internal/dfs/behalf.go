@@ -3,8 +3,6 @@ package dfs
 import (
 	"context"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 )
 
 // MaxAccessKeyID bounds the ID of an S3 credential, in bytes.
@@ -12,8 +10,8 @@ const MaxAccessKeyID = 128
 
 // CheckAccessKeyID accepts what every form of S3's signatures can carry.
 func CheckAccessKeyID(id string) error {
-	odd := func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(",/:=", r) }
-	if id == "" || len(id) > MaxAccessKeyID || strings.ContainsFunc(id, odd) {
+	forbidden := func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(",/:=", r) }
+	if id == "" || len(id) > MaxAccessKeyID || strings.ContainsFunc(id, forbidden) {
 		// The message does not quote the ID: if the user has swapped the columns, it is the secret.
 		return Errorf(Invalid, "an access key ID is 1 to %d characters of ASCII, without spaces and without , / : =", MaxAccessKeyID)
 	}
@@ -36,7 +34,7 @@ func BehalfIn(ctx context.Context) string {
 
 // CheckSecretAccessKey accepts the secret of an S3 credential. MinIO's shortest has 8 bytes.
 func CheckSecretAccessKey(secret string) error {
-	if len(secret) < 8 || len(secret) > 256 || !utf8.ValidString(secret) || strings.ContainsFunc(secret, unicode.IsControl) {
+	if len(secret) < 8 || !isPlainText(secret, 256) {
 		return Errorf(Invalid, "a secret access key is 8 to 256 bytes of UTF-8 without control characters")
 	}
 	return nil

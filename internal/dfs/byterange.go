@@ -15,28 +15,31 @@ type ByteRange struct{ First, Last int64 }
 func ParseByteRange(header string) (r ByteRange, ok bool) {
 	text, inBytes := strings.CutPrefix(header, "bytes=")
 	from, to, hasDash := strings.Cut(text, "-")
-	if !inBytes || !hasDash || from+to == "" || strings.Trim(from+to, "0123456789") != "" {
+	digits := from + to
+	onlyDigits := digits != "" && strings.Trim(digits, "0123456789") == ""
+	if !inBytes || !hasDash || !onlyDigits {
 		return r, false
 	}
 	r = ByteRange{position(from), position(to)}
 	return r, r.Last < 0 || r.First <= r.Last
 }
 
+// position parses one end of a range, and returns -1 if the end is left out.
 func position(digits string) int64 {
 	if digits == "" {
 		return -1
 	}
 	n, err := strconv.ParseInt(digits, 10, 64)
-	if err != nil { // of digits, only too many are wrong
+	if err != nil { // the text has only digits, so the number is too large
 		return math.MaxInt64
 	}
 	return n
 }
 
-// Within returns what the range selects of so many bytes. A length of 0 means that it selects nothing.
+// Within returns the part of a file of the given size that the range selects. A length of 0 means none.
 func (r ByteRange) Within(size int64) (offset, length int64) {
 	switch {
-	case r.First < 0:
+	case r.First < 0: // the last r.Last bytes
 		length = min(r.Last, size)
 		return size - length, length
 	case r.First >= size:

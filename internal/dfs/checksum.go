@@ -16,7 +16,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // ChecksumOf computes the checksum of data.
 func ChecksumOf(data []byte) Checksum { return Checksum(crc32.Checksum(data, castagnoli)) }
 
-// Update returns the checksum of what c is the checksum of, followed by data.
+// Update returns the checksum that results when data is appended to the bytes that c covers.
 // The checksum of nothing is zero.
 func (c Checksum) Update(data []byte) Checksum {
 	return Checksum(crc32.Update(uint32(c), castagnoli, data))

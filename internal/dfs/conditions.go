@@ -8,7 +8,7 @@ const MaxTokens = 16
 
 // Condition is what must hold at the moment of a change. The zero Condition always holds.
 type Condition struct {
-	Version  uint64   `json:"version,omitempty"`             // of what is changed, moved or copied; 0 for any
+	Version  uint64   `json:"version,omitempty"`             // of the file to change, move or copy; 0 for any
 	Tokens   []uint64 `json:"tokens,omitempty" dfs:"max=16"` // locks that the caller must still hold
 	Unlocked bool     `json:"unlocked,omitempty"`            // no other lock may cover what is changed
 }
@@ -16,14 +16,15 @@ type Condition struct {
 // IsZero tells whether nothing is asked for.
 func (c Condition) IsZero() bool { return c.Version == 0 && len(c.Tokens) == 0 && !c.Unlocked }
 
-// Conditions say how written content becomes a file. A write with Conditions is called late, because its path is
-// resolved, and missing parents are made, only at the commit. So the last writer wins, unless If says otherwise.
+// Conditions are the options of a write: they say how the written content becomes a file. A write with Conditions is
+// called late, because its path is resolved, and missing parents are made, only at the commit. So the last writer
+// wins, unless the field If sets a precondition.
 type Conditions struct {
 	If Condition `json:"if,omitzero"`
 	// Inode is the file that gets the content, and keeps its identity and its attributes. It
 	// must be at the path, or pinned. With 0 a new file takes the place of what is there.
 	Inode      uint64     `json:"inode,omitempty"`
-	Append     bool       `json:"append,omitempty"`   // behind what the file has at the commit
+	Append     bool       `json:"append,omitempty"`   // add to the content that the file has at the commit
 	Implicit   bool       `json:"implicit,omitempty"` // the parents that are made may be pruned once they are empty
 	Attributes Attributes `json:"attributes,omitempty"`
 	Consume    Path       `json:"consume,omitzero"` // a directory that is deleted in the same step
@@ -72,7 +73,8 @@ type Quota struct {
 	Files int64 `json:"files,omitempty"`
 }
 
-// Exceeded names the first limit that a growth would exceed, "" for none.
+// Exceeded returns the first limit that adding growth to used would exceed, and the usage that would result. The unit
+// is "" if there is none. A quantity that does not grow exceeds nothing, even if it is above its limit already.
 func (q Quota) Exceeded(used, growth Usage) (unit string, limit, needed int64) {
 	switch after := used.Plus(growth); {
 	case q.Bytes > 0 && growth.Bytes > 0 && after.Bytes > q.Bytes:

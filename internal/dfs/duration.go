@@ -13,12 +13,16 @@ func ParseDuration(text string) (time.Duration, error) {
 	if d, err := time.ParseDuration(text); err == nil {
 		return d, nil
 	}
-	rest, negative := strings.CutPrefix(strings.TrimSuffix(strings.TrimSpace(text), " ago"), "-")
+	rest := strings.TrimSuffix(strings.TrimSpace(text), " ago")
+	rest, negative := strings.CutPrefix(rest, "-")
 	if !negative {
 		rest = strings.TrimPrefix(rest, "+")
 	}
+	if rest == "0" { // the only number that needs no unit
+		return 0, nil
+	}
 	sum := new(big.Int)
-	for more := rest != "0"; more; more = rest != "" {
+	for {
 		number, name, after := CutQuantity(rest)
 		unit := durationUnit(strings.ToLower(name))
 		switch {
@@ -30,6 +34,9 @@ func ParseDuration(text string) (time.Duration, error) {
 			return 0, Errorf(Invalid, "%.40q is not a duration: write it like 90s, 15m, 24h or 30d", text)
 		}
 		sum.Add(sum, Scale(number, int64(unit)))
+		if after == "" {
+			break
+		}
 		rest = after
 	}
 	if !sum.IsInt64() {

@@ -24,7 +24,7 @@ const (
 	Conflict         Code = "conflict"           // it changed meanwhile; look again, then decide
 	IsSymlink        Code = "is_symlink"         // NameNodes follow no link; read it, and ask for where it leads
 	Locked           Code = "locked"             // wait for whoever holds the lock
-	Fenced           Code = "fenced"             // the caller's exclusive session has ended, or its generation; mount again
+	Fenced           Code = "fenced"             // the exclusive session or its generation has ended; mount again
 	OverQuota        Code = "over_quota"         // delete something, or ask for more
 	ACLsDisabled     Code = "acls_disabled"      // use a policy, or change the ownership of the bucket
 	TooLate          Code = "too_late"           // those events are forgotten; list the directory, and watch from now
@@ -53,7 +53,7 @@ const (
 type Error struct {
 	Code    Code
 	Reason  Reason       // refines the code, for programs; "" for none
-	Quota   *QuotaExcess // of OverQuota, if the message says no more than that
+	Quota   *QuotaExcess // details of an OverQuota; nil if the message says more than they do
 	Message string
 	Cause   error
 }
@@ -71,7 +71,8 @@ func (e *Error) Unwrap() error { return e.Cause }
 // The Error inherits the reason of a wrapped Error with the same code. Any other NotFound gets the reason Absent.
 func Errorf(code Code, format string, args ...any) error {
 	err := fmt.Errorf(format, args...)
-	message, cause := err.Error(), errors.Unwrap(err)
+	message := err.Error()
+	cause := errors.Unwrap(err)
 	if cause == context.Canceled || cause == context.DeadlineExceeded {
 		message = strings.TrimSuffix(message, ": "+cause.Error())
 	}
@@ -84,13 +85,13 @@ func Errorf(code Code, format string, args ...any) error {
 	return e
 }
 
-// ErrorOf returns what the caller may be told of err: a new Error without a cause.
+// ErrorOf returns a new Error with the parts of err that may be sent to a caller: all but the cause.
 func ErrorOf(err error) *Error {
-	told := &Error{Code: CodeOf(err), Message: MessageOf(err)}
+	public := &Error{Code: CodeOf(err), Message: MessageOf(err)}
 	if e, ok := errors.AsType[*Error](err); ok {
-		told.Reason, told.Quota = e.Reason, e.Quota
+		public.Reason, public.Quota = e.Reason, e.Quota
 	}
-	return told
+	return public
 }
 
 // NotVisible returns the NotFound for a path that a key may not see, whether or not the path exists. Unlike the
@@ -99,31 +100,31 @@ func NotVisible(format string, args ...any) error {
 	return &Error{Code: NotFound, Message: fmt.Sprintf(format, args...)}
 }
 
-// Private wraps err so that messages show the text said, which may be empty, in place of err's own. It is for
+// Private wraps err so that messages show publicText, which may be empty, in place of err's own text. It is for
 // responses of other hosts and for errors in reaching them: a caller must not be able to probe the network through
 // this daemon. DetailOf returns the full text, for the log.
-func Private(err error, said string) error { return &private{said, err} }
+func Private(err error, publicText string) error { return &private{publicText, err} }
 
 type private struct {
-	said  string
-	cause error
+	publicText string
+	cause      error
 }
 
-// Error returns what may be said.
-func (p *private) Error() string { return p.said }
+// Error returns the public text.
+func (p *private) Error() string { return p.publicText }
 
 // Unwrap returns the cause.
 func (p *private) Unwrap() error { return p.cause }
 
-// DetailOf returns what err says and what it keeps private, for the log.
+// DetailOf returns the text of err for the log. Each cause that Private has hidden follows in parentheses.
 func DetailOf(err error) string {
 	if err == nil {
 		return ""
 	}
 	detail := err.Error()
-	var kept *private
-	for inner := err; errors.As(inner, &kept); inner = kept.cause {
-		detail += " (" + kept.cause.Error() + ")"
+	var wrapper *private
+	for inner := err; errors.As(inner, &wrapper); inner = wrapper.cause {
+		detail += " (" + wrapper.cause.Error() + ")"
 	}
 	return detail
 }
@@ -155,8 +156,8 @@ func MessageOf(err error) string {
 	return "internal error; the log of the server has the details under this request's ID"
 }
 
-// Hidden tells whether an error is what a NameNode returns for a path that the caller may not
-// read. For a caller with a key, that is the same as for a path that does not exist.
+// Hidden tells whether err may mean that the caller is not allowed to read a path. That includes NotFound, because a
+// NameNode gives a caller with a key the same error for an unreadable path as for a missing one.
 func Hidden(err error) bool {
 	code := CodeOf(err)
 	return code == NotFound || code == Unauthenticated || code == Forbidden

@@ -9,7 +9,7 @@ const (
 	MaxLinks   = 1024    // names of a file
 )
 
-// Extent says that Length bytes of a file, from Offset on, are those of a chunk from Skip on.
+// Extent maps Length bytes of a file, starting at Offset, to the bytes of Chunk that start at Skip.
 // What no extent covers is a hole, and reads as zeros.
 type Extent struct {
 	Offset       int64
@@ -17,7 +17,7 @@ type Extent struct {
 	Skip, Length int32
 }
 
-// End returns the offset behind the extent.
+// End returns the file offset just past the extent.
 func (e Extent) End() int64 { return e.Offset + int64(e.Length) }
 
 // Clip returns the part of the extent between two offsets, which must overlap it.
@@ -31,14 +31,14 @@ func (e Extent) InLine(other Extent) bool {
 	return e.Chunk == other.Chunk && e.Offset-int64(e.Skip) == other.Offset-int64(other.Skip)
 }
 
-// EditOp says what an Edit does. The numbers lie in the log.
+// EditOp says what an Edit does. The numbers are stored in the Raft log.
 type EditOp uint8
 
 // The operations. The payload is the chunks of the write, one after the other.
 const (
 	OpPut    EditOp = iota // Length bytes of the payload, from From on, go to Offset
-	OpAppend               // the same, to the end of the file
-	OpClone                // the same, of the source file, to Offset
+	OpAppend               // like OpPut, but the bytes go to the end of the file
+	OpClone                // like OpPut, but the bytes come from the source file
 	OpPunch                // Length bytes from Offset on become a hole; the size stays
 	OpResize               // Offset becomes the size
 	OpGrow                 // Offset becomes the size, unless the file is longer

@@ -6,14 +6,15 @@ import (
 	"strings"
 )
 
-// OfUpload returns the names of the S3 user metadata that an edit of the file makes stale. Tools keep the time and
-// the hashes of the content there, under names of their own. So that is all user metadata, except the owner, the
-// group and the mode that s3fs stores.
+// OfUpload returns the names of the S3 user metadata that an edit of the file makes stale. Tools store the time and
+// the hashes of the content in user metadata, under names of their own choice. So all user metadata counts as stale,
+// except the owner, the group and the mode that s3fs stores.
 func (a Attributes) OfUpload() (names []string) {
 	for name := range a.All() {
-		short, user := strings.CutPrefix(name, "x-amz-meta-")
-		ownership := short == AttrMode || short == AttrUID || short == AttrGID
-		if user && !ownership || strings.HasPrefix(name, "s3-meta-") {
+		short, isMetadata := strings.CutPrefix(name, "x-amz-meta-")
+		isLongMetadata := strings.HasPrefix(name, "s3-meta-") // its name is too long for the other form
+		isOwnership := short == AttrMode || short == AttrUID || short == AttrGID
+		if (isMetadata && !isOwnership) || isLongMetadata {
 			names = append(names, name)
 		}
 	}
@@ -25,6 +26,8 @@ func (a Attributes) SameObject(b Attributes) bool {
 	return maps.Equal(a.withoutPOSIX(), b.withoutPOSIX())
 }
 
+// withoutPOSIX returns the attributes that SameObject compares. AttrNode is among them, although its name begins with
+// "posix.": it says what kind of file this is.
 func (a Attributes) withoutPOSIX() map[string]string {
 	rest := maps.Collect(a.All())
 	maps.DeleteFunc(rest, func(name, _ string) bool {
@@ -55,11 +58,10 @@ func (a Attributes) HasPermissions() bool {
 // Permissions returns the owner, group, mode and POSIX ACLs, and the attribute in which a mount keeps a name that
 // is too long once it is escaped.
 func (a Attributes) Permissions() Attributes {
-	return a.only(isOfParent)
+	return a.only(isPermissionOrLongName)
 }
 
-// isOfParent tells whether an attribute is one of those that Permissions returns.
-func isOfParent(name string) bool {
+func isPermissionOrLongName(name string) bool {
 	return IsPermission(name) || strings.HasPrefix(name, AttrLongNamePrefix)
 }
 
@@ -68,16 +70,17 @@ func (a Attributes) WithoutPermissions() Attributes {
 	return a.only(func(name string) bool { return !IsPermission(name) })
 }
 
-// OfParent returns what a directory gets when a restore makes it again for something that lay in it:
-// its Permissions and its extended attributes, among which Samba keeps its own permissions.
+// OfParent returns the attributes that a deleted directory gets back when a restore recreates it as a parent: its
+// Permissions, and its extended attributes, in which Samba keeps its own permissions.
 func (a Attributes) OfParent() Attributes {
 	return a.only(func(name string) bool {
 		class, _, dotted := strings.Cut(name, ".")
-		return IsPermission(name) || strings.HasPrefix(name, AttrLongNamePrefix) || dotted && IsXattrClass(class)
+		isXattr := dotted && IsXattrClass(class)
+		return isPermissionOrLongName(name) || isXattr
 	})
 }
 
-// IsXattrClass tells whether the extended attributes with this word before their first dot are stored.
+// IsXattrClass tells whether the file system stores the extended attributes of a namespace, like "user" in "user.tag".
 func IsXattrClass(class string) bool {
 	return class == "user" || class == "trusted" || class == "security"
 }
@@ -90,5 +93,5 @@ func (a Attributes) ClosedParent() Attributes {
 	if both, err := closed.Change(owner, nil); err == nil {
 		return both
 	}
-	return closed // the owner's attributes are too large, so they are no real IDs
+	return closed // only values far too long to be real IDs make Change fail, so the owner is dropped
 }

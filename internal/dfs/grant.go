@@ -5,15 +5,15 @@ import (
 	"strings"
 )
 
-// Right is what a key may do. The numbers lie in the log.
+// Right is what a key may do. The numbers are stored in the Raft log.
 type Right uint8
 
 // The rights. Those on paths hold for all that lies below, too.
 const (
 	RightRead    Right = 1 // see what is there, and read it
 	RightAdd     Right = 2 // make what is not there; nothing is replaced, renamed or deleted
-	RightWrite   Right = 3 // all of that, and change and delete
-	RightOwn     Right = 4 // all of that, and give it to other keys
+	RightWrite   Right = 3 // read and add, and also change and delete
+	RightOwn     Right = 4 // write, and grant rights to other keys
 	RightMetrics Right = 5 // read the metrics of the daemons
 	RightAdmin   Right = 6 // everything, as whoever has the secret of the cluster
 	RightBackup  Right = 7 // read, and keep off-site copies: their snapshots, lock and reports
@@ -44,13 +44,18 @@ func PassesAll(grants []Grant) bool {
 	})
 }
 
-// NeedsAllUsers tells whether a key from before private files would lose access without AllUsers.
+// NeedsAllUsers tells whether a key that was made before the cluster enforced private files must be granted AllUsers
+// in order to keep its access. The grants are in the form of Grant.String.
 func NeedsAllUsers(id KeyID, grants []string) bool {
-	if id == Anonymous { // it needs it only if something is published
+	switch {
+	case id == Anonymous: // only if something is published
 		return slices.ContainsFunc(grants, func(g string) bool { return strings.HasPrefix(g, "read:") })
+	case slices.Contains(grants, RightAdmin.String()): // an admin is exempt anyway
+		return false
+	case id == SFTPHostKey && len(grants) == 0: // this key reads nothing
+		return false
 	}
-	// An admin is exempt anyway, and the SFTP host key without grants reads nothing.
-	return !slices.Contains(grants, RightAdmin.String()) && (id != SFTPHostKey || len(grants) > 0)
+	return true
 }
 
 // String returns the word for the right.
@@ -63,7 +68,7 @@ func (r Right) String() string {
 
 // OnPaths tells whether the right is one on paths, not on the whole cluster.
 func (r Right) OnPaths() bool {
-	return r >= RightRead && r <= RightOwn || r == RightBackup || r == RightBuckets || r == RightBackupAll
+	return (r >= RightRead && r <= RightOwn) || r == RightBackup || r == RightBuckets || r == RightBackupAll
 }
 
 // includes tells whether the right r implies the right other.
@@ -116,8 +121,8 @@ func ParseGrant(text string) (Grant, error) {
 		if path == "" {
 			return Grant{}, Errorf(Invalid, "%q needs a path: write %s:/path, or %s:/ for everything", text, name, name)
 		}
-		below, err := ParsePath(path)
-		return Grant{right, below}, err
+		parsed, err := ParsePath(path)
+		return Grant{right, parsed}, err
 	}
 	return Grant{}, Errorf(Invalid, "%.80q is not a grant: write read:/path, add:/path, write:/path, own:/path, backup:/path, backup-all:/path, buckets:/path, backup-keys, all-users, metrics or admin", text)
 }

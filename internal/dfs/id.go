@@ -77,21 +77,24 @@ func ParseUploadID(s string) (UploadID, error) {
 	return UploadID(v), nil
 }
 
-// formatHex is short enough to be inlined, so a caller who does not keep the text allocates nothing.
+// formatHex returns 16 hexadecimal digits. It is short enough to be inlined, so a caller who does not keep the text
+// allocates nothing.
 func formatHex(v uint64) string {
 	var digits [hexIDLength]byte
 	hex.Encode(digits[:], binary.BigEndian.AppendUint64(make([]byte, 0, 8), v))
 	return string(digits[:])
 }
 
-// parseHex is stricter than strconv: no upper case, no sign, no short form, so
-// that one ID has one spelling.
+// parseHex reads what formatHex writes, except zero. It is stricter than strconv: no upper case, no sign, no short
+// form, so that one ID has one spelling.
 func parseHex(s string) (uint64, bool) {
 	if len(s) != hexIDLength {
 		return 0, false
 	}
 	for i := range len(s) {
-		if c := s[i]; (c < '0' || c > '9') && (c < 'a' || c > 'f') {
+		c := s[i]
+		isDigit := (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f')
+		if !isDigit {
 			return 0, false
 		}
 	}
@@ -151,6 +154,7 @@ func IsRandomHex(s string) bool {
 	return err == nil
 }
 
+// isWord tells whether s has only letters, digits, dots, underscores and hyphens.
 func isWord(s string) bool {
 	for i := range len(s) {
 		if c := s[i]; !isAlphanumeric(c) && c != '.' && c != '_' && c != '-' {

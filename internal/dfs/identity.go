@@ -31,7 +31,7 @@ const (
 // TemporaryID identifies a temporary credential. It is never 0.
 type TemporaryID uint64
 
-const temporaryPrefix = "ASIA" // by which S3 tools know temporary credentials
+const temporaryPrefix = "ASIA" // S3 tools recognize temporary credentials by it
 
 // String returns the access key ID, which is also a valid KeyID.
 func (id TemporaryID) String() string { return fmt.Sprintf("%s%016X", temporaryPrefix, uint64(id)) }
@@ -56,15 +56,15 @@ func IsTemporaryID(text string) bool { return ParseTemporaryID(text) != 0 }
 type ProviderSettings struct {
 	Name          string   `json:"name" dfs:"required"`
 	Issuer        string   `json:"issuer" dfs:"required"`
-	ClientID      string   `json:"client_id,omitempty"` // for people; either this or Audience
-	Audience      string   `json:"audience,omitempty"`  // for workloads
+	ClientID      string   `json:"client_id,omitempty"` // set if people sign in; excludes Audience
+	Audience      string   `json:"audience,omitempty"`  // set if workloads bring their tokens
 	CA            string   `json:"ca,omitempty"`        // PEM, trusted in place of the system's certificates
 	JWKS          string   `json:"jwks,omitempty"`      // its signing keys; nothing is fetched then
 	Scopes        []string `json:"scopes,omitempty" dfs:"max=16"`
 	NameClaim     string   `json:"name_claim,omitempty"`      // the claim from which the user's key is named
 	GroupsClaim   string   `json:"groups_claim,omitempty"`    // the claim that lists the user's groups
 	MaxTTLSeconds int64    `json:"max_ttl_seconds,omitempty"` // the longest life of a credential
-	TrustEmail    bool     `json:"trust_email,omitempty"`     // an address counts without the claim email_verified
+	TrustEmail    bool     `json:"trust_email,omitempty"`     // accept an email address without email_verified
 }
 
 // TokenAudience returns what the claim aud of its tokens must contain.
@@ -95,14 +95,15 @@ func (p *ProviderSettings) Check() error {
 			return Errorf(Invalid, "%.40q cannot be a setting of a provider: at most %d bytes without control characters are allowed", text, MaxProviderText)
 		}
 	}
+	isBadScope := func(scope string) bool { return scope == "" || strings.Contains(scope, " ") }
 	switch {
-	case (p.ClientID == "") == (p.Audience == ""):
+	case (p.ClientID == "") == (p.Audience == ""): // both or neither
 		return Errorf(Invalid, "a provider needs either a client ID, for people, or an audience, for workloads")
 	case p.ClientID != "" && p.JWKS != "":
 		return Errorf(Invalid, "a provider with a client ID is asked for its signing keys; a file of keys is for one with an audience")
 	case len(p.CA) > MaxProviderFile, len(p.JWKS) > MaxProviderFile:
 		return Errorf(TooLarge, "the CA certificates and the signing keys of a provider have at most %d bytes each", MaxProviderFile)
-	case len(p.Scopes) > MaxProviderScopes, slices.ContainsFunc(p.Scopes, func(s string) bool { return s == "" || strings.Contains(s, " ") }):
+	case len(p.Scopes) > MaxProviderScopes, slices.ContainsFunc(p.Scopes, isBadScope):
 		return Errorf(Invalid, "a provider has at most %d scopes, each a single word", MaxProviderScopes)
 	case p.MaxTTLSeconds < 1, p.MaxTTLSeconds > int64(MaxProviderTTL/time.Second):
 		return Errorf(Invalid, "the longest life of a credential must be between a second and 90 days")
@@ -112,7 +113,8 @@ func (p *ProviderSettings) Check() error {
 	return checkPlainURL("the issuer", p.Issuer)
 }
 
-// CheckProviderName accepts names without dots, so that PROVIDER.NAME has one meaning.
+// CheckProviderName accepts a short KeyID without dots. A user's key is named PROVIDER.NAME, which a dot in the
+// provider's name would make ambiguous.
 func CheckProviderName(name string) error {
 	if _, err := ParseKeyID(name); err != nil || len(name) > MaxProviderName || strings.Contains(name, ".") {
 		return Errorf(Invalid, "%.40q is not the name of a provider: 1 to %d letters, digits, '_' or '-' are needed, beginning with a letter or digit", name, MaxProviderName)
@@ -120,7 +122,8 @@ func CheckProviderName(name string) error {
 	return nil
 }
 
-// CheckClaimValue accepts what can be stored of a claim, or be compared with one. Errors: Invalid.
+// CheckClaimValue validates the value of a claim that is to be stored, or a text that claims are compared with. The
+// argument what names the value in the message. Errors: Invalid.
 func CheckClaimValue(what, value string) error {
 	if value == "" || !isPlainText(value, MaxClaimValue) {
 		return Errorf(Invalid, "%s must be 1 to %d bytes of text without control characters", what, MaxClaimValue)
@@ -128,7 +131,7 @@ func CheckClaimValue(what, value string) error {
 	return nil
 }
 
-// CheckSessionName also accepts "". Errors: Invalid.
+// CheckSessionName validates the name of an STS session, which may be empty. Errors: Invalid.
 func CheckSessionName(name string) error {
 	if !isPlainText(name, MaxSessionName) {
 		return Errorf(Invalid, "the name of a session has at most %d bytes, and no control characters", MaxSessionName)
@@ -136,6 +139,7 @@ func CheckSessionName(name string) error {
 	return nil
 }
 
+// isPlainText tells whether text is at most limit bytes of UTF-8 without control characters.
 func isPlainText(text string, limit int) bool {
 	return len(text) <= limit && utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl)
 }
@@ -146,9 +150,11 @@ func ParseDashboardURL(text string) (string, error) {
 	return strings.TrimRight(text, "/"), checkPlainURL("the URL of the dashboard", text)
 }
 
+// checkPlainURL accepts a protected URL without user, query and fragment. The argument what names it in the message.
 func checkPlainURL(what, text string) error {
 	u, err := url.Parse(text)
-	if err != nil || len(text) > MaxProviderText || !IsProtectedURL(u) || u.User != nil || strings.ContainsAny(text, "?#") {
+	isPlain := err == nil && u.User == nil && !strings.ContainsAny(text, "?#")
+	if !isPlain || len(text) > MaxProviderText || !IsProtectedURL(u) {
 		return Errorf(Invalid, "%s must begin with https:// (http:// only for a loopback address), and have no user, query or fragment: %.80q", what, text)
 	}
 	return nil
@@ -158,7 +164,10 @@ func checkPlainURL(what, text string) error {
 func IsProtectedURL(u *url.URL) bool {
 	address, _ := netip.ParseAddr(u.Hostname()) // a name gives the zero address
 	loopback := address.IsLoopback() || u.Hostname() == "localhost"
-	return u.Scheme == "https" && u.Hostname() != "" || u.Scheme == "http" && loopback
+	if u.Scheme == "http" {
+		return loopback
+	}
+	return u.Scheme == "https" && u.Hostname() != ""
 }
 
 // ProviderRule gives grants to the users of a provider who are in a group, or whose subject matches
@@ -174,14 +183,14 @@ type FederatedUser struct {
 	Provider string   `json:"provider"`
 	Issuer   string   `json:"issuer"`
 	Subject  string   `json:"sub"`
-	Groups   []string `json:"groups,omitempty" dfs:"max=256"` // of the last login, as far as rules named them
+	Groups   []string `json:"groups,omitempty" dfs:"max=256"` // at the last login; only those that a rule names
 	UserDetails
 }
 
 // UserDetails is what a FederatedUser has from feature level 9 on.
 type UserDetails struct {
 	Workload      bool      `json:"workload,omitempty"` // each of its credentials has the groups of its own token
-	Name          string    `json:"name,omitempty"`     // of a person, to be shown only; so is the address
+	Name          string    `json:"name,omitempty"`     // of a person; Name and Email are only for display
 	Email         string    `json:"email,omitempty"`
 	EmailVerified bool      `json:"email_verified,omitempty"`
 	LastLogin     time.Time `json:"last_login,omitzero"`

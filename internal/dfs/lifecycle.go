@@ -46,10 +46,10 @@ type LifecycleRule struct {
 	Days       uint16 `json:"days,omitempty"`        // from its arrival under its key until a file expires
 	UploadDays uint16 `json:"upload_days,omitempty"` // until a multipart upload is given up
 
-	// What follows extends a rule, from level 6 on.
-	Tags      string `json:"tags,omitempty"`       // that an object must all have, written like AttrTags
-	MinSize   int64  `json:"min_size,omitempty"`   // bytes that it must have
-	SizeBelow int64  `json:"size_below,omitempty"` // bytes that it must not reach
+	// The fields below exist from feature level 6 on.
+	Tags      string `json:"tags,omitempty"`       // an object must have all these tags; written like AttrTags
+	MinSize   int64  `json:"min_size,omitempty"`   // an object must have at least this many bytes
+	SizeBelow int64  `json:"size_below,omitempty"` // an object must have fewer bytes than this
 	Date      int64  `json:"date,omitempty"`       // Unix seconds from which on files expire
 
 	NoncurrentDays            uint16 `json:"noncurrent_days,omitempty"`           // from when a version became noncurrent until it expires
@@ -59,12 +59,17 @@ type LifecycleRule struct {
 
 // extended tells whether the rule uses a field of feature level 6.
 func (r LifecycleRule) extended() bool {
-	return r != LifecycleRule{ID: r.ID, Disabled: r.Disabled, Prefix: r.Prefix, NoFilter: r.NoFilter, Days: r.Days, UploadDays: r.UploadDays}
+	olderFields := LifecycleRule{
+		ID: r.ID, Disabled: r.Disabled, Prefix: r.Prefix, NoFilter: r.NoFilter, Days: r.Days, UploadDays: r.UploadDays,
+	}
+	return r != olderFields
 }
 
 // Covers tells whether the rule is enabled, and its filter accepts an object.
 func (r *LifecycleRule) Covers(key string, size int64, attributes Attributes) bool {
-	if r.Disabled || !strings.HasPrefix(key, r.Prefix) || size < r.MinSize || r.SizeBelow > 0 && size >= r.SizeBelow {
+	tooSmall := size < r.MinSize
+	tooLarge := r.SizeBelow > 0 && size >= r.SizeBelow
+	if r.Disabled || !strings.HasPrefix(key, r.Prefix) || tooSmall || tooLarge {
 		return false
 	}
 	if r.Tags == "" {
@@ -73,12 +78,15 @@ func (r *LifecycleRule) Covers(key string, size int64, attributes Attributes) bo
 	text, _ := attributes.Get(AttrTags)
 	tags, _ := url.ParseQuery(text) // a malformed tag is left out, and so matches nothing
 	wanted, err := url.ParseQuery(r.Tags)
+	if err != nil {
+		return false
+	}
 	for name := range wanted {
 		if !tags.Has(name) || tags.Get(name) != wanted.Get(name) {
 			return false
 		}
 	}
-	return err == nil
+	return true
 }
 
 // LifecycleOf returns the rules that hold for a directory, from the text of its AttrLifecycle.

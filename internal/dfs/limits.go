@@ -12,7 +12,7 @@ const (
 
 	DefaultChunkSize = 4 << 20  // bytes
 	MinChunkSize     = 1 << 10  // bytes
-	LargeChunk       = 1 << 20  // bytes from which on only one new replica stays in the page cache
+	LargeChunk       = 1 << 20  // bytes; by default only one new replica of so large a chunk stays cached
 	MaxChunkSize     = 64 << 20 // bytes
 	BlockSize        = 64 << 10 // bytes that have a checksum of their own
 
@@ -38,7 +38,8 @@ func CheckReplication(replication int) error {
 	return nil
 }
 
-// MaxClusterChunkSize bounds the setting chunk-size, in bytes. Chunks of MaxChunkSize could not be coded.
+// MaxClusterChunkSize bounds the setting chunk-size, in bytes. It is below MaxChunkSize, because chunks of that
+// size are too large for erasure coding.
 const MaxClusterChunkSize = 32 << 20
 
 // IsClusterChunkSize tells whether size is valid for the setting chunk-size. The setting is never below

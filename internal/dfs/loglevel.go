@@ -4,8 +4,8 @@ import "time"
 
 // Bounds of what an operator may ask a running daemon for.
 const (
-	MaxLogLevelTime = 7 * 24 * time.Hour // that a log level holds before it falls back
-	MaxProfileTime  = 30 * time.Second   // that the processor is watched for one profile
+	MaxLogLevelTime = 7 * 24 * time.Hour // how long a temporary log level may last
+	MaxProfileTime  = 30 * time.Second   // how long a CPU profile may sample
 )
 
 // CheckLogLevel accepts the names of the levels of a log.

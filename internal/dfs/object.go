@@ -2,6 +2,7 @@ package dfs
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -32,21 +33,23 @@ func CheckKey(key string) error {
 	return nil
 }
 
-// IsKeyName tells whether a segment of a key can be a name in a directory as it is. Top says
-// that the directory is the bucket.
-func IsKeyName(segment string, top bool) bool {
-	return segment != SnapshotDir && !(top && segment == MultipartDir) && CheckName(segment) == nil
+// IsKeyName tells whether a segment of a key can be used unchanged as a name in a directory. The argument inBucket
+// says that this directory is the bucket itself.
+func IsKeyName(segment string, inBucket bool) bool {
+	reserved := segment == SnapshotDir || (inBucket && segment == MultipartDir)
+	return !reserved && CheckName(segment) == nil
 }
 
 // SplitKey divides a key into the longest run of leading segments that can be directories below
-// the bucket, and the rest. The key is not cleaned: "a/../b" is the rest "../b" in a.
+// the bucket, and the rest. The key is not cleaned: "a/../b" gives the directory a and the rest "../b".
 func SplitKey(bucket Path, key string) (dir Path, rest string) {
-	above := strings.TrimSuffix(bucket.s, "/")
-	end := 0 // of the directories in key, with their last slash
-	// Each directory must leave room for a file in it: one more level, and 3 bytes for two slashes and a name.
-	for depth := strings.Count(above, "/"); depth+2 <= MaxPathDepth; depth++ {
-		name, _, more := strings.Cut(key[end:], "/")
-		if !more || len(above)+end+len(name)+3 > MaxPathLength || !IsKeyName(name, end == 0) {
+	base := strings.TrimSuffix(bucket.s, "/")
+	end := 0 // key[:end] has the directories accepted so far, each with its slash
+	// The path of each directory must leave room for a file in it, both in depth and in length.
+	for depth := strings.Count(base, "/"); depth+2 <= MaxPathDepth; depth++ {
+		name, _, isDirectory := strings.Cut(key[end:], "/")
+		shortestFilePath := len(base) + end + len(name) + 3 // a slash on each side of name, and a file name of 1 byte
+		if !isDirectory || shortestFilePath > MaxPathLength || !IsKeyName(name, end == 0) {
 			break
 		}
 		end += len(name) + 1
@@ -54,11 +57,11 @@ func SplitKey(bucket Path, key string) (dir Path, rest string) {
 	if end == 0 {
 		return bucket, key
 	}
-	return Path{above + "/" + key[:end-1]}, key[end:]
+	return Path{base + "/" + key[:end-1]}, key[end:]
 }
 
-// KeyPath returns the path by which grants cover a key: its own if it can be one, else that of
-// its directory.
+// KeyPath returns the path against which grants are checked for an object: the bucket's path followed by the key. If
+// that is no valid path, it returns the directory that SplitKey finds.
 func KeyPath(bucket Path, key string) Path {
 	dir, rest := SplitKey(bucket, key)
 	if IsKeyName(rest, dir == bucket) {
@@ -69,8 +72,8 @@ func KeyPath(bucket Path, key string) Path {
 	return dir
 }
 
-// CommonPrefix returns what a key, which begins with prefix, is listed as when the delimiter
-// follows the prefix; else "".
+// CommonPrefix returns the common prefix under which an S3 listing groups a key: the key up to and including the
+// first delimiter after prefix, or "" if there is none. The key must begin with prefix.
 func CommonPrefix(key, prefix, delimiter string) string {
 	if at := strings.Index(key[len(prefix):], delimiter); delimiter != "" && at >= 0 {
 		return key[:len(prefix)+at+len(delimiter)]
@@ -78,8 +81,8 @@ func CommonPrefix(key, prefix, delimiter string) string {
 	return ""
 }
 
-// ETag returns that of a file with a content version, without quotes. A file that did not come
-// through S3 has no MD5; the "-1" tells tools not to take its ETag for one.
+// ETag returns the ETag of a file, without quotes. A file that did not come through S3 has no stored MD5, so its ETag
+// is derived from its content version. The suffix "-1", as of a multipart upload, tells tools that it is no MD5.
 func (a Attributes) ETag(version uint64) string {
 	if tag, ok := a.Get(AttrETag); ok {
 		return tag
@@ -93,12 +96,13 @@ func IsVersionETag(tag string) bool {
 	return len(tag) == 34 && strings.HasPrefix(tag, "0000000000000000") && strings.HasSuffix(tag, "-1") // 32 digits and "-1"
 }
 
-// OfObject returns the names of the attributes that a new object does not inherit from a
-// directory that stood for its key.
+// OfObject returns the names of the attributes that describe an S3 object. An object whose key ends in a slash is
+// stored as a directory. When it is written again, the directory loses these attributes and keeps all others.
 func (a Attributes) OfObject() (names []string) {
 	for name := range a.All() {
-		given := name == AttrTags || name == "cache-control" || name == "expires" || name == "s3-redirect" || name == AttrACL
-		if given || BoundToContent(name) || strings.HasPrefix(name, "x-amz-meta-") || strings.HasPrefix(name, "s3-meta-") {
+		isS3Setting := slices.Contains([]string{AttrTags, AttrACL, "cache-control", "expires", "s3-redirect"}, name)
+		isMetadata := strings.HasPrefix(name, "x-amz-meta-") || strings.HasPrefix(name, "s3-meta-")
+		if isS3Setting || isMetadata || BoundToContent(name) {
 			names = append(names, name)
 		}
 	}
@@ -151,6 +155,8 @@ const (
 	Compliance = "compliance" // nobody can
 )
 
+func isRetentionMode(mode string) bool { return mode == Governance || mode == Compliance }
+
 // Retention keeps a version from being deleted until a time. The zero Retention is none.
 type Retention struct {
 	Mode  string `json:"mode,omitempty"`
@@ -159,7 +165,8 @@ type Retention struct {
 
 // Check validates the fields.
 func (r Retention) Check() error {
-	if r == (Retention{}) || (r.Mode == Governance || r.Mode == Compliance) && r.Until > 0 {
+	isComplete := isRetentionMode(r.Mode) && r.Until > 0
+	if isComplete || r == (Retention{}) {
 		return nil
 	}
 	return Errorf(Invalid, "a retention needs the mode %s or %s, and a time after 1970", Governance, Compliance)
@@ -181,8 +188,15 @@ type ObjectMatch struct {
 
 // Holds tells whether a file or a directory meets all conditions that are set.
 func (m ObjectMatch) Holds(attributes Attributes, version uint64, size int64, committed time.Time) bool {
-	return (m.ETag == "" || m.ETag == "*" || m.ETag == attributes.ETag(version)) && (m.Size == nil || *m.Size == size) &&
-		(m.MTime == nil || *m.MTime == attributes.MTime(committed).Unix()) && (m.Version == 0 || m.Version == version)
+	switch {
+	case m.ETag != "" && m.ETag != "*" && m.ETag != attributes.ETag(version):
+		return false
+	case m.Size != nil && *m.Size != size:
+		return false
+	case m.MTime != nil && *m.MTime != attributes.MTime(committed).Unix():
+		return false
+	}
+	return m.Version == 0 || m.Version == version
 }
 
 // ObjectConditions turn a write into one that names its file by an S3 key. The path of the write is then the bucket.
@@ -191,7 +205,8 @@ type ObjectConditions struct {
 	Match ObjectMatch `json:"match,omitzero"` // of the current version, which must exist then
 	Lock  ObjectLock  `json:"lock,omitzero"`  // without a retention, the bucket's default applies
 
-	// Source, from Level012, is a version of the key whose content a write without bytes gets.
+	// Source names an earlier version of the same key. The write then brings no bytes, and copies the content of that
+	// version. It needs Level012.
 	Source VersionID `json:"source,omitzero"`
 }
 
@@ -224,7 +239,16 @@ func (d DefaultRetention) From(now int64) Retention {
 	if d.Mode == "" {
 		return Retention{}
 	}
-	return Retention{d.Mode, now + int64(d.Days+365*d.Years)*(24*time.Hour).Milliseconds()}
+	days := int64(d.Days + 365*d.Years)
+	return Retention{d.Mode, now + days*(24*time.Hour).Milliseconds()}
+}
+
+// hasValidPeriod tells whether exactly one of Days and Years is set, and is within MaxRetentionDays.
+func (d DefaultRetention) hasValidPeriod() bool {
+	if d.Years == 0 {
+		return d.Days >= 1 && d.Days <= MaxRetentionDays
+	}
+	return d.Days == 0 && d.Years >= 1 && d.Years <= MaxRetentionDays/365
 }
 
 // BucketConfig is the settings of a bucket that the NameNodes enforce on every write.
@@ -234,16 +258,16 @@ type BucketConfig struct {
 	Default    DefaultRetention `json:"default_retention,omitzero"`
 }
 
-// Check validates each field by itself.
+// Check validates the state of versioning and the default retention. It does not check that object lock has
+// versioning enabled.
 func (c BucketConfig) Check() error {
 	switch d := c.Default; {
 	case c.Versioning != "" && c.Versioning != VersioningEnabled && c.Versioning != VersioningSuspended:
 		return Errorf(Invalid, "versioning is %s or %s, not %.40q", VersioningEnabled, VersioningSuspended, c.Versioning)
 	case d == DefaultRetention{}: // none is valid
-	case !c.ObjectLock || d.Mode != Governance && d.Mode != Compliance:
+	case !c.ObjectLock || !isRetentionMode(d.Mode):
 		return Errorf(Invalid, "a default retention needs object lock, and the mode %s or %s", Governance, Compliance)
-		// Exactly one of the two must be positive, and the other 0.
-	case min(d.Days, d.Years) != 0 || max(d.Days, d.Years) == 0 || d.Days > MaxRetentionDays || d.Years > MaxRetentionDays/365:
+	case !d.hasValidPeriod():
 		return Errorf(Invalid, "a default retention is either 1 to %d days or 1 to %d years", MaxRetentionDays, MaxRetentionDays/365)
 	}
 	return nil
@@ -252,7 +276,7 @@ func (c BucketConfig) Check() error {
 // AliasPrefix begins the name of a file whose S3 key cannot be a path.
 const AliasPrefix = "~s3~"
 
-// HeaderMTime is how the S3 gateway shows AttrMTime.
+// HeaderMTime is the header in which the S3 gateway shows AttrMTime.
 const HeaderMTime = "x-dfs-mtime"
 
 // Target returns the path of a file that is written to path with these conditions, which may be nil.
@@ -263,10 +287,13 @@ func (t *Conditions) Target(path Path) Path {
 	return path
 }
 
-// IsOriginPattern tells whether a text can match the Origin that a browser sends, with at most one * for
-// any text. One with a path, a final slash or capital letters never would.
+// IsOriginPattern tells whether a CORS pattern can match the Origin header of a browser. It may have one * that stands
+// for any text. A pattern with a path, a final slash or capital letters would never match.
 func IsOriginPattern(text string) bool {
+	if text == "*" {
+		return true
+	}
 	scheme, host, _ := strings.Cut(text, "://")
-	plain := strings.Trim(scheme+host, "abcdefghijklmnopqrstuvwxyz0123456789+-_.:[]*") == "" // it has no other characters
-	return text == "*" || scheme != "" && host != "" && plain && strings.Count(text, "*") <= 1
+	validCharacters := strings.Trim(scheme+host, "abcdefghijklmnopqrstuvwxyz0123456789+-_.:[]*") == ""
+	return scheme != "" && host != "" && validCharacters && strings.Count(text, "*") <= 1
 }

@@ -40,7 +40,7 @@ func ParsePath(text string) (Path, error) {
 		}
 		depth++
 	}
-	if len(inner) >= MaxPathLength { // the text had no slash in front
+	if len(inner) >= MaxPathLength { // too long only with the leading slash, which the text lacked
 		return Path{}, Errorf(Invalid, "the path is %d bytes long with its leading slash; at most %d are allowed", 1+len(inner), MaxPathLength)
 	}
 	if depth > MaxPathDepth {
@@ -110,8 +110,11 @@ func (p Path) Names() []string {
 
 // Within tells whether p is dir itself or lies below it.
 func (p Path) Within(dir Path) bool {
+	if dir.IsRoot() {
+		return true
+	}
 	rest, ok := strings.CutPrefix(p.s, dir.s)
-	return dir.IsRoot() || ok && (rest == "" || rest[0] == '/')
+	return ok && (rest == "" || rest[0] == '/')
 }
 
 // MarshalText writes the path with its leading slash.

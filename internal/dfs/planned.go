@@ -11,7 +11,7 @@ type Planned struct {
 	Replace   bool   `json:"replace,omitempty"`   // the target may exist
 	Recursive bool   `json:"recursive,omitempty"` // a directory goes with its content
 	Permanent bool   `json:"permanent,omitempty"` // what is deleted, or what a put replaces, bypasses the trash
-	Emptied   int    `json:"emptied,omitempty"`   // names that earlier changes have removed from a directory to delete
+	Emptied   int    `json:"emptied,omitempty"`   // for a delete: how many entries of Path earlier changes remove
 
 	// For PlanS3, whose Path is a bucket.
 	Action    string    `json:"action,omitempty"` // one of the actions below
@@ -56,9 +56,9 @@ type Growth struct {
 // FreeSpace is how much lies in a directory, and how much more fits. math.MaxInt64 stands for no bound.
 type FreeSpace struct {
 	Used         Usage `json:"used"`
-	QuotaBytes   int64 `json:"quota_bytes"`    // that the quotas still allow
-	QuotaFiles   int64 `json:"quota_files"`    // likewise
-	ClusterBytes int64 `json:"cluster_bytes"`  // that the DataNodes still take
+	QuotaBytes   int64 `json:"quota_bytes"`    // bytes that the quotas still allow
+	QuotaFiles   int64 `json:"quota_files"`    // files that the quotas still allow
+	ClusterBytes int64 `json:"cluster_bytes"`  // bytes that the DataNodes can still store
 	Full         bool  `json:"full,omitempty"` // the DataNodes are up, and too full for the smallest file
 }
 
@@ -68,7 +68,7 @@ type Space struct {
 	Free int64 `json:"free"` // bytes that its quotas and the DataNodes still take, under its storage policy
 }
 
-// BytesLeft returns how many bytes of files with a replication a quota still allows, or math.MaxInt64.
+// BytesLeft returns how many more bytes the quota allows in files of the given replication; math.MaxInt64 for no bound.
 func (q Quota) BytesLeft(used Usage, replication int) int64 {
 	left := int64(math.MaxInt64)
 	if q.Bytes > 0 {
@@ -85,7 +85,7 @@ func Unbounded() FreeSpace {
 	return FreeSpace{QuotaBytes: math.MaxInt64, QuotaFiles: math.MaxInt64, ClusterBytes: math.MaxInt64}
 }
 
-// Limit lowers r to what a quota leaves, with the default replication.
+// Limit lowers QuotaBytes and QuotaFiles to what the quota q still allows. It assumes the default replication.
 func (r *FreeSpace) Limit(q Quota, used Usage) {
 	r.QuotaBytes = min(r.QuotaBytes, q.BytesLeft(used, DefaultReplication))
 	if q.Files > 0 {

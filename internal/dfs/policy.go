@@ -19,10 +19,11 @@ const (
 	SettingDedup       = "dedup"
 )
 
-// setting is one thing that a policy can say.
+// setting describes one setting of a StoragePolicy.
 type setting struct {
-	name, fallback string                             // fallback is the default value
-	canonical      func(value string) (string, error) // validates a value, and returns its one spelling, which has no spaces
+	name, defaultValue string
+	// canonical validates a value, and returns its canonical spelling, which has no spaces.
+	canonical func(value string) (string, error)
 }
 
 var settings = []setting{
@@ -37,12 +38,12 @@ var settings = []setting{
 		}
 		return after.String(), nil
 	}},
-	switched(SettingCompression, "zstd"),
-	switched(SettingDedup, "on"),
+	toggle(SettingCompression, "zstd"),
+	toggle(SettingDedup, "on"),
 }
 
-// switched returns a setting that is off, or has one other value.
-func switched(name, on string) setting {
+// toggle returns a setting with two values: "off", which is the default, and the value given as on.
+func toggle(name, on string) setting {
 	return setting{name, "off", func(value string) (string, error) {
 		if value != on && value != "off" {
 			return "", Errorf(Invalid, "%s can be %s or off, not %.40q", name, on, value)
@@ -59,11 +60,11 @@ func SettingNames() (names []string) {
 	return names
 }
 
-// StoragePolicy says how the files below a directory are stored: checked values by the names of
-// their settings. What it leaves out is inherited. It is never changed; nil says nothing.
+// StoragePolicy says how the files below a directory are stored. It maps the names of settings to validated values.
+// A setting that it leaves out is inherited from the directories above. It is immutable, and nil sets nothing.
 type StoragePolicy map[string]string
 
-// NewStoragePolicy checks settings. Errors: Invalid.
+// NewStoragePolicy validates the values of settings, and returns them in their canonical spelling. Errors: Invalid.
 func NewStoragePolicy(values map[string]string) (StoragePolicy, error) {
 	policy := make(StoragePolicy, len(values))
 	for _, name := range slices.Sorted(maps.Keys(values)) {
@@ -71,10 +72,11 @@ func NewStoragePolicy(values map[string]string) (StoragePolicy, error) {
 		if at < 0 {
 			return nil, Errorf(Invalid, "a storage policy has no setting %.40q; there are %s", name, strings.Join(SettingNames(), ", "))
 		}
-		var err error
-		if policy[name], err = settings[at].canonical(values[name]); err != nil {
+		value, err := settings[at].canonical(values[name])
+		if err != nil {
 			return nil, err
 		}
+		policy[name] = value
 	}
 	return policy, nil
 }
@@ -89,8 +91,8 @@ func (a Attributes) StoragePolicy() (StoragePolicy, error) {
 	return ParseStoragePolicy(text)
 }
 
-// WithStoragePolicy returns the attributes with another policy, or without one if it is empty. They
-// stay as they are if it does not fit.
+// WithStoragePolicy returns the attributes with their policy replaced by p, or removed if p is empty. It returns them
+// unchanged if p would make them too large.
 func (a Attributes) WithStoragePolicy(p StoragePolicy) Attributes {
 	if len(p) == 0 {
 		return a.Without(AttrStorage)
@@ -108,8 +110,8 @@ func (a Attributes) WithStoragePolicy(p StoragePolicy) Attributes {
 func ParseStoragePolicy(text string) (StoragePolicy, error) {
 	values := make(map[string]string)
 	for field := range strings.SplitSeq(text, " ") {
-		name, value, whole := strings.Cut(field, "=")
-		if _, twice := values[name]; twice || !whole {
+		name, value, hasValue := strings.Cut(field, "=")
+		if _, twice := values[name]; twice || !hasValue {
 			return nil, Errorf(Invalid, "%.80q is not a storage policy; set one with 'dfs policy set'", text)
 		}
 		values[name] = value
@@ -126,7 +128,7 @@ func (p StoragePolicy) String() string {
 	return strings.Join(fields, " ")
 }
 
-// Over returns p, completed by what it inherits.
+// Over returns the effective policy: the settings of p, and the inherited ones that p leaves out.
 func (p StoragePolicy) Over(inherited StoragePolicy) StoragePolicy {
 	if len(p) == 0 {
 		return inherited
@@ -139,7 +141,8 @@ func (p StoragePolicy) Over(inherited StoragePolicy) StoragePolicy {
 
 // Weakens tells whether both policies set a redundancy, and that of p survives fewer losses.
 func (p StoragePolicy) Weakens(floor StoragePolicy) bool {
-	return p[SettingRedundancy] != "" && floor[SettingRedundancy] != "" && p.Redundancy().Parity < floor.Redundancy().Parity
+	bothSet := p[SettingRedundancy] != "" && floor[SettingRedundancy] != ""
+	return bothSet && p.Redundancy().Parity < floor.Redundancy().Parity
 }
 
 // WithRedundancyOf returns p with the redundancy that other sets, or with none.
@@ -157,7 +160,7 @@ func (p StoragePolicy) WithRedundancyOf(other StoragePolicy) StoragePolicy {
 func (p StoragePolicy) Value(name string) string {
 	for _, s := range settings {
 		if s.name == name {
-			return cmp.Or(p[name], s.fallback)
+			return cmp.Or(p[name], s.defaultValue)
 		}
 	}
 	return ""

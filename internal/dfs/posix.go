@@ -16,9 +16,10 @@ const (
 	AttrNode  = "posix.node"  // makes an empty file a FIFO, a socket or a device; see Node
 )
 
-// Attributes in which a mount keeps what is too long once it is escaped; see internal/localfs/posix.
+// Attributes in which a mount keeps a file name or a link target that is too long once it is escaped; see
+// internal/localfs/posix.
 const (
-	AttrLongNamePrefix = "posix.name." // and the hash of the name
+	AttrLongNamePrefix = "posix.name." // followed by the hash of the name
 	AttrLongTarget     = "posix.target"
 )
 
@@ -93,7 +94,7 @@ func (a Attributes) Inheriting(old Attributes) (Attributes, error) {
 type Ref struct {
 	Dir   uint64 `json:"dir" dfs:"required"` // the inode of the directory
 	Name  string `json:"name,omitempty"`     // in it; "" for the directory itself
-	Inode uint64 `json:"inode,omitempty"`    // that is meant; 0 for whatever has the name. It alone finds a pinned (open) file
+	Inode uint64 `json:"inode,omitempty"`    // the expected inode, 0 for any; suffices to find a pinned (open) file
 }
 
 // LockKind says whom a FileLock excludes.
@@ -118,7 +119,7 @@ type FileLock struct {
 	Start   int64    `json:"start"`
 	End     int64    `json:"end"`             // the last byte
 	Flock   bool     `json:"flock,omitempty"` // as on Linux, locks of flock(2) and of fcntl(2) ignore each other
-	PID     uint32   `json:"pid,omitempty"`   // for people
+	PID     uint32   `json:"pid,omitempty"`   // only for display
 }
 
 // Check refuses a lock that nobody can hold.

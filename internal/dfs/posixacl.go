@@ -4,16 +4,15 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
 )
 
-// POSIX ACLs, in the form of PosixACL.String. Mounts enforce them, and the NameNodes for what is private.
+// POSIX ACLs, in the form of PosixACL.String. Mounts enforce them; the NameNodes do so only for private files.
 //
-// With an access ACL, stat(2) shows the mask as the group bits. AttrMode does not: it stores what the
-// owning group really may do, so a client that knows only modes never opens a file to its group.
+// With an access ACL, stat(2) shows the ACL's mask as the group bits. AttrMode instead stores the effective permissions
+// of the owning group, so that a client that ignores ACLs does not give that group more access than it has.
 const (
 	AttrAccessACL  = "posix.acl"
 	AttrDefaultACL = "posix.default-acl" // of a directory
@@ -91,10 +90,11 @@ func ParsePosixACL(text string) PosixACL {
 // Valid tells whether Linux accepts the ACL: it is sorted by tag, has one entry each for the owner,
 // the owning group and others, and has a mask if it names anybody.
 func (acl PosixACL) Valid() bool {
-	var seen, last ACLTag
+	var seen, last ACLTag // each tag is one bit, so seen is a set
 	for _, e := range acl {
-		inOrder := e.Tag > last || e.Tag == last && e.Tag.Named()                        // only named entries may repeat a tag
-		if !inOrder || aclLetters[e.Tag] == "" || e.Perm > 7 || e.ID == math.MaxUint32 { // MaxUint32 is Linux's "no ID"
+		inOrder := e.Tag > last || (e.Tag == last && e.Tag.Named()) // only named entries may repeat a tag
+		knownTag := aclLetters[e.Tag] != ""
+		if !inOrder || !knownTag || e.Perm > 7 || e.ID == noUnixID {
 			return false
 		}
 		seen |= e.Tag
@@ -124,23 +124,28 @@ func (acl PosixACL) withPerm(mode fs.FileMode) PosixACL {
 	return changed
 }
 
-// storedPerm returns the nine bits that AttrMode has beside the ACL: those of Perm, with the group bits (the mask)
-// cut down to what the owning group's own entry allows.
+// storedPerm returns the nine bits that AttrMode stores for a file with this ACL. They are those of Perm, except that
+// the group bits are the effective permissions of the owning group: its own entry ANDed with the mask.
 func (acl PosixACL) storedPerm() fs.FileMode {
 	group := slices.IndexFunc(acl, func(e ACLEntry) bool { return e.Tag == ACLOwningGroup })
 	return acl.Perm() & (0o707 | acl[group].Perm<<3)
 }
 
-// AccessACL returns the ACL that is in force for a file, whose attributes get returns, or nil. A mode
-// that disagrees with it was set later, by a client that knows only modes, and counts as a chmod.
+// AccessACL returns the ACL that is in force for a file, or nil. The function get looks up the file's attributes.
+// If the stored mode disagrees with the stored ACL, a client that ignores ACLs has set the mode later. The mode is
+// then applied to the ACL, as chmod(2) would do.
 func AccessACL(get func(name string) (string, bool)) PosixACL {
 	text, ok := get(AttrAccessACL)
 	if !ok {
 		return nil
 	}
 	acl := ParsePosixACL(text)
-	if mode, ok := get(AttrMode); ok && acl != nil && ParseMode(mode).Perm() != acl.storedPerm() {
-		return acl.withPerm(ParseMode(mode))
+	modeText, hasMode := get(AttrMode)
+	if acl == nil || !hasMode {
+		return acl
+	}
+	if mode := ParseMode(modeText); mode.Perm() != acl.storedPerm() {
+		return acl.withPerm(mode)
 	}
 	return acl
 }
@@ -152,5 +157,6 @@ func PosixPermissions(mode fs.FileMode, acl PosixACL) map[string]string {
 		return map[string]string{AttrMode: FormatMode(mode)}
 	}
 	acl = acl.withPerm(mode)
-	return map[string]string{AttrMode: FormatMode(mode&^fs.ModePerm | acl.storedPerm()), AttrAccessACL: acl.String()}
+	storedMode := mode&^fs.ModePerm | acl.storedPerm()
+	return map[string]string{AttrMode: FormatMode(storedMode), AttrAccessACL: acl.String()}
 }

@@ -13,12 +13,15 @@ import (
 // A file or directory is private if it has an owner, and its mode denies access to others. The NameNodes enforce
 // that on top of grants. Something private is "closed" to a caller whom its owner, group, mode and ACL do not admit.
 
-// AttrOwnerKey names the key that owns something private, as "MAKER/KEY" if another key has made that key. With this
-// attribute, AttrUID, AttrGID and ACLs give nobody access: the user 1000 of a laptop identifies nobody.
+// AttrOwnerKey names the key that owns something private, as "MAKER/KEY" if another key has made that key. If it is
+// set, AttrUID, AttrGID and ACLs give nobody access, because IDs like a laptop's user 1000 mean nothing in the cluster.
 const AttrOwnerKey = "owner-key"
 
 // MaxUnixGroups bounds UnixUser.Groups.
 const MaxUnixGroups = 256
+
+// noUnixID is the user or group ID by which Linux means "no ID".
+const noUnixID = math.MaxUint32
 
 // UnixUser is the identity that an admin has given to a key.
 type UnixUser struct {
@@ -32,7 +35,7 @@ func (u *UnixUser) Check() error {
 		return Errorf(Invalid, "a key with a user ID has 1 to %d groups", MaxUnixGroups)
 	}
 	for _, id := range append([]uint32{u.UID}, u.Groups...) {
-		if id == 0 || id == math.MaxUint32 { // root, and Linux's "no ID"
+		if id == 0 || id == noUnixID { // 0 is root
 			return Errorf(Invalid, "a key cannot have the ID %d; to let it read all private files, grant it all-users", id)
 		}
 	}
@@ -51,7 +54,8 @@ const (
 	MaySearch fs.FileMode = 1
 )
 
-// Allowed tells whether Linux gives a user who is not the owner one permission. A nil user is in no group.
+// Allowed tells whether Linux would give the wanted permission, a single bit, to a user who does not own the file with
+// the attributes a. A nil user gets the permissions for others.
 func (u *UnixUser) Allowed(a Attributes, wanted fs.FileMode) bool {
 	mode, _ := a.Mode()
 	acl := AccessACL(a.Get)
@@ -62,21 +66,27 @@ func (u *UnixUser) Allowed(a Attributes, wanted fs.FileMode) bool {
 		return mode&wanted != 0
 	}
 	// As in acl(5), an entry for the user decides first. Otherwise a member of any listed group needs the permission
-	// from one of those groups. Everybody else gets the bits for others. The mask limits users and groups.
+	// from one of those groups. Everybody else gets the bits for others. The group bits of the mode are the mask, which
+	// limits users and groups.
 	mask := mode >> 3 & 7
-	inGroup, groupHas := u.InGroup(a), !acl.Extended() // without an ACL, the mask is the group's bits, and decides alone
+	if mask == 0 {
+		acl = nil // Linux then ignores the ACL
+	}
+	inGroup := u.InGroup(a)
+	groupAllows := !acl.Extended() // without an ACL, the group bits alone decide
 	for _, e := range acl {
 		switch {
-		case mask == 0: // Linux then ignores the ACL
 		case e.Tag == ACLUser && e.ID == u.UID:
 			return e.Perm&mask&wanted != 0
 		case e.Tag == ACLOwningGroup && u.InGroup(a), e.Tag == ACLGroup && slices.Contains(u.Groups, e.ID):
 			inGroup = true
-			groupHas = groupHas || e.Perm&wanted != 0
+			if e.Perm&wanted != 0 {
+				groupAllows = true
+			}
 		}
 	}
 	if inGroup {
-		return groupHas && mask&wanted != 0
+		return groupAllows && mask&wanted != 0
 	}
 	return mode&wanted != 0
 }
@@ -114,7 +124,9 @@ func (a Attributes) ExcludesOthers(directory bool) bool {
 	if _, link := a.Get(AttrTarget); link { // the mode of a symbolic link means nothing
 		return false
 	}
-	return mode&MayRead == 0 || directory && mode&MaySearch == 0
+	unreadable := mode&MayRead == 0
+	unsearchable := directory && mode&MaySearch == 0
+	return unreadable || unsearchable
 }
 
 // Private tells whether something has an owner, and excludes others.
@@ -123,10 +135,10 @@ func (a Attributes) Private(directory bool) bool {
 }
 
 // OfStat returns what stat(2) and a listing show of something that is closed to the caller. All else, such as
-// extended attributes and checksums, tells of the content.
+// extended attributes and checksums, would reveal something about the content.
 func (a Attributes) OfStat() Attributes {
 	return a.only(func(name string) bool {
-		return isOfParent(name) || name == AttrMTime || name == AttrATime || name == AttrNode
+		return isPermissionOrLongName(name) || name == AttrMTime || name == AttrATime || name == AttrNode
 	})
 }
 
@@ -137,16 +149,17 @@ func (a Attributes) With(more map[string]string) (Attributes, error) {
 	return NewAttributes(all)
 }
 
-// ClosedError refuses what is private at a path, and says how to share it.
+// ClosedError returns the Forbidden error for a private file or directory. Its message says how to get access.
 func ClosedError(path string, directory bool, a Attributes) error {
 	mode, _ := a.Mode()
 	if acl := AccessACL(a.Get); acl != nil {
 		mode = mode&^fs.ModePerm | acl.Perm()
 	}
 	owner := fmt.Sprintf("user %.20s", a.Owner())
-	identity := "its IDs ('dfs admin key set KEY --uid N --groups N,N') or "
+	idAdvice := "its IDs ('dfs admin key set KEY --uid N --groups N,N') or "
 	if key, _ := a.Get(AttrOwnerKey); key != "" {
-		owner, identity = fmt.Sprintf("key %.140s", key), ""
+		owner = fmt.Sprintf("key %.140s", key)
+		idAdvice = "" // Unix IDs give no access to what a key owns
 	} else if gid, has := a.ID(AttrGID); has {
 		owner += fmt.Sprint(" and group ", gid)
 	}
@@ -155,7 +168,7 @@ func ClosedError(path string, directory bool, a Attributes) error {
 		shared |= 0o011
 	}
 	return Because(Closed, Errorf(Forbidden, "%s is private: it belongs to %s, with mode %s; its owner can share it with 'dfs attr set %s mode %s', or an admin can give your key %saccess to all private files ('dfs admin grant KEY all-users')",
-		path, owner, FormatMode(mode), ShellQuote(path), FormatMode(shared), identity))
+		path, owner, FormatMode(mode), ShellQuote(path), FormatMode(shared), idAdvice))
 }
 
 // FirstPermissions returns the attributes for the mode and the ACLs of a new file or directory. inherited is the
@@ -170,18 +183,22 @@ func FirstPermissions(directory bool, mode, umask fs.FileMode, inherited PosixAC
 		}
 	}
 	mode &^= umask
-	usual := directory && mode == 0o755 || !directory && mode == 0o644
-	if !usual || inherited.Extended() {
+	usualMode := fs.FileMode(0o644)
+	if directory {
+		usualMode = 0o755
+	}
+	if mode != usualMode || inherited.Extended() {
 		maps.Copy(all, PosixPermissions(mode, inherited))
 	}
 	return all
 }
 
-// SharedMode returns the mode of an upload below a set-group-ID directory: the group gets the owner's rights, as
-// far as it has them in that directory.
+// SharedMode returns the mode for a file or directory that is uploaded below a set-group-ID directory with dirMode.
+// The group gains each permission that the owner has in mode and that the group has in dirMode.
 func SharedMode(directory bool, mode, dirMode fs.FileMode) fs.FileMode {
 	if directory {
 		mode |= fs.ModeSetgid
 	}
-	return mode | mode.Perm()>>3&dirMode&0o070 // >>3 moves the owner's bits to the group's place
+	ownerBitsForGroup := mode.Perm() >> 3 & 0o070
+	return mode | (ownerBitsForGroup & dirMode)
 }

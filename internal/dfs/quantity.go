@@ -12,22 +12,23 @@ const maxQuantity = 100
 // CutQuantity reads a decimal number and the unit after it, like "1.5 GiB", from the start of text.
 // The unit may be empty. The number is nil if there is none.
 func CutQuantity(text string) (number *big.Rat, unit, rest string) {
-	rest = strings.TrimLeft(text, "0123456789.")
 	if len(text) > maxQuantity {
 		return nil, "", ""
 	}
-	number, _ = new(big.Rat).SetString(text[:len(text)-len(rest)])
-	text = strings.TrimLeftFunc(rest, unicode.IsSpace)
-	rest = strings.TrimLeftFunc(text, unicode.IsLetter)
-	return number, text[:len(text)-len(rest)], strings.TrimLeftFunc(rest, unicode.IsSpace)
+	afterNumber := strings.TrimLeft(text, "0123456789.")
+	number, _ = new(big.Rat).SetString(strings.TrimSuffix(text, afterNumber))
+	fromUnit := strings.TrimLeftFunc(afterNumber, unicode.IsSpace)
+	afterUnit := strings.TrimLeftFunc(fromUnit, unicode.IsLetter)
+	unit = strings.TrimSuffix(fromUnit, afterUnit)
+	return number, unit, strings.TrimLeftFunc(afterUnit, unicode.IsSpace)
 }
 
-// Scale multiplies exactly, and rounds up, so that something never becomes 0, which often means
-// "no limit".
+// Scale returns number times unit, rounded up. So a small fraction never becomes 0, which often means "no limit".
 func Scale(number *big.Rat, unit int64) *big.Int {
 	product := new(big.Int).Mul(number.Num(), big.NewInt(unit))
-	product, remainder := product.QuoRem(product, number.Denom(), new(big.Int))
-	return product.Add(product, big.NewInt(int64(remainder.Sign())))
+	quotient, remainder := product.QuoRem(product, number.Denom(), new(big.Int))
+	roundUp := big.NewInt(int64(remainder.Sign())) // 1 if there is a remainder
+	return quotient.Add(quotient, roundUp)
 }
 
 // maxSize leaves room to add an offset to a size.
@@ -37,9 +38,11 @@ const maxSize = 1 << 62
 // coreutils, K and KiB are 1024 bytes and KB is 1000; likewise M, G, T, P and E. Case does not
 // matter. A leading + means nothing here. Errors: Invalid.
 func ParseSize(text string) (int64, error) {
-	number, name, rest := CutQuantity(strings.TrimPrefix(strings.TrimSpace(text), "+"))
+	trimmed := strings.TrimPrefix(strings.TrimSpace(text), "+")
+	number, name, rest := CutQuantity(trimmed)
 	unit := sizeUnit(strings.ToLower(name))
-	if number == nil || unit == 0 || rest != "" || unit == 1 && !number.IsInt() {
+	wellFormed := number != nil && unit != 0 && rest == ""
+	if !wellFormed || (unit == 1 && !number.IsInt()) { // there are no fractions of a byte
 		return 0, Errorf(Invalid, "%.40q is not a size: write it like 4MiB, 1.5G, 10GB or 1048576", text)
 	}
 	bytes := Scale(number, unit)

@@ -10,8 +10,8 @@ type Reason string
 
 // The reasons, each with its code.
 const (
-	// Absent is of NotFound: the cause is not that the caller lacks a grant on the path. Without it,
-	// the path may be missing or hidden.
+	// Absent is of NotFound: the thing is really missing. A NotFound without this reason may also mean that the
+	// caller lacks a grant on the path.
 	Absent Reason = "absent"
 
 	// Closed is of Forbidden: grants allow the request, and something private is in its way.
@@ -38,7 +38,7 @@ const (
 // MaxReasonLength is in bytes.
 const MaxReasonLength = 32
 
-// ReasonOf returns the reason that goes with CodeOf.
+// ReasonOf returns the reason of the first Error in the chain of err, or "".
 func ReasonOf(err error) Reason {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Reason
@@ -49,7 +49,8 @@ func ReasonOf(err error) Reason {
 // Because gives a reason to an error that Errorf has made. Its code, its message and its cause stay.
 func Because(reason Reason, err error) error {
 	e := ErrorOf(err)
-	e.Reason, e.Cause = reason, errors.Unwrap(err)
+	e.Reason = reason
+	e.Cause = errors.Unwrap(err) // ErrorOf has dropped it
 	return e
 }
 

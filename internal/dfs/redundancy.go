@@ -17,8 +17,8 @@ const (
 	MaxCodedChunk = MaxChunkSize - BlockSize
 )
 
-// Redundancy is a form in which chunks survive the loss of Parity DataNodes: an erasure code, or,
-// when Data is 1, Parity+1 replicas. The zero value is none.
+// Redundancy says how chunks are stored so that they survive the loss of Parity DataNodes. If Data is 1, there are
+// Parity+1 replicas. Otherwise it is an erasure code with Data data shards. The zero value is none.
 type Redundancy struct{ Data, Parity uint8 }
 
 // Copies returns the redundancy of so many replicas.
@@ -27,13 +27,13 @@ func Copies(replication int) Redundancy { return Redundancy{1, uint8(replication
 // ParseRedundancy reads "N" or "K+M". Errors: Invalid.
 func ParseRedundancy(text string) (Redundancy, error) {
 	first, second, coded := strings.Cut(text, "+")
-	data, badData := strconv.ParseUint(first, 10, 8)
-	parity, badParity := strconv.ParseUint(second, 10, 8)
+	data, dataErr := strconv.ParseUint(first, 10, 8)
+	parity, parityErr := strconv.ParseUint(second, 10, 8)
 	code := Redundancy{uint8(data), uint8(parity)}
 	switch {
-	case badData == nil && !coded && CheckReplication(int(data)) == nil:
+	case dataErr == nil && !coded && CheckReplication(int(data)) == nil:
 		return Copies(int(data)), nil
-	case badData == nil && badParity == nil && code.Coded():
+	case dataErr == nil && parityErr == nil && code.Coded():
 		return code, nil
 	}
 	return Redundancy{}, Errorf(Invalid, "%.40q is not a redundancy: give 1 to %d replicas, or a code like 4+2 with 2 to %d data shards and 1 to %d parity shards",
@@ -62,20 +62,21 @@ func (r Redundancy) String() string {
 	return strconv.Itoa(int(r.Data)) + "+" + strconv.Itoa(int(r.Parity))
 }
 
-// ShardsPerNode returns how many shards of a stripe with a parity one DataNode may keep at most. The
-// stripe must survive the loss of that DataNode.
+// ShardsPerNode returns the most shards of a stripe that one DataNode may keep, given the number of parity shards.
+// The stripe must survive the loss of that DataNode.
 func ShardsPerNode(parity int) int { return min(MaxShardsPerNode, parity) }
 
 // Codable tells whether a chunk of this size can be part of a stripe.
 func Codable(size int64) bool { return size > BlockSize && size <= MaxCodedChunk }
 
-// ParitySize returns the size of each parity chunk over data chunks of these sizes: that of the
-// largest, and the description of the stripe behind it. docs/dev/disk-formats.md has the layout.
+// ParitySize returns the size of each parity chunk for data chunks of these sizes. A parity chunk is as long as the
+// largest data chunk, plus a description of the stripe. docs/dev/disk-formats.md has the layout.
 func ParitySize(data []int64) int64 {
-	const head, perChunk, perBlock = 8, 12, 4
-	size := slices.Max(data) + head
-	for _, one := range data {
-		size += perChunk + perBlock*((one+BlockSize-1)/BlockSize)
+	const header, perChunk, perBlock = 8, 12, 4 // bytes: each data chunk has an ID and a size, each block a CRC-32C
+	size := slices.Max(data) + header
+	for _, chunkSize := range data {
+		blocks := (chunkSize + BlockSize - 1) / BlockSize
+		size += perChunk + perBlock*blocks
 	}
 	return size
 }

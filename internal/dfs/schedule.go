@@ -16,8 +16,8 @@ const (
 // Schedule says how often the leader takes a snapshot of a directory, and how many it keeps.
 type Schedule struct {
 	Seconds   int64 `json:"every_seconds,omitempty"`
-	Keep      int64 `json:"keep,omitempty"`       // the newest
-	KeepDaily int64 `json:"keep_daily,omitempty"` // also the first of so many days
+	Keep      int64 `json:"keep,omitempty"`       // how many of the newest snapshots are kept
+	KeepDaily int64 `json:"keep_daily,omitempty"` // for this many days, the first of each day is kept too
 }
 
 // Check refuses a schedule that cannot be followed.
@@ -37,7 +37,7 @@ const ScheduledSnapshotLayout = "auto-20060102T150405Z"
 // IsScheduledSnapshot tells whether a name is one that a schedule gives.
 func IsScheduledSnapshot(name string) bool { return hasLayout(name, ScheduledSnapshotLayout) }
 
-// UndoSnapshotLayout is ScheduledSnapshotLayout for the undo snapshots of the root.
+// UndoSnapshotLayout gives the name of an undo snapshot, which the leader takes of the root periodically.
 const UndoSnapshotLayout = "undo-20060102T150405Z"
 
 // IsUndoSnapshot tells whether a name is one that an undo snapshot has.
@@ -56,14 +56,14 @@ const OffsitePrefix = "offsite-"
 // key it is replicated, encrypted in backups, and kept through a rotation of the secret.
 const SFTPHostKey = "sftp-host-key"
 
-// IsOffsiteSnapshot tells whether a snapshot's name is one that the grant backup gives a key.
+// IsOffsiteSnapshot tells whether name is that of a snapshot of an off-site run by the given key.
 func IsOffsiteSnapshot(name string, key KeyID) bool {
 	return strings.HasPrefix(name, OffsitePrefix) && strings.HasSuffix(name, "@"+string(key))
 }
 
-// HeaderIdentity in a request asks an S3 gateway whose it is. In the response it has the cluster's
-// ID, a space, and the directory of the buckets.
+// HeaderIdentity in a request asks an S3 gateway which cluster it serves. In the response, the header has the
+// cluster's ID, a space, and the directory of the buckets.
 const HeaderIdentity = "X-Dfs-Identity"
 
-// MaxWholeDirectories is how many directories the report of an off-site run may name.
+// MaxWholeDirectories is how many directories the report of an off-site run may name as copied with all their content.
 const MaxWholeDirectories = 4096

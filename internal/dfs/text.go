@@ -8,12 +8,12 @@ import (
 	"unicode/utf8"
 )
 
-// Printable returns text as it may be shown to people, on a terminal, in a log
-// or in a message: what would move the cursor, turn the direction of the line
-// round, begin another line or not be seen at all is written as Go writes it in
-// a literal, \n or \u202e, and bytes that are no UTF-8 as \xff. Everything else
-// stays, and so does text that was made printable before. It is for the eye alone:
-// a backslash stays one, so that two names may be shown alike.
+// Printable returns text in a form that is safe to show on a terminal, in a log or in a message. It escapes the
+// characters that are invisible, move the cursor, reverse the direction of the text or begin another line. They are
+// written as in a Go literal, like \n or \u202e, and bytes that are not UTF-8 like \xff.
+//
+// Backslashes are not escaped. So a second call changes nothing, but two different names may look alike: use the
+// result only for display.
 func Printable(text string) string {
 	first := firstHidden(text)
 	if first == len(text) {
@@ -37,9 +37,8 @@ func Printable(text string) string {
 	return shown.String()
 }
 
-// PrintableJSON returns a JSON text that means the same and can be shown: what
-// Printable would escape is written as JSON escapes it, \u202e. Space between its
-// parts stays.
+// PrintableJSON returns an equivalent JSON text that is safe to show. The characters that Printable would escape become
+// JSON escapes like \u202e. White space between tokens is kept.
 func PrintableJSON(text []byte) []byte {
 	first := 0
 	for first < len(text) && text[first] <= '~' { // JSON has escaped the control characters below ' ' already
@@ -65,8 +64,7 @@ func PrintableJSON(text []byte) []byte {
 	return shown
 }
 
-// firstHidden returns where the first character lies that is not to be shown as
-// it is, len(text) for none.
+// firstHidden returns the index of the first character that Printable must escape, or len(text) if there is none.
 func firstHidden(text string) int {
 	for i := 0; i < len(text); {
 		if c := text[i]; c >= ' ' && c <= '~' {
@@ -74,7 +72,8 @@ func firstHidden(text string) int {
 			continue
 		}
 		r, width := utf8.DecodeRuneInString(text[i:])
-		if r == utf8.RuneError && width == 1 || hidden(r) {
+		invalidUTF8 := r == utf8.RuneError && width == 1
+		if invalidUTF8 || hidden(r) {
 			return i
 		}
 		i += width
@@ -82,9 +81,8 @@ func firstHidden(text string) int {
 	return len(text)
 }
 
-// hidden tells whether a character does something else than to be seen: the
-// control characters, format characters (direction, zero width, tags), ends of
-// lines and paragraphs, and all others that Unicode has ignored when displayed.
+// hidden tells whether a character has no glyph of its own: control characters, format characters (direction, zero
+// width, tags), line and paragraph separators, private-use characters, and those that Unicode ignores in display.
 func hidden(r rune) bool {
 	return unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp, unicode.Co, unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point)
 }

@@ -15,7 +15,8 @@ const (
 	maxTraces      = 64 // in a list: the items of a batch
 )
 
-// ServerTrace is the trace ID of the changes that a server makes by itself. Events go by it.
+// ServerTrace is the trace ID of the changes that a server makes on its own initiative. It tells them apart from the
+// changes of users.
 const ServerTrace = "dfs-server"
 
 type traceKey struct{}
@@ -44,8 +45,8 @@ func WithTrace(ctx context.Context) (context.Context, string) {
 	return Traced(ctx, id), id
 }
 
-// Traced returns a context whose requests carry the trace ID of somebody else, or the list of
-// a batch. For "" it returns ctx.
+// Traced returns a context whose requests carry the given trace ID, or a batch's comma-separated list of trace IDs.
+// For "" it returns ctx.
 func Traced(ctx context.Context, id string) context.Context {
 	if id == "" {
 		return ctx
@@ -53,8 +54,8 @@ func Traced(ctx context.Context, id string) context.Context {
 	return &traced{ctx, [1]string{id}}
 }
 
-// TraceIn returns the trace ID of a context as the only element, or nil. The caller must
-// not change it.
+// TraceIn returns the trace ID of a context in a slice of one element, ready for an http.Header, or nil if there is
+// none. The caller must not change the slice.
 func TraceIn(ctx context.Context) []string {
 	if t, ok := ctx.Value(traceKey{}).(*traced); ok {
 		return t.id[:]
@@ -72,12 +73,12 @@ func RequestIDIn(ctx context.Context) RequestID {
 	return id
 }
 
-// WholeRequest is the item of ParseTrace that stands for a request with all its items.
+// WholeRequest is used in place of the index of a batch's item, to mean the request with all its items.
 const WholeRequest = -1
 
-// ParseTrace reads what a caller has sent as its trace: one ID of at most 64 letters, digits,
-// '.', '_' and '-', or for a batch one for each item, with commas between. It returns the ID
-// of an item, or all of them for WholeRequest. Anything else gives "": no request fails for its trace.
+// ParseTrace returns the trace ID of one item of a request, or the whole header for WholeRequest. The trace header
+// that was sent has one ID or, for a batch, one for each item, separated by commas. An ID is at most 64 letters,
+// digits, '.', '_' and '-'. A malformed header gives "" and no error, because tracing must never fail a request.
 func ParseTrace(sent string, item int) string {
 	found, count := "", 0
 	for id := range strings.SplitSeq(sent, ",") {

@@ -1,7 +1,7 @@
 package dfs
 
-// Fingerprint is the SHA-256 of a public key, in hexadecimal. The fingerprint of a
-// cluster's secret is that of its CA. It is no secret.
+// Fingerprint is the SHA-256 of a public key, in hexadecimal. A cluster's secret is identified by the fingerprint of
+// the CA that belongs to it. A fingerprint is not confidential.
 type Fingerprint string
 
 // FingerprintLength is the number of digits of a Fingerprint.
@@ -30,28 +30,29 @@ func (m Mode) HasSecret() bool { return m == ModeMixed || m == ModeSecured }
 // Trust is the security state that a daemon with a secret keeps in identity.json, because it needs that state before
 // it can reach the cluster. A Trust is replaced, never changed.
 type Trust struct {
-	Revision uint64        `json:"revision,omitempty"` // of a DataNode: the highest among its directories counts
+	Revision uint64        `json:"revision,omitempty"` // if a DataNode's directories disagree, the highest revision wins
 	Required bool          `json:"required"`           // -insecure has no effect any more
 	Believed []Fingerprint `json:"believed,omitempty"` // trusted secrets of the cluster; the one in use comes first
 	Dropped  []Fingerprint `json:"dropped,omitempty"`  // secrets that count no more, even in the secret file
 	NodeKey  []byte        `json:"node_key,omitempty"` // private key of a DataNode
-	Lineage  [][]byte      `json:"lineage,omitempty"`  // of a NameNode: the CAs by which earlier keys trust the secret in use
+	Lineage  [][]byte      `json:"lineage,omitempty"`  // of a NameNode: CA certificates that chain to earlier secrets
 }
 
 // String keeps the key out of logs.
 func (*Trust) String() string { return "(trust)" }
 
-// ModeOf returns the mode of a daemon, from its flags and from what its directory
-// remembers (nil for nothing). Errors: Invalid when a secured daemon has no secret.
-func ModeOf(secret, insecure bool, kept *Trust) (Mode, error) {
+// ModeOf returns the mode of a daemon, from its flags and from the Trust stored in its directory, which may be nil.
+// Errors: Invalid when a secured daemon has no secret.
+func ModeOf(hasSecret, insecure bool, stored *Trust) (Mode, error) {
+	authRequired := stored != nil && stored.Required
 	switch {
-	case !secret && kept != nil:
+	case !hasSecret && stored != nil:
 		return "", Errorf(Invalid, "this directory belongs to a secured cluster and never starts open: give -secret-file; if the secret is lost, docs/security.md says what to do")
-	case !secret && insecure:
+	case !hasSecret && insecure:
 		return ModeOpen, nil
-	case !secret:
+	case !hasSecret:
 		return ModeLocal, nil
-	case insecure && (kept == nil || !kept.Required):
+	case insecure && !authRequired:
 		return ModeMixed, nil
 	}
 	return ModeSecured, nil

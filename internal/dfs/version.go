@@ -2,13 +2,12 @@ package dfs
 
 import "fmt"
 
-// Version is that of this release, as daemons tell each other. The first
-// release did not say.
+// Version is that of this release. Daemons send it to each other; those of the first release sent none.
 const Version = "0.12.0"
 
-// The floor is the feature level of the release before this one. A leader raises a lower level to it
-// before it serves, and daemons that do not support it are refused. So outside the state machine and the
-// readers of stored formats, nothing asks for a level up to the floor.
+// The floor is the feature level of the previous release. A leader raises the cluster to the floor before it serves,
+// and daemons that do not support the floor are refused. So code may assume all features up to the floor. Only the
+// state machine and the readers of stored formats must still handle lower levels.
 const (
 	FloorLevel   = 12
 	FloorVersion = "0.11.0" // the first that supports FloorLevel
@@ -22,8 +21,8 @@ func BelowFloor(version string) bool {
 		return major<<16 + minor, err
 	}
 	floor, _ := rank(FloorVersion) // it is well-formed
-	own, err := rank(version)
-	return err == nil && own < floor
+	given, err := rank(version)
+	return err == nil && given < floor
 }
 
 const maxVersionLength = 32 // bytes
