@@ -25,7 +25,7 @@ type Config struct {
 	Settings  any           // the daemon's configuration, a struct
 	// ClusterSettings returns the settings of the cluster that are in force; nil for a DataNode.
 	ClusterSettings func() *clusterconfig.Values
-	Sizes           func() map[string]int64 // of its state
+	Sizes           func() map[string]int64 // returns the sizes of the parts of the daemon's state
 }
 
 // Inspector serves an operator's debug requests for one daemon. It is safe for
@@ -33,7 +33,7 @@ type Config struct {
 type Inspector struct {
 	config   Config
 	started  time.Time
-	level    level         // the state of a change of the log level
+	level    temporaryLevel
 	profiles chan struct{} // a semaphore for the profiles that are being taken
 }
 
@@ -50,8 +50,8 @@ func (i *Inspector) RecentLog() []byte {
 	return credential.Redact(i.config.RecentLog())
 }
 
-// About says what the daemon is, and how it is set up. It looks neither at the command line nor
-// at the environment, which may hold secrets; a configuration only names the files that do.
+// About describes the daemon's build and settings. It leaves out the command line and the environment, which may hold
+// secrets. The configuration is safe to show: it has only the names of the files with secrets.
 func (i *Inspector) About() protocol.AboutReply {
 	about := protocol.AboutReply{
 		ID: i.config.ID, Role: i.config.Role, Version: dfs.Version, CPUs: runtime.GOMAXPROCS(0), Started: i.started.UTC(), Time: time.Now().UTC(),
@@ -76,18 +76,22 @@ func (i *Inspector) About() protocol.AboutReply {
 	return about
 }
 
-// addSettings adds the exported fields of a struct that are plain values.
-func addSettings(settings map[string]string, prefix string, of reflect.Value) {
-	for field, value := range of.Fields() {
+// addSettings adds the exported fields of the struct config to settings, each under prefix and its name. It descends
+// into nested structs.
+func addSettings(settings map[string]string, prefix string, config reflect.Value) {
+	for field, value := range config.Fields() {
 		switch kind := value.Kind(); {
-		// The first case skips what is no plain value.
-		case !field.IsExported(), kind == reflect.Func, kind == reflect.Interface, kind == reflect.Pointer, kind == reflect.Chan:
+		case !field.IsExported():
+			continue
+		case kind == reflect.Func, kind == reflect.Interface, kind == reflect.Pointer, kind == reflect.Chan:
+			continue // these have no printable value
 		case kind == reflect.Struct && field.Anonymous:
 			addSettings(settings, prefix, value)
 		case kind == reflect.Struct:
 			addSettings(settings, prefix+field.Name+".", value)
 		default:
-			settings[prefix+field.Name] = string(credential.Redact(fmt.Append(nil, value.Interface())))
+			text := fmt.Append(nil, value.Interface())
+			settings[prefix+field.Name] = string(credential.Redact(text))
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// LatencyCounts has at index i the requests that took under 2^i microseconds, and no less than half of that.
+// LatencyCounts has at index i the number of requests that took from 2^(i-1) to under 2^i microseconds.
 type LatencyCounts [32]int64
 
 // LatencyHistogram counts requests by how long they took, in buckets that can be added up across
@@ -16,7 +16,8 @@ type LatencyHistogram [len(LatencyCounts{})]atomic.Int64
 
 // Add counts one request.
 func (h *LatencyHistogram) Add(took time.Duration) {
-	h[min(bits.Len64(uint64(took.Microseconds())), len(h)-1)].Add(1)
+	bucket := bits.Len64(uint64(took.Microseconds()))
+	h[min(bucket, len(h)-1)].Add(1)
 }
 
 // Load returns the counts so far.
@@ -43,12 +44,15 @@ func (c *LatencyCounts) Total() (total int64) {
 	return total
 }
 
-// Quantile returns seconds, as if the requests of a bucket were spread evenly; 0 without requests.
+// Quantile estimates the q-quantile of the latency in seconds, or returns 0 if there are no requests. It interpolates
+// linearly within a bucket.
 func (c *LatencyCounts) Quantile(q float64) float64 {
 	rank := q * float64(c.Total())
 	for i, count := range c {
 		if count > 0 && rank <= float64(count) {
-			return math.Ldexp(1+rank/float64(count), i-1) / 1e6
+			fraction := rank / float64(count) // of the way from 2^(i-1) to 2^i
+			microseconds := math.Ldexp(1+fraction, i-1)
+			return microseconds / 1e6
 		}
 		rank -= float64(count)
 	}

@@ -10,12 +10,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// level is the state of a temporary log level: at the time until, the timer restores the level then.
-type level struct {
-	mu    sync.Mutex
-	timer *time.Timer // nil when the level stays; guarded by mu, like the rest
-	then  hclog.Level
-	until time.Time
+// temporaryLevel is the state of a log level that is set for a limited time.
+type temporaryLevel struct {
+	mu        sync.Mutex  // guards the rest
+	timer     *time.Timer // calls fallBack; nil while the current level is permanent
+	permanent hclog.Level // the level that the timer restores
+	until     time.Time   // when the timer does so
 }
 
 // LogLevel says how much the daemon logs: "none" when it has no log.
@@ -25,10 +25,12 @@ func (i *Inspector) LogLevel() protocol.LogLevelReply {
 	return i.logLevel()
 }
 
+// logLevel is LogLevel for a caller who holds the lock.
 func (i *Inspector) logLevel() protocol.LogLevelReply {
 	reply := protocol.LogLevelReply{Level: i.config.Logger.GetLevel().String()}
 	if l := &i.level; l.timer != nil {
-		reply.Then, reply.Left = l.then.String(), max(1, time.Until(l.until).Milliseconds())
+		reply.Then = l.permanent.String()
+		reply.Left = max(1, time.Until(l.until).Milliseconds())
 	}
 	return reply
 }
@@ -37,7 +39,7 @@ func (i *Inspector) logLevel() protocol.LogLevelReply {
 // last permanent one. Without it, the level holds until the daemon exits. Errors: dfs.Invalid, and dfs.Conflict for
 // a daemon without a log.
 func (i *Inspector) SetLogLevel(request protocol.LogLevelRequest) (reply protocol.LogLevelReply, err error) {
-	logger, l := i.config.Logger, &i.level
+	logger := i.config.Logger
 	switch err := dfs.CheckLogLevel(request.Level); {
 	case err != nil:
 		return reply, err
@@ -46,23 +48,25 @@ func (i *Inspector) SetLogLevel(request protocol.LogLevelRequest) (reply protoco
 	case logger.GetLevel() == hclog.NoLevel:
 		return reply, dfs.Errorf(dfs.Conflict, "%s keeps no log; 'dfs dev' keeps one only with -v", i.config.ID)
 	}
+	l := &i.level
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.stop() {
-		l.then = logger.GetLevel()
+	wasTemporary := l.stopTimer()
+	if !wasTemporary {
+		l.permanent = logger.GetLevel()
 	}
 	logger.SetLevel(hclog.LevelFromString(request.Level))
-	while := time.Duration(request.For) * time.Millisecond
-	if while > 0 {
-		l.until = time.Now().Add(while)
-		l.timer = time.AfterFunc(while, i.fallBack)
+	duration := time.Duration(request.For) * time.Millisecond
+	if duration > 0 {
+		l.until = time.Now().Add(duration)
+		l.timer = time.AfterFunc(duration, i.fallBack)
 	}
-	logger.Info("an operator has set the log level", "level", request.Level, "for", while)
+	logger.Info("an operator has set the log level", "level", request.Level, "for", duration)
 	return i.logLevel(), nil
 }
 
-// stop cancels the timer, and tells whether there was one. The caller holds mu.
-func (l *level) stop() bool {
+// stopTimer cancels the timer, and tells whether there was one. The caller holds mu.
+func (l *temporaryLevel) stopTimer() bool {
 	if l.timer == nil {
 		return false
 	}
@@ -71,13 +75,18 @@ func (l *level) stop() bool {
 	return true
 }
 
+// fallBack restores the permanent log level when the timer fires.
 func (i *Inspector) fallBack() {
 	l := &i.level
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !time.Now().Before(l.until) && l.stop() { // else a later change came while this waited for mu
-		i.config.Logger.SetLevel(l.then)
-		i.config.Logger.Info("the log level has fallen back", "level", l.then.String())
+	// While this call waited for mu, SetLogLevel may have set a later deadline, or have cancelled the timer.
+	if time.Now().Before(l.until) {
+		return
+	}
+	if l.stopTimer() {
+		i.config.Logger.SetLevel(l.permanent)
+		i.config.Logger.Info("the log level has fallen back", "level", l.permanent.String())
 	}
 }
 
@@ -85,5 +94,5 @@ func (i *Inspector) fallBack() {
 func (i *Inspector) Close() {
 	i.level.mu.Lock()
 	defer i.level.mu.Unlock()
-	i.level.stop()
+	i.level.stopTimer()
 }

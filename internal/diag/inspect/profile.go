@@ -29,23 +29,28 @@ type Profile struct {
 // ParseProfile reads the name and the parameters that 'go tool pprof' knows. Errors:
 // dfs.NotFound, dfs.Invalid.
 func ParseProfile(name string, query protocol.Query) (Profile, error) {
-	p, seconds, debug := Profile{name: name}, query.Get(protocol.QuerySeconds), query.Get(protocol.QueryDebug)
+	p := Profile{name: name}
+	seconds := query.Get(protocol.QuerySeconds)
+	debug := query.Get(protocol.QueryDebug)
 	if gc := query.Get(protocol.QueryGC); gc != "" {
-		if p.gc = true; gc != "1" || name != "heap" {
+		p.gc = true
+		if gc != "1" || name != "heap" {
 			return p, dfs.Errorf(dfs.Invalid, "only the profile heap takes gc, and only as gc=1")
 		}
 	}
 	switch name {
 	case "goroutine", "heap", "allocs", "threadcreate":
-		// With debug=2 the runtime prints the arguments of functions, and some of those are keys.
-		if p.text = debug == "1"; seconds != "" || debug != "" && debug != "0" && !p.text {
+		p.text = debug == "1"
+		// debug=2 is refused: the runtime would print the arguments of functions, and some of those are secret keys.
+		validDebug := debug == "" || debug == "0" || debug == "1"
+		if seconds != "" || !validDebug {
 			return p, dfs.Errorf(dfs.Invalid, "the profile %s takes debug=1 for text, and nothing else", name)
 		}
 		return p, nil
 	case cpuProfile:
 		p.Time = defaultCPUTime
 		if seconds != "" {
-			count, _ := strconv.ParseUint(seconds, 10, 16) // what is no number is out of range
+			count, _ := strconv.ParseUint(seconds, 10, 16) // an error gives a value that is refused below
 			p.Time = time.Duration(count) * time.Second
 		}
 		if debug != "" || p.Time < time.Second || p.Time > dfs.MaxProfileTime {
@@ -64,8 +69,8 @@ func (p Profile) ContentType() string {
 	return "application/octet-stream"
 }
 
-// Profile takes a profile. It holds names of functions and counts, and none of the data that
-// they work on. Errors: dfs.OverLimit, dfs.Conflict, dfs.Unavailable when ctx ends.
+// Profile takes a profile and returns it. A profile holds names of functions and counts, but none of the data that
+// the functions work on. Errors: dfs.OverLimit, dfs.Conflict, dfs.Unavailable when ctx ends.
 func (i *Inspector) Profile(ctx context.Context, p Profile) ([]byte, error) {
 	select {
 	case i.profiles <- struct{}{}:
@@ -74,7 +79,7 @@ func (i *Inspector) Profile(ctx context.Context, p Profile) ([]byte, error) {
 		return nil, dfs.Errorf(dfs.OverLimit, "%d profiles are being taken; try again", maxProfiles)
 	}
 	if p.name == cpuProfile {
-		return watchProcessor(ctx, p.Time)
+		return profileCPU(ctx, p.Time)
 	}
 	if p.gc {
 		runtime.GC()
@@ -90,13 +95,13 @@ func (i *Inspector) Profile(ctx context.Context, p Profile) ([]byte, error) {
 	return content.Bytes(), nil
 }
 
-func watchProcessor(ctx context.Context, while time.Duration) ([]byte, error) {
+func profileCPU(ctx context.Context, duration time.Duration) ([]byte, error) {
 	var content bytes.Buffer
 	if err := pprof.StartCPUProfile(&content); err != nil {
 		return nil, dfs.Errorf(dfs.Conflict, "another CPU profile is being taken (%w); try again when that is done", err)
 	}
 	select {
-	case <-time.After(while):
+	case <-time.After(duration):
 	case <-ctx.Done():
 	}
 	pprof.StopCPUProfile()

@@ -18,7 +18,7 @@ const (
 	warningBurst      = 100
 )
 
-// shortened cuts a method or a path to 200 bytes, so that one that no route has cannot fill the log.
+// shortened returns the first 200 bytes of a method or a path, made printable. So a huge URL cannot fill the log.
 func shortened(text string) string { return dfs.Printable(text[:min(len(text), 200)]) }
 
 // RequestLog writes one line for each request that has ended, with its trace ID. It is safe for
@@ -37,8 +37,8 @@ func NewRequestLog(logger hclog.Logger) *RequestLog {
 type Ended struct {
 	Request *http.Request
 	Item    int         // its place in the batch, or dfs.WholeRequest
-	Paths   []dfs.Path  // of the namespace, that it names
-	Chunk   dfs.ChunkID // of an item; other requests name theirs in the URL
+	Paths   []dfs.Path  // the paths of the namespace that the request names
+	Chunk   dfs.ChunkID // the chunk of a batch's item; a single request has its chunk in the URL
 	Status  int
 	Took    time.Duration
 	Err     error
@@ -79,8 +79,11 @@ func (l *RequestLog) Record(route *protocol.Route, e Ended) {
 	if e.Chunk != 0 {
 		args = append(args, "chunk", e.Chunk.String())
 	}
-	for i, name := range []string{"name", "to"}[:min(len(e.Paths), 2)] { // a rename has two paths
-		args = append(args, name, dfs.Printable(e.Paths[i].String()))
+	if len(e.Paths) > 0 {
+		args = append(args, "name", dfs.Printable(e.Paths[0].String()))
+	}
+	if len(e.Paths) > 1 { // a rename has two paths
+		args = append(args, "to", dfs.Printable(e.Paths[1].String()))
 	}
 	if e.Err != nil {
 		args = append(args, "error", dfs.Printable(dfs.DetailOf(e.Err)))
@@ -92,8 +95,10 @@ func (l *RequestLog) Record(route *protocol.Route, e Ended) {
 func (l *RequestLog) classify(route *protocol.Route, traced bool, err error) (hclog.Level, string) {
 	switch dfs.CodeOf(err) {
 	case "": // no error
-		// The items of a batch have their own lines, and heartbeats and probes would bury all others.
-		if route.Is(protocol.Framed) || !traced && (route.Class == protocol.NodeClass || route.Class == protocol.ProbeClass) {
+		isBatch := route.Is(protocol.Framed) // its items have their own lines
+		// Heartbeats and probes are so frequent that they would bury all other lines.
+		isRoutine := !traced && (route.Class == protocol.NodeClass || route.Class == protocol.ProbeClass)
+		if isBatch || isRoutine {
 			return hclog.Trace, "request served"
 		}
 		return hclog.Debug, "request served"
