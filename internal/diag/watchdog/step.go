@@ -41,9 +41,9 @@ func (s *Steps) Moved() {
 // Look implements Work.Look. The mark is a counter that changes with each step.
 func (s *Steps) Look() (mark uint64, underWay bool) { return s.mark.Load(), s.underWay.Load() > 0 }
 
-// Repeat calls ask until ctx ends, with a pause after each call. Each call counts as work under way, so a Watch
+// Repeat calls task until ctx ends, with a pause after each call. Each call counts as work under way, so a Watch
 // notices a call that hangs.
-func (s *Steps) Repeat(ctx context.Context, pause time.Duration, ask func()) {
+func (s *Steps) Repeat(ctx context.Context, pause time.Duration, task func()) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -53,7 +53,7 @@ func (s *Steps) Repeat(ctx context.Context, pause time.Duration, ask func()) {
 		case <-timer.C:
 		}
 		s.Begin()
-		ask()
+		task()
 		s.End()
 		timer.Reset(pause)
 	}

@@ -23,8 +23,8 @@ type Work struct {
 
 // Watch looks after the work of one daemon.
 type Watch struct {
-	works []*watched
-	still atomic.Pointer[error] // the result of the last look; see Standstill
+	works      []*watched
+	standstill atomic.Pointer[error] // the result of the last look; see Standstill
 }
 
 type watched struct {
@@ -33,7 +33,7 @@ type watched struct {
 	idle time.Duration // how long it has been under way without progress
 }
 
-// NewWatch returns a Watch of all these.
+// NewWatch returns a Watch of the given kinds of work.
 func NewWatch(works ...Work) *Watch {
 	w := &Watch{}
 	for _, work := range works {
@@ -44,7 +44,7 @@ func NewWatch(works ...Work) *Watch {
 
 // Standstill returns a dfs.Internal error that names the stuck work, or nil if none is stuck.
 func (w *Watch) Standstill() error {
-	if err := w.still.Load(); err != nil {
+	if err := w.standstill.Load(); err != nil {
 		return *err
 	}
 	return nil
@@ -55,7 +55,7 @@ func (w *Watch) Standstill() error {
 func (w *Watch) Run(ctx context.Context, changed func(error)) {
 	ticker := time.NewTicker(lookInterval)
 	defer ticker.Stop()
-	clock := runclock.New(lookInterval)
+	clock := runclock.New(lookInterval) // stands still while the process is paused
 	last := clock.Tick()
 	for {
 		select {
@@ -67,8 +67,9 @@ func (w *Watch) Run(ctx context.Context, changed func(error)) {
 		err := w.look(now.Sub(last))
 		last = now
 		before := w.Standstill()
-		w.still.Store(&err)
-		if (err == nil) != (before == nil) {
+		w.standstill.Store(&err)
+		isStuck, wasStuck := err != nil, before != nil
+		if isStuck != wasStuck {
 			changed(err)
 		}
 	}
@@ -76,7 +77,7 @@ func (w *Watch) Run(ctx context.Context, changed func(error)) {
 
 // look polls each Work once, and returns an error for the first that is stuck. The argument is how long this process
 // has run since the last poll.
-func (w *Watch) look(ran time.Duration) (still error) {
+func (w *Watch) look(ran time.Duration) (stuck error) {
 	for _, work := range w.works {
 		mark, underWay := work.Look()
 		if !underWay || mark != work.mark {
@@ -84,9 +85,9 @@ func (w *Watch) look(ran time.Duration) (still error) {
 			continue
 		}
 		work.idle += ran
-		if work.idle >= work.Limit && still == nil {
-			still = dfs.Errorf(dfs.Internal, "%s has made no progress for %s", work.Name, work.idle.Round(time.Second))
+		if work.idle >= work.Limit && stuck == nil {
+			stuck = dfs.Errorf(dfs.Internal, "%s has made no progress for %s", work.Name, work.idle.Round(time.Second))
 		}
 	}
-	return still
+	return stuck
 }
