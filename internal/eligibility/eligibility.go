@@ -8,7 +8,7 @@ const Headroom = 8 << 20
 // Facts is what a member reports about itself. health.Fitness has the same fields.
 type Facts struct {
 	Applied       uint64   // the log index that it has applied
-	Settled       uint64   // the same, a few seconds ago; all members should have come that far
+	Settled       uint64   // Applied as of a few seconds ago; all members should have come that far
 	StateBytes    int64    // of memory that its namespace takes
 	StateLimit    int64    // of memory that it has for the namespace; 0 if unknown
 	SnapshotBytes int64    // of its last Raft snapshot
@@ -29,7 +29,7 @@ type Needs struct {
 	StateBytes    int64    // of memory that the state takes
 	StateLimit    int64    // the group's limit of memory for the state: see MajorityLimit
 	SnapshotBytes int64    // of one snapshot
-	Voters        []string // that run, and that it must reach
+	Voters        []string // the running voters, all of which the member must reach
 }
 
 // Lack is why a member is not eligible.
@@ -45,8 +45,8 @@ const (
 	Link               // it does not reach a voter that runs
 )
 
-// Include raises the needs by the facts of a member that follows the leader, or is the leader.
-// They may be nil.
+// Include raises the needs to cover the facts of one member: the leader, or a member that follows it. Nil facts
+// change nothing.
 func (n *Needs) Include(f *Facts) {
 	if f == nil {
 		return
@@ -62,8 +62,8 @@ func (n Needs) FreeSpace() int64 { return 2*n.SnapshotBytes + Headroom }
 
 // Lack returns why a member is not eligible, or Nothing.
 //
-// A member lacks Memory only if the namespace has reached its limit and that limit is clearly below the group's. So
-// a member with as much memory as the group stays eligible when the namespace is full. A full cluster can then still
+// A member lacks Memory only if the namespace fills the member's memory and the group's limit is clearly higher. A
+// member with as much memory as the group stays eligible even when the namespace is full. So a full cluster can still
 // replace a voter, and be restarted with more memory.
 func (n Needs) Lack(m Member) Lack {
 	f := m.Facts
@@ -72,7 +72,7 @@ func (n Needs) Lack(m Member) Lack {
 		return LogSpace
 	case f == nil:
 		return Nothing
-	case f.StateLimit > 0 && f.StateLimit <= n.StateBytes && isLess(f.StateLimit, n.StateLimit):
+	case n.fillsMemoryOf(f) && isClearlyLess(f.StateLimit, n.StateLimit):
 		return Memory
 	case f.Free > 0 && n.SnapshotBytes > 0 && f.Free < n.FreeSpace():
 		return SnapshotSpace
@@ -83,6 +83,9 @@ func (n Needs) Lack(m Member) Lack {
 	}
 	return Nothing
 }
+
+// fillsMemoryOf tells whether the namespace is known to have reached a member's own memory limit.
+func (n Needs) fillsMemoryOf(f *Facts) bool { return f.StateLimit > 0 && f.StateLimit <= n.StateBytes }
 
 // Unreached returns the voters that a member must reach, and does not. It returns none for a member without facts.
 func (n Needs) Unreached(m Member) (ids []string) {

@@ -13,13 +13,13 @@ const (
 	Eligible                 // it lacks nothing, or only a link
 )
 
-// Grade returns that of a member.
+// Grade returns the grade of a member. It tests the member against a copy of the needs that it relaxes step by step.
 func (n Needs) Grade(m Member) Grade {
-	n.Voters = nil
+	n.Voters = nil // ignore missing links
 	if n.Lack(m) == Nothing {
 		return Eligible
 	}
-	n.SnapshotBytes = 0
+	n.SnapshotBytes = 0 // also ignore the space for snapshots
 	if n.Lack(m) == Nothing {
 		return Serves
 	}

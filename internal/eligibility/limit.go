@@ -9,8 +9,8 @@ import (
 // machines reserve different amounts of memory.
 const equalWithin = 50
 
-// isLess tells whether a limit is smaller than another by more than equal machines differ.
-func isLess(limit, other int64) bool { return limit < other-other/equalWithin }
+// isClearlyLess tells whether a limit is smaller than another by more than equal machines differ.
+func isClearlyLess(limit, other int64) bool { return limit < other-other/equalWithin }
 
 // MajorityLimit returns how many bytes the namespace may take, and the voters that set this limit. Every voter holds
 // the whole namespace, and the group runs only while a majority does. So the limit is the most that a majority of
@@ -25,9 +25,11 @@ func MajorityLimit(known map[string]int64, voters int) (limit int64, setBy []str
 	ascending := slices.Sorted(maps.Values(known))
 	majority := voters/2 + 1
 	deciding := ascending[max(0, len(ascending)-majority)]
+	// All voters with about the deciding amount set the limit together, so it is the smallest of their amounts.
 	limit = deciding
 	for id, own := range known {
-		if !isLess(own, deciding) && !isLess(deciding, own) {
+		aboutEqual := !isClearlyLess(own, deciding) && !isClearlyLess(deciding, own)
+		if aboutEqual {
 			limit = min(limit, own)
 			setBy = append(setBy, id)
 		}
