@@ -22,7 +22,7 @@ const (
 	AuthenticatedUsers = "+" // every key
 )
 
-// The canned ACLs that mean something to the rules.
+// The canned ACLs that get special treatment.
 const (
 	Private                = "private"
 	BucketOwnerFullControl = "bucket-owner-full-control"
@@ -47,7 +47,7 @@ var canned = map[string][]Grant{
 
 // ACL is that of a bucket or an object: canned, or else a list of grants.
 type ACL struct {
-	Owner  string // of an object; "" for that of the bucket
+	Owner  string // the key that owns the object; "" means the owner of the bucket
 	Canned string
 	Grants []Grant
 }
@@ -67,7 +67,8 @@ func ParseACL(text string) (ACL, error) {
 		return ACL{Canned: Private}, nil
 	}
 	owner, rest, ok := strings.Cut(text, ":")
-	if !ok || owner != "" && !IsKey(owner) {
+	validOwner := owner == "" || IsKey(owner)
+	if !ok || !validOwner {
 		return ACL{}, dfs.Errorf(dfs.Invalid, "%.80q is no ACL", text)
 	}
 	if IsCanned(rest) || rest == "" {
@@ -77,17 +78,20 @@ func ParseACL(text string) (ACL, error) {
 	for pair := range strings.SplitSeq(rest, ",") {
 		permission, grantee, _ := strings.Cut(pair, "=")
 		g := Grant{permission, grantee}
-		if !slices.Contains([]string{Read, Write, ReadACL, WriteACL, FullControl}, permission) || !g.toGroup() && !IsKey(grantee) {
+		validPermission := slices.Contains([]string{Read, Write, ReadACL, WriteACL, FullControl}, permission)
+		validGrantee := g.toGroup() || IsKey(grantee)
+		if !validPermission || !validGrantee {
 			return ACL{}, dfs.Errorf(dfs.Invalid, "%.200q is neither a canned ACL nor a permission for a key", pair)
 		}
-		if a.Grants = append(a.Grants, g); len(a.Grants) > MaxGrants {
+		a.Grants = append(a.Grants, g)
+		if len(a.Grants) > MaxGrants {
 			return ACL{}, dfs.Errorf(dfs.Invalid, "an ACL has at most %d grants", MaxGrants)
 		}
 	}
 	return a, nil
 }
 
-// IsCanned tells whether there is a canned ACL of a name.
+// IsCanned tells whether name is that of a canned ACL.
 func IsCanned(name string) bool {
 	_, known := canned[name]
 	return known
@@ -101,7 +105,7 @@ func IsKey(name string) bool {
 
 func (g Grant) toGroup() bool { return g.Grantee == AllUsers || g.Grantee == AuthenticatedUsers }
 
-// Expand returns the grants, those of a canned ACL too.
+// Expand returns the list of grants that the ACL stands for, whether it is canned or not.
 func (a ACL) Expand(bucketOwner string) []Grant {
 	if a.Canned == "" {
 		return a.Grants
@@ -122,9 +126,11 @@ func (a ACL) Expand(bucketOwner string) []Grant {
 // Public tells whether the ACL gives something to a group.
 func (a ACL) Public() bool { return slices.ContainsFunc(a.Expand(""), Grant.toGroup) }
 
-// OnlyFor tells whether the ACL gives nothing to anybody but some keys and the owners.
+// OnlyFor tells whether the ACL gives access only to the given keys. What a canned ACL gives to the owners of the
+// object and of the bucket does not count.
 func (a ACL) OnlyFor(keys ...string) bool {
-	return !a.Public() && !slices.ContainsFunc(a.Grants, func(g Grant) bool { return !slices.Contains(keys, g.Grantee) })
+	toOther := func(g Grant) bool { return !slices.Contains(keys, g.Grantee) }
+	return !a.Public() && !slices.ContainsFunc(a.Grants, toOther)
 }
 
 // The permission that an action needs in the ACL of the bucket, or in that of the object.
@@ -141,15 +147,33 @@ var (
 )
 
 // gives tells whether the ACL gives a permission to a principal, which is "" for an anonymous caller. Grants to
-// AllUsers and AuthenticatedUsers count only if groups is set. The owner of an object may always read and write its
-// ACL. What a canned ACL gives to the owner of the bucket is left out, because that owner must have no more rights
-// than its key has.
-func (a ACL) gives(principal, permission string, groups bool) bool {
-	if principal != "" && principal == a.Owner && (permission == ReadACL || permission == WriteACL) {
+// AllUsers and AuthenticatedUsers count only if groupsCount is set. The owner of an object may always read and write
+// its ACL.
+func (a ACL) gives(principal, permission string, groupsCount bool) bool {
+	if permission == "" { // the action is one that no ACL can allow
+		return false
+	}
+	isOwner := principal != "" && principal == a.Owner
+	if isOwner && (permission == ReadACL || permission == WriteACL) {
 		return true
 	}
-	return permission != "" && slices.ContainsFunc(a.Expand(""), func(g Grant) bool {
-		return (g.Permission == permission || g.Permission == FullControl) &&
-			(groups && g.Grantee == AllUsers || principal != "" && (g.Grantee == principal || groups && g.Grantee == AuthenticatedUsers))
+	// A canned ACL must not give the owner of the bucket more rights than its key has. So that owner is expanded to
+	// "", which matches no principal.
+	return slices.ContainsFunc(a.Expand(""), func(g Grant) bool {
+		hasPermission := g.Permission == permission || g.Permission == FullControl
+		return hasPermission && g.appliesTo(principal, groupsCount)
 	})
+}
+
+// appliesTo tells whether the principal is the grantee or, if groupsCount is set, a member of the grantee group.
+func (g Grant) appliesTo(principal string, groupsCount bool) bool {
+	switch {
+	case groupsCount && g.Grantee == AllUsers:
+		return true
+	case principal == "":
+		return false
+	case groupsCount && g.Grantee == AuthenticatedUsers:
+		return true
+	}
+	return g.Grantee == principal
 }

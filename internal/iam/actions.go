@@ -56,8 +56,8 @@ const (
 		PutLifecycleConfiguration PutMetricsConfiguration PutReplicationConfiguration`
 )
 
-// actions has the names by number. Number 0 stands for what has no name in S3, and is matched
-// only by "*" and "s3:*".
+// actions has the names of all actions; the index of a name is the action's number. Number 0 is a placeholder for
+// operations that have no action in S3, so that patterns like "*" and "s3:*" cover them too.
 var actions = func() []string {
 	all := []string{"s3:"}
 	for name := range strings.FieldsSeq(objectActions + " " + bucketActions) {
@@ -66,6 +66,7 @@ var actions = func() []string {
 	return all
 }()
 
+// actionNumbers is the inverse of actions. An unknown name gives 0, the placeholder.
 var actionNumbers = func() map[string]int {
 	numbers := make(map[string]int)
 	for i, name := range actions {
@@ -74,19 +75,21 @@ var actionNumbers = func() map[string]int {
 	return numbers
 }()
 
+// lowerActions is actions in lower case.
 var lowerActions = strings.Fields(foldASCII(strings.Join(actions, " ")))
 
-var firstBucketAction = slices.Index(actions, CreateBucket) // bucketActions begins with it, behind all objectActions
+// firstBucketAction divides the numbers of actions: all lower ones are on objects, the others on buckets.
+var firstBucketAction = slices.Index(actions, CreateBucket)
 
 // OnBucket tells whether the resource of an action is a bucket, not an object.
 func OnBucket(action string) bool { return actionNumbers[action] >= firstBucketAction }
 
-// Lists tells whether an action has a prefix and a delimiter.
+// Lists tells whether an action is a listing, and so has a prefix and a delimiter.
 func Lists(action string) bool {
 	return action == ListBucket || action == ListBucketVersions || action == ListUploads
 }
 
-// KnownAction tells whether a pattern matches an action.
+// KnownAction tells whether a pattern matches at least one action.
 func KnownAction(pattern string) bool { return actionsLike(pattern) != actionSet{} }
 
 // actionSet has a bit for each action, by its index in actions.
@@ -117,7 +120,8 @@ func (s actionSet) withVersions() actionSet {
 	return s
 }
 
-// Versioned returns the form that an action has when a request names versions.
+// Versioned returns the counterpart of an action for versions, such as GetObjectVersion for GetObject. An action
+// without a counterpart is returned unchanged.
 func Versioned(action string) string {
 	if action == ListBucket {
 		return ListBucketVersions

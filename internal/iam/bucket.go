@@ -7,8 +7,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Setting names one setting of a bucket. Each is a text, and "" when it is not set. The names lie
-// in the log.
+// Setting names one setting of a bucket. Each is a text, and "" when it is not set. The names are stored
+// in the Raft log.
 type Setting string
 
 // The settings.
@@ -20,7 +20,7 @@ const (
 	SettingNotifications Setting = "notifications"       // a list of Rule, in JSON
 )
 
-// Settings are all of them, in the order of a snapshot.
+// Settings lists all settings, in the order in which a Raft snapshot stores them.
 var Settings = [...]Setting{SettingPolicy, SettingACL, SettingOwnership, SettingBlock, SettingNotifications}
 
 // MaxSetting bounds a setting, in bytes.
@@ -29,7 +29,7 @@ const MaxSetting = 64 << 10
 // The ownerships. With none set, ACLs that come with objects are ignored.
 const (
 	OwnerEnforced  = "BucketOwnerEnforced"  // ACLs are refused
-	OwnerPreferred = "BucketOwnerPreferred" // as ObjectWriter, but BucketOwnerFullControl gives the object away
+	OwnerPreferred = "BucketOwnerPreferred" // as ObjectWriter, but the bucket's owner owns BucketOwnerFullControl objects
 	ObjectWriter   = "ObjectWriter"         // objects have ACLs, and belong to who wrote them
 	NoOwnership    = "None"                 // the setting was deleted
 )
@@ -49,9 +49,9 @@ func (s Setting) Actions() (get, put string) {
 // Block is a public access block.
 type Block struct {
 	BlockPublicAcls       bool // no public ACL can be set
-	IgnorePublicAcls      bool // those that are set give nothing to the public
+	IgnorePublicAcls      bool // existing ACLs give nothing to the public
 	BlockPublicPolicy     bool // no public policy can be set
-	RestrictPublicBuckets bool // one that is set gives nothing to the public
+	RestrictPublicBuckets bool // an existing policy gives nothing to the public
 }
 
 func (b *Block) flags() [4]*bool {
@@ -71,7 +71,8 @@ func (b Block) String() string {
 
 // ParseBlock reads what String writes, or "". Errors: dfs.Invalid.
 func ParseBlock(text string) (b Block, _ error) {
-	if text != "" && (len(text) != 4 || strings.Trim(text, "01") != "") {
+	isFourBits := len(text) == 4 && strings.Trim(text, "01") == ""
+	if text != "" && !isFourBits {
 		return b, dfs.Errorf(dfs.Invalid, "a public access block is four digits 0 or 1, not %.20q", text)
 	}
 	for i := range len(text) {
@@ -82,7 +83,7 @@ func ParseBlock(text string) (b Block, _ error) {
 
 // Bucket is the owner and the settings of a directory. It is not changed once it is in a table.
 type Bucket struct {
-	Name  string // that the resources of its policy have; it stays when the directory is renamed
+	Name  string // the bucket's name in the resources of its policy; it stays when the directory is renamed
 	Owner string // the key that made it; "" for none
 
 	Policy    *Policy
@@ -110,19 +111,23 @@ func (b *Bucket) Bytes() (n int) {
 	return n
 }
 
-// Set parses a setting. After an error b must not be used. Errors: dfs.Invalid.
+// Set parses the text of a setting, and stores both the text and the result. After an error b must not be used.
+// Errors: dfs.Invalid.
 func (b *Bucket) Set(setting Setting, text string) (err error) {
 	switch setting {
 	case SettingPolicy:
-		if b.Policy = nil; text != "" {
+		b.Policy = nil
+		if text != "" {
 			b.Policy, err = ParseBucketPolicy(text, b.Name)
 		}
 	case SettingACL:
-		if b.ACL, err = ParseACL(text); err == nil && b.ACL.Owner != "" {
+		b.ACL, err = ParseACL(text)
+		if err == nil && b.ACL.Owner != "" {
 			err = dfs.Errorf(dfs.Invalid, "the ACL of a bucket cannot change its owner")
 		}
 	case SettingOwnership:
-		if b.Ownership = text; !slices.Contains([]string{"", OwnerEnforced, OwnerPreferred, ObjectWriter, NoOwnership}, text) {
+		b.Ownership = text
+		if !slices.Contains([]string{"", OwnerEnforced, OwnerPreferred, ObjectWriter, NoOwnership}, text) {
 			err = dfs.Errorf(dfs.Invalid, "%.40q is none of %s, %s and %s", text, OwnerEnforced, OwnerPreferred, ObjectWriter)
 		}
 	case SettingBlock:
@@ -144,10 +149,10 @@ func (b *Bucket) ObjectACLs() bool {
 // Open tells whether the bucket may allow something to a caller without a key.
 func (b *Bucket) Open() bool { return b.Policy.AllowsStrangers() || b.ACL.Public() || b.ObjectACLs() }
 
-// ACLAllows tells whether the ACL of the bucket, or that among the attributes of an object, allows
-// an action. Groups says whether grants to groups count.
-func (b *Bucket) ACLAllows(principal, action string, object dfs.Attributes, groups bool) bool {
-	if b.ACL.gives(principal, bucketPermissions[action], groups) {
+// ACLAllows tells whether an action is allowed by the ACL of the bucket, or by the ACL in the attributes of an object.
+// Grants to AllUsers and AuthenticatedUsers count only if groupsCount is set.
+func (b *Bucket) ACLAllows(principal, action string, object dfs.Attributes, groupsCount bool) bool {
+	if b.ACL.gives(principal, bucketPermissions[action], groupsCount) {
 		return true
 	}
 	text, ok := object.Get(dfs.AttrACL)
@@ -155,5 +160,5 @@ func (b *Bucket) ACLAllows(principal, action string, object dfs.Attributes, grou
 		return false
 	}
 	acl, err := ParseACL(text)
-	return err == nil && acl.gives(principal, objectPermissions[action], groups)
+	return err == nil && acl.gives(principal, objectPermissions[action], groupsCount)
 }

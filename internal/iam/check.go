@@ -60,7 +60,7 @@ const (
 )
 
 func checkStatements(text string, use policyUse) error {
-	document, _ := readDocument(text) // what is no document has no statements
+	document, _ := readDocument(text) // the parser reports this error; a nil document passes below
 	for i, value := range listOf(document.get("Statement").value) {
 		fields, _ := value.(object)
 		if problem := statementProblem(fields, use); problem != "" {
@@ -70,7 +70,7 @@ func checkStatements(text string, use policyUse) error {
 	return nil
 }
 
-// get returns the zero field for one that is missing.
+// get returns the field with a name, or the zero field if there is none.
 func (o object) get(name string) field {
 	if i := slices.IndexFunc(o, func(f field) bool { return f.name == name }); i >= 0 {
 		return o[i]
@@ -82,45 +82,56 @@ func (o object) get(name string) field {
 // match nothing, and an action that fits none of the resources. An example of the latter is a Deny of s3:GetObject
 // on arn:aws:s3:::photos: the action is about objects, and the resource is a bucket.
 func statementProblem(s object, use policyUse) string {
-	named, _ := s.get("Resource").strings()
-	excepted, _ := s.get("NotResource").strings()
+	resources, _ := s.get("Resource").strings()
+	notResources, _ := s.get("NotResource").strings()
+	effect := s.get("Effect").value
 	canMatch := func(resource string) bool { return whyNothingMatches(patternOf(resource)) == "" }
-	if use == ofSession && s.get("Effect").value == "Allow" && slices.ContainsFunc(named, canMatch) { // see CheckSessionPolicy
+	if use == ofSession && effect == "Allow" && slices.ContainsFunc(resources, canMatch) { // see CheckSessionPolicy
 		return ""
 	}
-	var buckets, objects bool // whether some resource can match a bucket, and whether some can match an object
-	for _, resource := range slices.Concat(named, excepted) {
+	var matchesBuckets, matchesObjects bool // whether any of the resources can
+	for _, resource := range slices.Concat(resources, notResources) {
 		pattern := patternOf(resource)
 		if why := whyNothingMatches(pattern); why != "" {
 			return fmt.Sprintf("the resource %.200q matches nothing: %s", resource, why)
 		}
-		buckets = buckets || !strings.Contains(pattern, "/")
-		objects = objects || strings.ContainsAny(pattern, "/*")
+		if !strings.Contains(pattern, "/") {
+			matchesBuckets = true
+		}
+		if strings.ContainsAny(pattern, "/*") {
+			matchesObjects = true
+		}
 	}
-	// An allow that applies to nothing shows at once and exposes nothing, and other stores accept it.
-	if !buckets && !objects || named != nil && s.get("Effect").value != "Deny" {
+	if !matchesBuckets && !matchesObjects { // there is no resource, which the parser reports
+		return ""
+	}
+	// The actions of an Allow with Resource are not checked. If it applies to nothing, its author notices at once and
+	// nothing is exposed. Other S3 stores accept such a statement, too.
+	if resources != nil && effect != "Deny" {
 		return ""
 	}
 	patterns, _ := s.get("Action").strings()
-	// idle has the actions that fit no resource.
-	idle := slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool { return appliesTo(pattern, buckets, objects) })
+	fits := func(pattern string) bool { return appliesTo(pattern, matchesBuckets, matchesObjects) }
+	misfits := slices.DeleteFunc(slices.Clone(patterns), fits)
 	switch {
-	case len(idle) == 0, use != ofBucket && len(idle) < len(patterns): // outside a bucket policy, one action that fits is enough
+	case len(misfits) == 0:
 		return ""
-	case buckets:
-		return fmt.Sprintf("%.60s is about objects, and no resource matches one; write %sBUCKET/*", idle[0], arnPrefix)
+	case use != ofBucket && len(misfits) < len(patterns): // outside a bucket policy, one action that fits is enough
+		return ""
+	case matchesBuckets:
+		return fmt.Sprintf("%.60s is about objects, and no resource matches one; write %sBUCKET/*", misfits[0], arnPrefix)
 	}
-	return fmt.Sprintf("%.60s is about buckets, and no resource matches one; write %sBUCKET", idle[0], arnPrefix)
+	return fmt.Sprintf("%.60s is about buckets, and no resource matches one; write %sBUCKET", misfits[0], arnPrefix)
 }
 
-var variable = regexp.MustCompile(`\$\{[^}]*\}`)
+var variableSyntax = regexp.MustCompile(`\$\{[^}]*\}`)
 
 // patternOf returns what follows the prefix of an ARN, with a letter in place of each variable.
 func patternOf(resource string) string {
-	return variable.ReplaceAllString(strings.TrimPrefix(resource, arnPrefix), "x")
+	return variableSyntax.ReplaceAllString(strings.TrimPrefix(resource, arnPrefix), "x")
 }
 
-// whyNothingMatches returns "" for a pattern that can match a bucket or an object.
+// whyNothingMatches says why a resource pattern can match no bucket and no object, or returns "" if it can match.
 func whyNothingMatches(pattern string) string {
 	bucket, key, hasKey := strings.Cut(pattern, "/")
 	switch {
@@ -136,12 +147,16 @@ func whyNothingMatches(pattern string) string {
 	return ""
 }
 
-// appliesTo tells whether a pattern matches an action on buckets, or one on objects. One that
-// matches no action at all is left to the parser.
+// appliesTo tells whether an action pattern matches an action on buckets (if buckets is set) or an action on objects
+// (if objects is set). A pattern that matches no action at all passes too, because the parser reports it.
 func appliesTo(pattern string, buckets, objects bool) bool {
 	matched := actionsLike(pattern)
 	for number, name := range actions {
-		if matched.has(number) && (OnBucket(name) && buckets || !OnBucket(name) && objects) {
+		fits := objects
+		if OnBucket(name) {
+			fits = buckets
+		}
+		if fits && matched.has(number) {
 			return true
 		}
 	}

@@ -23,7 +23,7 @@ const (
 // condition is one test of a statement, such as {"StringLike": {"s3:prefix": ["a/*", "b/*"]}}. A value that the key
 // has in a request matches if it matches any of the condition's values.
 type condition struct {
-	operator string // in its positive form, without a set and IfExists
+	operator string // without "Not", "IfExists" and the set prefix; the next three fields record those
 	negated  bool
 	ifExists bool   // it holds if the key is absent
 	set      string // forAll, forAny or ""
@@ -38,7 +38,8 @@ const (
 	forAny = "ForAnyValue"
 )
 
-// The positive form of each operator of the basic dialect, and of the others.
+// These map each operator to its positive form. basicOperators has those of the basic dialect. The later dialects add
+// moreOperators, and the Numeric and Date operators that ordering recognizes.
 var (
 	basicOperators = map[string]string{
 		"StringEquals": "StringEquals", "StringNotEquals": "StringEquals",
@@ -56,7 +57,8 @@ var (
 // relations has the results of cmp.Compare that each Numeric and Date operator accepts.
 var relations = map[string][]int{"Equals": {0}, "LessThan": {-1}, "LessThanEquals": {-1, 0}, "GreaterThan": {1}, "GreaterThanEquals": {0, 1}}
 
-// ordering returns how a Numeric or Date operator reads and compares values; accepted is nil for others.
+// ordering returns the function with which a Numeric or Date operator reads its operands, and the results of
+// cmp.Compare that satisfy the operator. For any other operator, accepted is nil.
 func ordering(operator string) (read func(string) (float64, bool), accepted []int) {
 	if relation, ok := strings.CutPrefix(operator, "Numeric"); ok {
 		return readNumber, relations[relation]
@@ -91,10 +93,14 @@ func readDate(text string) (float64, bool) {
 	return 0, false
 }
 
-// parseOperator leaves the operator "" if it is none.
+// parseOperator returns a condition with the fields that a text like "ForAnyValue:StringNotLikeIfExists" determines.
+// The field operator is "" if the dialect has no such operator.
 func parseOperator(text string, d dialect) (c condition) {
-	if set, rest, _ := strings.Cut(text, ":"); d >= full && (set == forAll || set == forAny) {
-		c.set, text = set, rest
+	set, rest, _ := strings.Cut(text, ":")
+	hasSet := set == forAll || set == forAny
+	if hasSet && d >= full {
+		c.set = set
+		text = rest
 	}
 	text, c.ifExists = strings.CutSuffix(text, "IfExists")
 	c.negated = strings.Contains(text, "Not")
@@ -112,14 +118,19 @@ func parseOperator(text string, d dialect) (c condition) {
 func parseCondition(operator, key string, values []string, d dialect) (condition, error) {
 	c := parseOperator(operator, d)
 	name, tag, tagged := strings.Cut(key, "/")
-	c.key, c.tag = foldASCII(name), tag
+	c.key = foldASCII(name)
+	c.tag = tag
 	if tagged {
 		c.key += "/"
 	}
-	if c.operator == "" || c.operator == "Null" && (c.ifExists || c.set != "") {
+	nullWithModifier := c.operator == "Null" && (c.ifExists || c.set != "")
+	if c.operator == "" || nullWithModifier {
 		return c, malformed("the condition operator %.60q is not supported", operator)
 	}
-	if k, ok := findKey(c.key); !ok || tagged && tag == "" || k.dialect > d {
+	definition, found := findKey(c.key)
+	inDialect := found && definition.dialect <= d
+	emptyTag := tagged && tag == ""
+	if !inDialect || emptyTag {
 		return c, malformed("the condition key %.160q is not supported", key)
 	}
 	for _, value := range values {
@@ -132,7 +143,8 @@ func parseCondition(operator, key string, values []string, d dialect) (condition
 	return c, nil
 }
 
-// parseValue returns the value as it is compared. The operator and the key are for errors.
+// parseValue validates one value of the condition, and returns it in the form in which it is compared. For IpAddress
+// it also appends to c.networks. The arguments operator and key are the policy's own spellings, for error messages.
 func (c *condition) parseValue(operator, key, value string, d dialect) (string, error) {
 	switch c.operator {
 	case "Bool", "Null":
@@ -142,7 +154,7 @@ func (c *condition) parseValue(operator, key, value string, d dialect) (string, 
 		return "", malformed("%s takes true or false, not %.60q", operator, value)
 	case "IpAddress":
 		network, err := netip.ParsePrefix(value)
-		if address, bad := netip.ParseAddr(value); bad == nil {
+		if address, addressErr := netip.ParseAddr(value); addressErr == nil { // a network of one address
 			network, err = address.Prefix(address.BitLen())
 		}
 		if err != nil || c.key != "aws:sourceip" {
@@ -179,42 +191,51 @@ func (c condition) test(r *Request) (holds, known bool) {
 		return true, true
 	}
 	// A key may have several values in the request. With ForAllValues, or with a negated operator and no set, every
-	// value must pass, so an absent key passes. Otherwise one value must pass, so an absent key fails. The loop ends
-	// at the first value that decides the result, or that is unknown.
-	needsAll := c.set == forAll || c.set == "" && c.negated
+	// value must pass, so an absent key passes. Otherwise one value must pass, so an absent key fails.
+	needsAll := c.set == forAll || (c.set == "" && c.negated)
 	for _, value := range values {
 		matches, known := c.matches(value, r)
-		if holds := matches != c.negated; holds != needsAll || !known {
-			return holds, known
+		passes := matches != c.negated
+		switch {
+		case !known:
+			return passes, false
+		case needsAll && !passes:
+			return false, true
+		case !needsAll && passes:
+			return true, true
 		}
 	}
 	return needsAll, true
 }
 
-// matches applies the positive operator. A value that it cannot read is unknown.
+// matches tells whether a value of the request matches any of the condition's values, by the positive form of the
+// operator. The result is not known if the value cannot be parsed, or if it depends on an unknown claim.
 func (c condition) matches(value string, r *Request) (matches, known bool) {
 	if read, accepted := ordering(c.operator); accepted != nil {
-		got, ok := read(value)
-		return slices.ContainsFunc(c.values, func(text string) bool {
+		got, parsed := read(value)
+		matches = slices.ContainsFunc(c.values, func(text string) bool {
 			want, _ := read(text) // parseValue has checked it
 			return slices.Contains(accepted, cmp.Compare(got, want))
-		}), ok
+		})
+		return matches, parsed
 	}
 	switch c.operator {
 	case "IpAddress":
 		address, err := netip.ParseAddr(value)
 		address = address.Unmap().WithZone("")
-		return slices.ContainsFunc(c.networks, func(n netip.Prefix) bool { return n.Contains(address) }), err == nil
+		matches = slices.ContainsFunc(c.networks, func(n netip.Prefix) bool { return n.Contains(address) })
+		return matches, err == nil
 	case "BinaryEquals":
 		return slices.Contains(c.values, value), true
 	}
 	allKnown := true
 	for _, pattern := range c.values {
-		pattern, ok, known := expand(pattern, r)
-		if ok && known && c.matchesText(pattern, value) {
+		expanded, ok, claimsKnown := expand(pattern, r)
+		if !claimsKnown {
+			allKnown = false
+		} else if ok && c.matchesText(expanded, value) {
 			return true, true
 		}
-		allKnown = allKnown && known
 	}
 	return false, allKnown
 }
@@ -227,7 +248,8 @@ func (c condition) matchesText(pattern, value string) bool {
 	case "StringEqualsIgnoreCase":
 		return foldASCII(unquoteWildcards.Replace(pattern)) == foldASCII(value)
 	case "ArnLike":
-		return pattern == "*" || slices.EqualFunc(strings.SplitN(pattern, ":", 6), strings.SplitN(value, ":", 6), like) // an ARN has six parts
+		// An ARN has six parts, which are matched separately.
+		return pattern == "*" || slices.EqualFunc(strings.SplitN(pattern, ":", 6), strings.SplitN(value, ":", 6), like)
 	}
 	return unquoteWildcards.Replace(pattern) == value
 }
@@ -245,11 +267,18 @@ func foldASCII(text string) string {
 // narrows tells whether the condition keeps the public out, by naming users or networks. A network wider than /8
 // (/32 for IPv6) counts as public, and so does ${aws:username}, which matches every user.
 func (c condition) narrows() bool {
-	if c.negated || c.ifExists || c.set == forAll {
+	if c.negated || c.ifExists || c.set == forAll { // each of these may pass a request that lacks the key
 		return false
 	}
 	if c.operator == "IpAddress" {
-		return !slices.ContainsFunc(c.networks, func(n netip.Prefix) bool { return n.Bits() < n.Addr().BitLen()/4 })
+		isWide := func(n netip.Prefix) bool { return n.Bits() < n.Addr().BitLen()/4 }
+		return !slices.ContainsFunc(c.networks, isWide)
 	}
-	return c.operator == "StringEquals" && (c.key == "aws:username" || c.key == "aws:userid") && !slices.Contains(c.values, username)
+	namesUsers := c.operator == "StringEquals" && (c.key == "aws:username" || c.key == "aws:userid")
+	return namesUsers && !slices.Contains(c.values, username)
+}
+
+// testsPrincipal tells whether the condition's key identifies the caller.
+func (c condition) testsPrincipal() bool {
+	return c.key == "aws:username" || c.key == "aws:userid" || c.key == "aws:principalarn"
 }

@@ -19,13 +19,13 @@ type Context string
 // MaxContext bounds a Context, in bytes.
 const MaxContext = 8 << 10
 
-// The names of facts. Those of Headers are the headers' own.
+// The names of facts. In addition, each of Headers is a fact under its own name.
 const (
 	Address   = "address"   // IP
 	Secure    = "tls"       // "true" or "false"
 	Operation = "operation" // of S3, like "PutObject"
 	Time      = "time"      // Unix seconds; see At
-	Revision  = "v"         // "2" from a gateway that tells the facts of feature level 8
+	Revision  = "v"         // "2" if the gateway sends the facts that feature level 8 added
 	Truncated = "truncated" // the facts of an S3 request did not fit
 	cause     = "cause"     // the operation in a Brief context
 
@@ -41,14 +41,14 @@ const (
 	Location         = "locationconstraint"
 )
 
-// Headers are those of a request that belong into its Context.
+// Headers lists the HTTP headers that are copied into the Context of a request.
 var Headers = []string{
 	"referer", "x-amz-acl", "x-amz-copy-source", "x-amz-grant-full-control", "x-amz-grant-read", "x-amz-grant-read-acp", "x-amz-grant-write",
 	"x-amz-grant-write-acp", "x-amz-metadata-directive", "x-amz-server-side-encryption", "x-amz-storage-class", "x-amz-tagging",
 	"if-match", "if-none-match", "x-amz-content-sha256", "x-amz-object-ownership", "x-amz-website-redirect-location",
 }
 
-// With adds a fact, unless it is empty.
+// With returns the context with one more fact, or unchanged if the value is empty.
 func (c Context) With(name, value string) Context {
 	switch {
 	case value == "":
@@ -59,31 +59,38 @@ func (c Context) With(name, value string) Context {
 	return c + Context(name+"="+url.QueryEscape(value))
 }
 
-// At puts the time in front. From feature level 8 on, the NameNode that admits a request does so.
+// At returns the context with the fact Time in front, shortened if necessary to fit MaxContext. From feature level 8
+// on, the NameNode that admits a request calls it.
 func (c Context) At(now time.Time) Context {
 	stamp := Context("").With(Time, strconv.FormatInt(now.Unix(), 10)) + "&"
 	return stamp + c.Within(MaxContext-len(stamp))
 }
 
-// Within returns the facts or, if they are longer than limit, only those of the connection, with Truncated set. It
-// cuts those two to 64 and 5 bytes, which is enough for any true address and for "false".
+// Within returns the context unchanged if it has at most limit bytes. Otherwise it returns only Address and Secure,
+// with Truncated set.
 func (c Context) Within(limit int) Context {
 	if len(c) <= limit {
 		return c
 	}
-	return Context("").With(Address, fmt.Sprintf("%.64s", c.Get(Address))).With(Secure, fmt.Sprintf("%.5s", c.Get(Secure))).With(Truncated, "true")
+	address := fmt.Sprintf("%.64s", c.Get(Address)) // enough for any real address
+	secure := fmt.Sprintf("%.5s", c.Get(Secure))    // enough for "false"
+	return Context("").With(Address, address).With(Secure, secure).With(Truncated, "true")
 }
 
-// Brief returns what the events of an S3 request need to know of it. To a condition, all other facts are unknown.
+// Brief returns a context with only the facts that event notifications need: the address and the S3 operation. The
+// operation is stored under the name cause, and Truncated is set, so that conditions treat S3 headers as unknown and
+// not as absent.
 func (c Context) Brief() Context {
-	return Context("").With(Address, fmt.Sprintf("%.64s", c.Get(Address))).With(Truncated, "true").With(cause, fmt.Sprintf("%.64s", c.Get(Operation)))
+	address := fmt.Sprintf("%.64s", c.Get(Address))
+	operation := fmt.Sprintf("%.64s", c.Get(Operation))
+	return Context("").With(Address, address).With(Truncated, "true").With(cause, operation)
 }
 
 // Cause returns the S3 operation, also of a Brief context.
 func (c Context) Cause() string { return cmp.Or(c.Get(Operation), c.Get(cause)) }
 
-// Basic returns the facts as feature levels 6 and 7 read them, whatever a gateway has sent. Those levels do not know
-// OutsideS3, so a leading "&" hides the time stamp by which OutsideS3 recognizes such a request.
+// Basic returns the context for feature levels 6 and 7, at which OutsideS3 must be false whatever a gateway has sent.
+// OutsideS3 needs the time stamp at the very start, so an "&" in front turns it off and changes no fact.
 func (c Context) Basic() Context {
 	if c.OutsideS3() {
 		return "&" + c
@@ -95,7 +102,8 @@ func (c Context) Basic() Context {
 // treat S3 headers as absent, and not as unknown. It is true only with the time stamp of At in front, so log entries
 // from before level 8, which have no stamp, are evaluated as they were then.
 func (c Context) OutsideS3() bool {
-	return strings.HasPrefix(string(c), Time+"=") && c.Get(Operation) == "" && c.Get(Truncated) == ""
+	stamped := strings.HasPrefix(string(c), Time+"=")
+	return stamped && c.Get(Operation) == "" && c.Get(Truncated) == ""
 }
 
 // Get returns a fact, "" when it is not there.
@@ -116,7 +124,7 @@ func lookUp(query, wanted string) (value string, found bool) {
 	return "", false
 }
 
-// Connection returns the facts that every protocol has. Remote is a host and a port.
+// Connection returns the facts that every protocol has. The argument remote is the caller's host:port.
 func Connection(remote string, encrypted bool) Context {
 	return Context("").With(Address, dfs.HostOf(remote)).With(Secure, strconv.FormatBool(encrypted))
 }

@@ -22,7 +22,7 @@ type conditionKey struct {
 	read    reader
 }
 
-// findKey takes a name in lower case.
+// findKey returns the condition key with a name, which must be in lower case.
 func findKey(name string) (key conditionKey, found bool) {
 	if isClaim(name) {
 		return conditionKey{withClaims, readClaim}, true
@@ -94,7 +94,7 @@ func single(value string, present bool) []string {
 	return []string{value}
 }
 
-// required reads a fact that every request has, so one that is missing is unknown.
+// required returns the reader of a fact that every request has. If the Context lacks it, it is unknown, not absent.
 func required(name string) reader {
 	return func(r *Request, _ condition) ([]string, bool) {
 		values := single(lookUp(string(r.Context), name))
@@ -115,28 +115,37 @@ func readPrincipal(r *Request, c condition) ([]string, bool) {
 	return []string{"Anonymous"}, true
 }
 
-// readTLSVersion assumes the lowest that any listener accepts, unless the gateway has told it.
+// readTLSVersion reads s3:TlsVersion, which is absent without TLS. If the gateway has not sent the version, it assumes
+// the lowest that any listener accepts.
 func readTLSVersion(r *Request, _ condition) ([]string, bool) {
 	secure := r.Context.Get(Secure)
-	return single(cmp.Or(r.Context.Get(TLSVersion), "1.2"), secure == "true"), secure != ""
+	version := cmp.Or(r.Context.Get(TLSVersion), "1.2")
+	known := secure != ""
+	return single(version, secure == "true"), known
 }
 
+// readListing reads s3:prefix or s3:delimiter.
 func readListing(r *Request, c condition) ([]string, bool) {
 	value := r.Prefix
 	if c.key == "s3:delimiter" {
 		value = r.Delimiter
 	}
-	// In a listing, an empty prefix or delimiter equals "", but counts as absent for the operator Null. Outside a
-	// listing, both are known to be absent if the action is one that lists nothing.
-	return single(value, r.Listing && (value != "" || c.operator != "Null")), r.Listing || r.Action != "" && !Lists(r.Action)
+	if !r.Listing {
+		knownAbsent := r.hasAction() && !Lists(r.Action)
+		return nil, knownAbsent
+	}
+	// An empty prefix or delimiter equals "" for most operators, but counts as absent for Null.
+	present := value != "" || c.operator != "Null"
+	return single(value, present), true
 }
 
 // readVersion reads s3:VersionId. Only the actions on versions, such as s3:GetObjectVersion, have one.
 func readVersion(r *Request, _ condition) ([]string, bool) {
 	if !strings.Contains(r.Action, "ObjectVersion") {
-		return nil, r.Action != ""
+		return nil, r.hasAction()
 	}
-	return []string{r.Version.String()}, r.Version != 0
+	known := r.Version != 0
+	return []string{r.Version.String()}, known
 }
 
 func readExistingTag(r *Request, c condition) ([]string, bool) {
@@ -146,33 +155,49 @@ func readExistingTag(r *Request, c condition) ([]string, bool) {
 	return single(lookUp(*r.Tags, c.tag)), true
 }
 
-// lacks tells whether a request from outside S3 is known not to set tags or an ACL. The argument is the action that
-// would set them: PutObjectTagging or PutObjectACL.
-func (r *Request) lacks(action string) bool {
-	return r.Context.OutsideS3() && r.Action != "" && r.Action != action && r.Action != Versioned(action) && r.Brings != action
+// hasAction tells whether the request names an action. If it does not, keys that depend on the action are unknown.
+func (r *Request) hasAction() bool { return r.Action != "" }
+
+// isS3 tells whether the request is an S3 operation whose headers are all in its Context.
+func (r *Request) isS3() bool { return r.Context.Get(Operation) != "" }
+
+// knownNotToSet tells whether the request comes from outside S3, and is known to set no tags (for the action
+// PutObjectTagging) or no ACL (for PutObjectACL).
+func (r *Request) knownNotToSet(action string) bool {
+	if !r.Context.OutsideS3() || !r.hasAction() {
+		return false
+	}
+	sets := r.Action == action || r.Action == Versioned(action) || r.Brings == action
+	return !sets
 }
 
 // readNewTags reads the tags that a request sets: the value of the tag c.tag or, without one, the names of all tags.
 func readNewTags(r *Request, c condition) (values []string, known bool) {
 	tags := cmp.Or(r.NewTags, r.Context.Get("x-amz-tagging"))
-	known = r.NewTags != "" || r.Context.Get(Operation) != "" || r.lacks(PutObjectTagging)
+	known = r.NewTags != "" || r.isS3() || r.knownNotToSet(PutObjectTagging)
 	if c.tag != "" {
 		return single(lookUp(tags, c.tag)), known
 	}
 	for pair := range strings.SplitSeq(tags, "&") {
 		name, _, _ := strings.Cut(pair, "=")
 		name, _ = url.QueryUnescape(name) // a malformed one is no tag
-		values = append(values, single(name, name != "")...)
+		if name != "" {
+			values = append(values, name)
+		}
 	}
 	return values, known
 }
 
 // readACL reads x-amz-acl or an x-amz-grant header. Outside S3 the header is known to be absent only if the request
-// sets no ACL. For an action on a bucket, other than a listing, it is unknown, because that may set the bucket's
-// ACL.
+// can set no ACL, neither of an object nor of a bucket.
 func readACL(r *Request, c condition) ([]string, bool) {
 	values, _ := readHeader(r, c)
-	return values, r.Context.Get(Operation) != "" || r.lacks(PutObjectACL) && (!OnBucket(r.Action) || Lists(r.Action))
+	if r.isS3() {
+		return values, true
+	}
+	maySetBucketACL := OnBucket(r.Action) && !Lists(r.Action)
+	known := r.knownNotToSet(PutObjectACL) && !maySetBucketACL
+	return values, known
 }
 
 // readHeader reads the fact that is named like the key: x-amz-acl for s3:x-amz-acl. The value is known for an S3
@@ -180,15 +205,24 @@ func readACL(r *Request, c condition) ([]string, bool) {
 // the latter, because it may be an S3 request that came through a gateway that is not trusted.
 func readHeader(r *Request, c condition) ([]string, bool) {
 	_, name, _ := strings.Cut(c.key, ":")
-	hasNoHeaders := r.Context.OutsideS3() && r.Context.Get(Address) != "" && r.Action != "" && r.Action != CreateBucket
-	return single(lookUp(string(r.Context), name)), r.Context.Get(Operation) != "" || hasNoHeaders
+	values := single(lookUp(string(r.Context), name))
+	if r.isS3() {
+		return values, true
+	}
+	surelyOutsideS3 := r.Context.OutsideS3() && r.Context.Get(Address) != ""
+	known := surelyOutsideS3 && r.hasAction() && r.Action != CreateBucket
+	return values, known
 }
 
 // readNewerFact is readHeader for the facts that gateways send from 0.7.0 on. Through an older gateway, which sends
 // no Revision, they are unknown.
 func readNewerFact(r *Request, c condition) ([]string, bool) {
 	values, known := readHeader(r, c)
-	return values, known && (r.Context.OutsideS3() || r.Context.Get(Revision) != "")
+	if !known {
+		return values, false
+	}
+	throughOlderGateway := !r.Context.OutsideS3() && r.Context.Get(Revision) == ""
+	return values, !throughOlderGateway
 }
 
 // readCreation reads s3:ObjectCreationOperation. Of the steps of a multipart upload, only the completion creates an
@@ -196,15 +230,18 @@ func readNewerFact(r *Request, c condition) ([]string, bool) {
 func readCreation(r *Request, _ condition) ([]string, bool) {
 	operation := r.Context.Get(Operation)
 	creates := !slices.Contains(multipartSteps, operation) || operation == "CompleteMultipartUpload"
-	return single(strconv.FormatBool(creates), r.Action == PutObject || r.Brings == PutObjectTagging), operation != "" || r.Context.OutsideS3()
+	isWrite := r.Action == PutObject || r.Brings == PutObjectTagging // only a write has the key
+	known := operation != "" || r.Context.OutsideS3()
+	return single(strconv.FormatBool(creates), isWrite), known
 }
 
 // readLock reads the s3:object-lock keys from the lock that the request would set. Remaining days are rounded up.
 func readLock(r *Request, c condition) ([]string, bool) {
 	if r.Lock == nil {
-		return nil, r.Action != ""
+		return nil, r.hasAction()
 	}
-	retained, until := r.Lock.Mode != "", r.Lock.Until/1000 // Unix seconds
+	retained := r.Lock.Mode != ""
+	until := r.Lock.Until / 1000 // Unix seconds
 	switch c.key {
 	case "s3:object-lock-mode":
 		return single(strings.ToUpper(r.Lock.Mode), retained), true
@@ -219,7 +256,9 @@ func readLock(r *Request, c condition) ([]string, bool) {
 	// What is left is s3:object-lock-remaining-retention-days.
 	const day = 24 * 60 * 60
 	now, err := strconv.ParseInt(r.Context.Get(Time), 10, 64)
-	return single(strconv.FormatInt((until-now+day-1)/day, 10), retained), err == nil || !retained
+	days := (until - now + day - 1) / day
+	known := !retained || err == nil // without a retention, the current time does not matter
+	return single(strconv.FormatInt(days, 10), retained), known
 }
 
 // multipartSteps are the operations of a multipart upload. The one that begins it must stay first.
@@ -230,14 +269,17 @@ var multipartSteps = []string{"CreateMultipartUpload", "UploadPart", "UploadPart
 // UploadPart has no x-amz-acl, so a policy that demands this header must not refuse the parts.
 func (c condition) evaluatedElsewhere(r *Request) bool {
 	operation := r.Context.Get(Operation)
-	step := slices.Index(multipartSteps, operation)
+	isUpload := r.Action == PutObject || r.Action == PutObjectTagging || r.Brings == PutObjectACL
+	isLaterStep := slices.Index(multipartSteps, operation) > 0 // after CreateMultipartUpload
 	switch {
-	case operation == "" || r.Action != PutObject && r.Action != PutObjectTagging && r.Brings != PutObjectACL: // no S3 upload
+	case operation == "" || !isUpload:
 		return false
 	case strings.HasPrefix(c.key, "s3:object-lock-"):
 		return r.Lock == nil
 	case strings.HasPrefix(c.key, "s3:requestobjecttag"):
-		return step > 0 && r.NewTags == "" // step 0 is CreateMultipartUpload
+		return isLaterStep && r.NewTags == ""
+	case c.key == "s3:x-amz-copy-source", c.key == "s3:x-amz-content-sha256": // each step has its own
+		return false
 	}
-	return step > 0 && strings.HasPrefix(c.key, "s3:x-amz-") && c.key != "s3:x-amz-copy-source" && c.key != "s3:x-amz-content-sha256"
+	return isLaterStep && strings.HasPrefix(c.key, "s3:x-amz-")
 }

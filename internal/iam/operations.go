@@ -4,9 +4,9 @@ import "cmp"
 
 // Meaning is what the state machine must know of an S3 operation. Most have the zero Meaning.
 type Meaning struct {
-	ObjectRead   string // the action that it needs in place of GetObject: it reads only attributes
-	BucketRead   string // likewise, in place of ListBucket
-	Event        string // that it causes in place of ObjectPut
+	ObjectRead   string // for a read of an object's attributes: the action that is checked in place of GetObject
+	BucketRead   string // for a read of a bucket's setting: the action that is checked in place of ListBucket
+	Event        string // the event that the operation causes in place of ObjectPut
 	ListsBuckets bool
 	ListsUploads bool
 }
@@ -35,8 +35,8 @@ var operations = map[string]Meaning{
 	"ListMultipartUploads":             {ListsUploads: true},
 }
 
-// Meaning returns that of the request's operation.
+// Meaning returns the Meaning of the request's S3 operation.
 func (c Context) Meaning() Meaning { return operations[c.Get(Operation)] }
 
-// Event returns the name that listeners hear for an object that the request makes.
+// Event returns the name of the event for an object that the request creates.
 func (c Context) Event() string { return cmp.Or(operations[c.Cause()].Event, ObjectPut) }

@@ -16,7 +16,13 @@ const (
 	MaxBucketPolicy = 20 << 10
 	MaxKeyPolicy    = 64 << 10
 
-	maxDepth = 8 // of their JSON
+	maxDepth = 8 // levels of nesting in their JSON
+)
+
+// The values of the argument forBucket of parsePolicy.
+const (
+	bucketPolicy = true  // each statement must name a Principal
+	keyPolicy    = false // no statement may name one
 )
 
 func malformed(format string, args ...any) error {
@@ -26,13 +32,15 @@ func malformed(format string, args ...any) error {
 // ParseBucketPolicy reads the policy of a bucket. Each statement names principals, and resources
 // that can lie in the bucket. Errors: dfs.Invalid.
 func ParseBucketPolicy(text, bucket string) (*Policy, error) {
-	p, err := parsePolicy(text, MaxBucketPolicy, true, withClaims)
+	p, err := parsePolicy(text, MaxBucketPolicy, bucketPolicy, withClaims)
 	if err != nil {
 		return nil, err
 	}
 	for _, s := range p.statements {
 		for _, resource := range s.resources {
-			if pattern := widest(resource); !like(pattern, bucket) && !mayBegin(pattern, bucket+"/") {
+			pattern := widest(resource)
+			inBucket := like(pattern, bucket) || mayBegin(pattern, bucket+"/")
+			if !inBucket {
 				return nil, malformed("the resource %.200q is not in the bucket %s", resource, bucket)
 			}
 		}
@@ -43,21 +51,21 @@ func ParseBucketPolicy(text, bucket string) (*Policy, error) {
 // IsPublicPolicy is Policy.Public for the text of a bucket's policy. It does not check the bucket's name, because
 // the bucket may have been renamed.
 func IsPublicPolicy(text string) bool {
-	p, _ := parsePolicy(text, MaxBucketPolicy, true, withClaims) // "" is none
+	p, _ := parsePolicy(text, MaxBucketPolicy, bucketPolicy, withClaims) // an error gives nil, which is not public
 	return p.Public()
 }
 
 // ParseKeyPolicy reads a policy that is attached to a key, and so names no principal. Errors:
 // dfs.Invalid.
 func ParseKeyPolicy(text string) (*Policy, error) {
-	return parsePolicy(text, MaxKeyPolicy, false, withClaims)
+	return parsePolicy(text, MaxKeyPolicy, keyPolicy, withClaims)
 }
 
 // CheckBasic refuses a setting that feature levels 6 and 7 cannot parse.
 func CheckBasic(setting Setting, text string) (err error) {
 	switch {
 	case setting == SettingPolicy && text != "":
-		_, err = parsePolicy(text, MaxBucketPolicy, true, basic)
+		_, err = parsePolicy(text, MaxBucketPolicy, bucketPolicy, basic)
 	case setting == SettingNotifications:
 		_, err = parseRules(text, basicEvents)
 	}
@@ -66,27 +74,26 @@ func CheckBasic(setting Setting, text string) (err error) {
 
 // CheckBasicKeyPolicy is CheckBasic for the policy of a key.
 func CheckBasicKeyPolicy(text string) error {
-	_, err := parsePolicy(text, MaxKeyPolicy, false, basic)
+	_, err := parsePolicy(text, MaxKeyPolicy, keyPolicy, basic)
 	return err
 }
 
 // CheckWithoutClaims refuses a setting that feature level 8 cannot parse.
 func CheckWithoutClaims(setting Setting, text string) (err error) {
 	if setting == SettingPolicy && text != "" {
-		_, err = parsePolicy(text, MaxBucketPolicy, true, full)
+		_, err = parsePolicy(text, MaxBucketPolicy, bucketPolicy, full)
 	}
 	return err
 }
 
 // CheckKeyPolicyWithoutClaims is CheckWithoutClaims for the policy of a key.
 func CheckKeyPolicyWithoutClaims(text string) error {
-	_, err := parsePolicy(text, MaxKeyPolicy, false, full)
+	_, err := parsePolicy(text, MaxKeyPolicy, keyPolicy, full)
 	return err
 }
 
-// parsePolicy reads a document of at most limit bytes. With principals, each statement must name a Principal, as in
-// a bucket policy. Without it, no statement may, as in the policy of a key.
-func parsePolicy(text string, limit int, principals bool, d dialect) (*Policy, error) {
+// parsePolicy reads a document of at most limit bytes, which may use the parts of the language that d has.
+func parsePolicy(text string, limit int, forBucket bool, d dialect) (*Policy, error) {
 	if len(text) > limit {
 		return nil, malformed("it has %d bytes, and may have %d", len(text), limit)
 	}
@@ -104,7 +111,7 @@ func parsePolicy(text string, limit int, principals bool, d dialect) (*Policy, e
 		case "Id", "ID": // accepted and ignored
 		case "Statement":
 			for _, value := range listOf(field.value) {
-				s, err := parseStatement(value, principals, d)
+				s, err := parseStatement(value, forBucket, d)
 				if err != nil {
 					return nil, err
 				}
@@ -120,27 +127,29 @@ func parsePolicy(text string, limit int, principals bool, d dialect) (*Policy, e
 	return p, nil
 }
 
-func parseStatement(value any, principals bool, d dialect) (s statement, err error) {
+func parseStatement(value any, forBucket bool, d dialect) (s statement, err error) {
 	fields, _ := value.(object)
-	var seen []string
+	var seen []string // the names of the elements, without "Not"
 	for _, field := range fields {
-		name, not := strings.CutPrefix(field.name, "Not")
+		name, negated := strings.CutPrefix(field.name, "Not")
 		if slices.Contains(seen, name) {
 			return s, malformed("a statement has both %s and Not%[1]s", name)
 		}
-		switch seen = append(seen, name); field.name {
+		seen = append(seen, name)
+		switch field.name {
 		case "Sid": // accepted and ignored
 		case "Effect":
-			if s.deny = field.value == "Deny"; !s.deny && field.value != "Allow" {
+			s.deny = field.value == "Deny"
+			if !s.deny && field.value != "Allow" {
 				err = malformed("an Effect must be Allow or Deny")
 			}
 		case "Principal", "NotPrincipal":
-			s.notPrincipal = not
+			s.notPrincipal = negated
 			s.principals, err = parsePrincipals(field.value)
 		case "Action", "NotAction":
-			s.actions, err = parseActions(field, not)
+			s.actions, err = parseActions(field, negated)
 		case "Resource", "NotResource":
-			s.notResource = not
+			s.notResource = negated
 			s.resources, err = parseResources(field, d)
 		case "Condition":
 			s.conditions, err = parseConditions(field.value, d)
@@ -157,13 +166,13 @@ func parseStatement(value any, principals bool, d dialect) (s statement, err err
 		}
 	}
 	switch {
-	case principals && s.principals == nil:
+	case forBucket && s.principals == nil:
 		return s, malformed("a statement has no Principal")
-	case !principals && s.principals != nil:
+	case !forBucket && s.principals != nil:
 		return s, malformed("the policy of a key names no Principal")
 	case s.notPrincipal && !s.deny:
 		return s, malformed("NotPrincipal needs the Effect Deny")
-	case !principals: // a key's policy applies to whoever has it
+	case !forBucket: // a key's policy applies to whoever has it
 		s.principals = []string{everybody}
 	}
 	if s.deny { // a deny also covers the versions of what it names
@@ -187,7 +196,8 @@ func parsePrincipals(value any) (names []string, _ error) {
 		}
 		for _, principal := range given {
 			name := keyIn(principal)
-			if _, err := dfs.ParseKeyID(name); name == string(dfs.Anonymous) || err != nil && principal != everybody {
+			namesKey := IsKey(name) && name != string(dfs.Anonymous)
+			if !namesKey && principal != everybody {
 				return nil, malformed(`the principal %.200q is none of "*", KEY, arn:aws:iam:::user/KEY and arn:aws:iam::KEY:root`, principal)
 			}
 			names = append(names, name)
@@ -212,31 +222,43 @@ func keyIn(principal string) string {
 	return principal
 }
 
-func parseActions(field field, not bool) (set actionSet, _ error) {
+// parseActions returns the actions that the patterns in a field match or, for NotAction, all other actions.
+func parseActions(field field, negated bool) (set actionSet, _ error) {
 	patterns, err := field.strings()
+	if err != nil {
+		return set, err
+	}
 	for _, pattern := range patterns {
 		matched := actionsLike(pattern)
 		if matched == (actionSet{}) {
 			return set, malformed("%.60q is no action of S3", pattern)
 		}
-		set[0], set[1] = set[0]|matched[0], set[1]|matched[1] // the union of the two bit sets
+		set = actionSet{set[0] | matched[0], set[1] | matched[1]} // the union
 	}
-	if not {
-		set[0], set[1] = ^set[0], ^set[1]
+	if negated {
+		set = actionSet{^set[0], ^set[1]} // the complement
 	}
-	return set, err
+	return set, nil
 }
 
+// parseResources returns the patterns in a field, without the prefix of their ARNs.
 func parseResources(field field, d dialect) ([]string, error) {
 	patterns, err := field.strings()
-	for i := 0; i < len(patterns) && err == nil; i++ {
-		pattern, ok := strings.CutPrefix(patterns[i], "arn:aws:s3:::")
-		if pattern == "" || !ok && pattern != "*" {
-			return nil, malformed("the resource %.200q is not like arn:aws:s3:::BUCKET/KEY", patterns[i])
+	if err != nil {
+		return nil, err
+	}
+	for i, resource := range patterns {
+		pattern, isARN := strings.CutPrefix(resource, "arn:aws:s3:::")
+		valid := (isARN && pattern != "") || resource == "*"
+		if !valid {
+			return nil, malformed("the resource %.200q is not like arn:aws:s3:::BUCKET/KEY", resource)
 		}
 		patterns[i], err = checkVariables(pattern, d)
+		if err != nil {
+			return nil, err
+		}
 	}
-	return patterns, err
+	return patterns, nil
 }
 
 func parseConditions(value any, d dialect) (all []condition, _ error) {
@@ -275,7 +297,7 @@ type (
 	}
 )
 
-// listOf takes a single value for a list of one.
+// listOf returns a list as it is, and wraps any other value in a list of one.
 func listOf(value any) list {
 	if values, ok := value.(list); ok {
 		return values
@@ -283,6 +305,7 @@ func listOf(value any) list {
 	return list{value}
 }
 
+// strings returns the value of a field, which must be a string or a non-empty list of strings.
 func (f field) strings() (texts []string, _ error) {
 	values := listOf(f.value)
 	for _, value := range values {
@@ -296,21 +319,25 @@ func (f field) strings() (texts []string, _ error) {
 	return texts, nil
 }
 
-// readDocument refuses a name that an object has twice: one of the two would be lost.
+// readDocument parses a text that must be exactly one JSON object. Unlike json.Unmarshal, it refuses an object that
+// has a name twice, because one of the two values would be lost.
 func readDocument(text string) (object, error) {
 	d := json.NewDecoder(strings.NewReader(text))
 	d.UseNumber()
 	value, err := readValue(d, maxDepth)
-	if dfs.CodeOf(err) == dfs.Invalid {
+	if dfs.CodeOf(err) == dfs.Invalid { // an error of this package, not of the decoder
 		return nil, err
 	}
-	document, ok := value.(object)
-	if _, end := d.Token(); err != nil || end != io.EOF || !ok || !utf8.ValidString(text) {
+	document, isObject := value.(object)
+	_, afterValue := d.Token()
+	isOneValue := err == nil && afterValue == io.EOF
+	if !isOneValue || !isObject || !utf8.ValidString(text) {
 		return nil, malformed("it is not one JSON object in UTF-8") // the decoder's words may change with Go's version
 	}
 	return document, nil
 }
 
+// readValue reads the next value, in which lists and objects may be nested depth levels deep.
 func readValue(d *json.Decoder, depth int) (any, error) {
 	token, err := d.Token()
 	switch token := token.(type) {
@@ -324,12 +351,12 @@ func readValue(d *json.Decoder, depth int) (any, error) {
 		}
 		return readCollection(d, token == '{', depth-1)
 	}
-	return token, err
+	return token, err // a string, or nil
 }
 
-// readCollection reads the rest of a list or, if named is set, of an object, whose names and values alternate.
-func readCollection(d *json.Decoder, named bool, depth int) (any, error) {
-	var values list
+// readCollection reads the rest of a list or, if isObject is set, of an object.
+func readCollection(d *json.Decoder, isObject bool, depth int) (any, error) {
+	var values list // for an object, names and values alternate
 	for d.More() {
 		value, err := readValue(d, depth)
 		if err != nil {
@@ -337,16 +364,21 @@ func readCollection(d *json.Decoder, named bool, depth int) (any, error) {
 		}
 		values = append(values, value)
 	}
-	if _, err := d.Token(); err != nil || !named {
+	if _, err := d.Token(); err != nil { // the closing bracket
 		return values, err
 	}
-	fields, seen := object{}, make(map[string]bool)
+	if !isObject {
+		return values, nil
+	}
+	fields := object{}
+	seen := make(map[string]bool)
 	for ; len(values) > 1; values = values[2:] {
 		name, _ := values[0].(string)
 		if seen[name] {
 			return nil, malformed("an object has %.60q twice", name)
 		}
-		fields, seen[name] = append(fields, field{name, values[1]}), true
+		seen[name] = true
+		fields = append(fields, field{name, values[1]})
 	}
 	return fields, nil
 }

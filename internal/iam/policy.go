@@ -26,13 +26,13 @@ type statement struct {
 
 const everybody = "*"
 
-// Request is what a policy is asked.
+// Request is an access that a policy may allow or deny.
 type Request struct {
 	Principal string // the name of a key; "" for a caller without one
 	Action    string
 	Resource  string // BUCKET or BUCKET/KEY
-	// Below makes the request one for all resources that begin with Resource. It is allowed only
-	// if all of them are, and denied if one may be.
+	// Below makes Resource a prefix: the request is for all resources that begin with it. The request is allowed only
+	// if all these resources are allowed, and denied if any of them may be denied.
 	Below   bool
 	Context Context
 
@@ -46,7 +46,7 @@ type Request struct {
 
 	Version dfs.VersionID   // of the object; 0 when it is unknown
 	Lock    *dfs.ObjectLock // lock that the request sets; nil unless it could set one
-	Brings  string          // PutObjectACL or PutObjectTagging, for a write that sets that too
+	Brings  string          // PutObjectACL or PutObjectTagging if a write also sets an ACL or tags
 
 	NoPublic bool // statements that allow something to the public do not count
 }
@@ -59,6 +59,7 @@ func (p *Policy) String() string {
 	return p.text
 }
 
+// any tells whether match is true for at least one statement.
 func (p *Policy) any(match func(*statement) bool) bool {
 	if p != nil {
 		for i := range p.statements {
@@ -81,7 +82,7 @@ func (p *Policy) AllowsStrangers() bool {
 	return p.any(func(s *statement) bool { return !s.deny && s.names("") })
 }
 
-// Favoured returns the names of keys that a statement allows something, or exempts from a deny.
+// Favoured returns the names of the keys that a statement singles out for an allow, or exempts from a deny.
 func (p *Policy) Favoured() (names []string) {
 	if p == nil {
 		return nil
@@ -91,12 +92,12 @@ func (p *Policy) Favoured() (names []string) {
 			names = append(names, s.principals...)
 		}
 		for _, c := range s.conditions {
-			// Likewise for conditions on the user: a positive one in an Allow, or a negated one in a Deny.
-			if s.deny != c.negated || c.key != "aws:username" && c.key != "aws:userid" && c.key != "aws:principalarn" {
+			favours := s.deny == c.negated // a positive condition in an Allow, or a negated one in a Deny
+			if !favours || !c.testsPrincipal() {
 				continue
 			}
 			for _, value := range c.values {
-				names = append(names, value[strings.LastIndexByte(value, '/')+1:])
+				names = append(names, value[strings.LastIndexByte(value, '/')+1:]) // an ARN ends with user/NAME
 			}
 		}
 	}
@@ -111,75 +112,111 @@ func (p *Policy) AsksAnonymousUploads() bool {
 	writeOnly, _ := parseActions(field{value: upload}, false) // they exist
 	readWrite, _ := parseActions(field{value: append(upload, GetObject)}, false)
 	return p.any(func(s *statement) bool {
-		return s.public() && s.conditions == nil && (s.actions == writeOnly || s.actions == readWrite)
+		hasUploadActions := s.actions == writeOnly || s.actions == readWrite
+		return s.public() && s.conditions == nil && hasUploadActions
 	})
 }
 
+// public tells whether the statement is an allow for everybody, which no condition narrows to some users or networks.
 func (s *statement) public() bool {
 	return !s.deny && s.names("") && !slices.ContainsFunc(s.conditions, condition.narrows)
 }
 
-// Denies tells whether a statement denies the request, or might if more were known of it.
+// The values of the argument needsAll of matchesResource, and of the argument ifUnknown of conditionsHold.
+const (
+	everyResource, someResource = true, false
+	unknownHolds, unknownFails  = true, false
+)
+
+// Denies tells whether a statement denies the request, or might deny it if the unknown facts were known.
 func (p *Policy) Denies(r *Request) bool {
 	action := actionNumbers[r.Action]
 	return p.any(func(s *statement) bool {
-		return s.deny && s.actions.has(action) && s.names(r.Principal) && s.reaches(r, false) && s.holds(r, true)
+		applies := s.deny && s.actions.has(action) && s.names(r.Principal)
+		return applies && s.matchesResource(r, someResource) && s.conditionsHold(r, unknownHolds)
 	})
 }
 
-// Allows tells whether a statement allows the request, whatever is unknown of it.
+// Allows tells whether a statement allows the request, whatever values the unknown facts have.
 func (p *Policy) Allows(r *Request) bool {
 	action := actionNumbers[r.Action]
 	return p.any(func(s *statement) bool {
-		return !s.deny && s.actions.has(action) && s.names(r.Principal) && s.reaches(r, true) && s.holds(r, false) && !(r.NoPublic && s.public())
+		applies := s.actions.has(action) && s.isAllowFor(r)
+		return applies && s.matchesResource(r, everyResource) && s.conditionsHold(r, unknownFails)
 	})
 }
 
-// Mentions tells whether the policy may allow the principal anything in the bucket that is the
-// resource of the request.
+// Mentions tells whether the policy may allow the principal any action on a bucket, or on any object in it.
+// r.Resource is the name of the bucket.
 func (p *Policy) Mentions(r *Request) bool {
 	inside := *r
-	inside.Resource, inside.Below = r.Resource+"/", true
+	inside.Resource = r.Resource + "/"
+	inside.Below = true
 	return p.any(func(s *statement) bool {
-		return !s.deny && s.names(r.Principal) && (s.reaches(r, false) || s.reaches(&inside, false)) && s.holds(r, true) && !(r.NoPublic && s.public())
+		if !s.isAllowFor(r) {
+			return false
+		}
+		touchesBucket := s.matchesResource(r, someResource) || s.matchesResource(&inside, someResource)
+		return touchesBucket && s.conditionsHold(r, unknownHolds)
 	})
+}
+
+// isAllowFor tells whether the statement is an allow for the caller, and Request.NoPublic does not cancel it.
+func (s *statement) isAllowFor(r *Request) bool {
+	if s.deny || !s.names(r.Principal) {
+		return false
+	}
+	cancelled := r.NoPublic && s.public()
+	return !cancelled
 }
 
 // names tells whether the statement applies to a principal, which is "" for an anonymous caller.
 func (s *statement) names(principal string) bool {
-	return (slices.Contains(s.principals, everybody) || slices.Contains(s.principals, principal)) != s.notPrincipal
+	listed := slices.Contains(s.principals, everybody) || slices.Contains(s.principals, principal)
+	return listed != s.notPrincipal
 }
 
-// reaches tells whether the statement applies to every resource of the request (if all is set), or to at least one.
-// The two differ for a request with Below: for all that begins with "b/logs/", the pattern "b/*" matches every
-// resource, and "b/logs/2030*" only some.
-//
-// NotResource swaps the two tests: the statement applies to every resource only if its patterns match none. So all
-// != s.notResource means that a pattern must match every resource, which one with an unknown claim cannot prove.
-func (s *statement) reaches(r *Request, all bool) bool {
-	return s.notResource != slices.ContainsFunc(s.resources, func(pattern string) bool {
+// matchesResource tells whether the statement applies to every resource of the request (if needsAll is set), or to at
+// least one. The two differ for a request with Below: of the resources that begin with "b/logs/", the pattern "b/*"
+// matches all, and "b/logs/2030*" only some.
+func (s *statement) matchesResource(r *Request, needsAll bool) bool {
+	if s.notResource {
+		// The statement applies to every resource if its patterns match none, and to some if they do not match all.
+		return !s.hasPatternFor(r, !needsAll)
+	}
+	return s.hasPatternFor(r, needsAll)
+}
+
+// hasPatternFor tells whether one of the statement's patterns certainly matches every resource of the request (if
+// needsAll is set), or may match at least one.
+func (s *statement) hasPatternFor(r *Request, needsAll bool) bool {
+	return slices.ContainsFunc(s.resources, func(pattern string) bool {
 		pattern, ok, known := expand(pattern, r)
 		switch {
-		case !ok, !known && all != s.notResource: // a variable has no value, or an unknown one
+		case !ok: // a variable has no value
+			return false
+		case needsAll && !known: // with an unknown claim, no match is certain
 			return false
 		case !r.Below:
 			return like(pattern, r.Resource)
-		case all != s.notResource:
+		case needsAll: // a final * also matches whatever follows the prefix
 			return strings.HasSuffix(pattern, "*") && like(pattern, r.Resource)
 		}
 		return mayBegin(pattern, r.Resource)
 	})
 }
 
-// holds tells whether all conditions of the statement are true. An unknown one counts as ifUnknown. One that belongs
-// to another step of an upload counts in favour of the caller.
-func (s *statement) holds(r *Request, ifUnknown bool) bool {
+// conditionsHold tells whether all conditions of the statement are true. An unknown condition counts as ifUnknown.
+func (s *statement) conditionsHold(r *Request, ifUnknown bool) bool {
 	for _, c := range s.conditions {
 		holds, known := c.test(r)
-		if c.evaluatedElsewhere(r) {
+		switch {
+		case !known:
+			holds = ifUnknown
+		case c.evaluatedElsewhere(r): // another step of the upload tests it, so here it counts in favour of the caller
 			holds = !s.deny
 		}
-		if known && !holds || !known && !ifUnknown {
+		if !holds {
 			return false
 		}
 	}
@@ -188,25 +225,27 @@ func (s *statement) holds(r *Request, ifUnknown bool) bool {
 
 // like matches text against a pattern, in which * is any text and ? any character.
 func like(pattern, text string) bool {
-	var afterStar, retry string // the pattern behind the last *, and the text from which it was last tried
-	starred := false
+	// After a mismatch, matching backtracks to the last *: to the pattern after it, and the text that it left over.
+	var retryPattern, retryText string
+	sawStar := false
 	for text != "" {
 		_, size := utf8.DecodeRuneInString(text)
-		rest, literal := cutCharacter(pattern, text[:size])
+		restOfPattern, sameCharacter := cutCharacter(pattern, text[:size])
 		switch {
 		case pattern == "*":
 			return true
 		case strings.HasPrefix(pattern, "*"):
 			pattern = pattern[1:]
-			afterStar, retry, starred = pattern, text, true
+			retryPattern, retryText = pattern, text
+			sawStar = true
 		case strings.HasPrefix(pattern, "?"):
 			pattern, text = pattern[1:], text[size:]
-		case literal:
-			pattern, text = rest, text[size:]
-		case starred: // a mismatch: let the last * take one more character
-			_, size = utf8.DecodeRuneInString(retry)
-			retry = retry[size:]
-			pattern, text = afterStar, retry
+		case sameCharacter:
+			pattern, text = restOfPattern, text[size:]
+		case sawStar: // a mismatch: let the last * take one more character
+			_, size = utf8.DecodeRuneInString(retryText)
+			retryText = retryText[size:]
+			pattern, text = retryPattern, retryText
 		default:
 			return false
 		}
@@ -223,8 +262,12 @@ func mayBegin(pattern, prefix string) bool {
 			if unquoteWildcards.Replace(first) != string(got) {
 				return false
 			}
-		case want == '*' || size == 0 || want != '?' && want != got: // a * matches the rest; the pattern's end or a mismatch fails
-			return want == '*'
+		case want == '*': // it matches the rest of the prefix
+			return true
+		case size == 0: // the pattern is shorter than the prefix
+			return false
+		case want != '?' && want != got:
+			return false
 		}
 		pattern = pattern[size:]
 	}

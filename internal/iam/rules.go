@@ -32,7 +32,8 @@ func EventsLike(patterns []string) []string {
 	all := []string{ObjectPut, ObjectPosted, ObjectCopied, ObjectCompleted, ObjectDeleted, DeleteMarkerCreated, ObjectRead, ObjectInspected, BucketCreated, BucketRemoved}
 	return slices.DeleteFunc(all, func(event string) bool {
 		kind, _, _ := strings.Cut(event, ":")
-		return !slices.Contains(patterns, "s3:"+event) && !slices.Contains(patterns, "s3:"+kind+":*")
+		wanted := slices.Contains(patterns, "s3:"+event) || slices.Contains(patterns, "s3:"+kind+":*")
+		return !wanted
 	})
 }
 
@@ -55,7 +56,7 @@ const (
 // Rule sends some events of a bucket to a webhook.
 type Rule struct {
 	ID     string   `json:"id"`
-	Kind   string   `json:"kind"` // "Queue", "Topic" or "CloudFunction": how S3 shows it again
+	Kind   string   `json:"kind"` // "Queue", "Topic" or "CloudFunction"; kept only to return it through S3
 	ARN    string   `json:"arn"`  // arn:PARTITION:SERVICE:REGION:NAME:webhook
 	Events []string `json:"events"`
 	Prefix string   `json:"prefix,omitempty"`
@@ -67,8 +68,8 @@ func WebhookARN(name string) string { return "arn:dfs:sqs::" + name + ":webhook"
 
 // Webhook returns the name in the ARN, which may also be MinIO's; "" when there is none.
 func (r *Rule) Webhook() string {
-	// What is left must be arn:PARTITION:SERVICE:REGION:NAME, with four colons.
-	if rest, ok := strings.CutSuffix(r.ARN, ":webhook"); ok && strings.HasPrefix(rest, "arn:") && strings.Count(rest, ":") == 4 {
+	rest, hasSuffix := strings.CutSuffix(r.ARN, ":webhook") // leaves arn:PARTITION:SERVICE:REGION:NAME
+	if hasSuffix && strings.HasPrefix(rest, "arn:") && strings.Count(rest, ":") == 4 {
 		return rest[strings.LastIndexByte(rest, ':')+1:]
 	}
 	return ""
@@ -93,16 +94,19 @@ func parseRules(text string, events []string) (rules []Rule, _ error) {
 	d := json.NewDecoder(strings.NewReader(text))
 	d.DisallowUnknownFields()
 	err := d.Decode(&rules)
-	if _, end := d.Token(); err != nil || end != io.EOF || len(rules) > maxRules || len(text) > MaxSetting {
+	_, afterList := d.Token()
+	isOneList := err == nil && afterList == io.EOF
+	if !isOneList || len(rules) > maxRules || len(text) > MaxSetting {
 		return nil, dfs.Errorf(dfs.Invalid, "notifications are a list in JSON of at most %d rules and %d bytes", maxRules, MaxSetting)
 	}
 	for i, r := range rules {
+		hasSameID := func(other Rule) bool { return other.ID == r.ID }
 		switch {
 		case r.Webhook() == "":
 			return nil, dfs.Errorf(dfs.Invalid, "%.200q names no webhook; write %s", r.ARN, WebhookARN("NAME"))
 		case !slices.Contains([]string{"Queue", "Topic", "CloudFunction"}, r.Kind) || len(r.Events) == 0:
 			return nil, dfs.Errorf(dfs.Invalid, "a rule needs a kind and an event")
-		case len(r.ID) > maxRuleID || slices.ContainsFunc(rules[:i], func(other Rule) bool { return other.ID == r.ID }):
+		case len(r.ID) > maxRuleID || slices.ContainsFunc(rules[:i], hasSameID):
 			return nil, dfs.Errorf(dfs.Invalid, "each rule needs an ID of its own, of at most %d bytes; %.60q is none", maxRuleID, r.ID)
 		}
 		for _, event := range r.Events {

@@ -13,8 +13,8 @@ const (
 	claimPrefix = "jwt:"
 )
 
-// In an expanded pattern, these bytes stand for a * and a ? that are no wildcards. A policy is UTF-8,
-// and so has neither of them.
+// In an expanded pattern, these bytes stand for a literal * and a literal ?, which are not wildcards. Neither byte
+// occurs in UTF-8, so no policy can contain them.
 const (
 	literalStar = "\xfe"
 	literalMark = "\xff"
@@ -34,20 +34,22 @@ var claimNames = map[string]bool{
 	"name": true, "given_name": true, "middle_name": true, "family_name": true, "nickname": true,
 }
 
-// Claims is what policies can ask of the token for which a credential was issued, in the form of a
-// URL's query.
+// Claims holds the claims of the token for which a credential was issued, encoded like the query of a URL. It has
+// only the claims that policies can name.
 type Claims string
 
 // MaxClaims bounds Claims, in bytes. It has room for all of them, each escaped and of the greatest length.
 const MaxClaims = 24 << 10
 
-// NewClaims picks the claims that policies can name. Find returns "" for one that is missing, and
-// else text of at most dfs.MaxClaimValue bytes.
+// NewClaims picks the claims that policies can name. The function find must return the value of a claim, of at most
+// dfs.MaxClaimValue bytes, or "" if the token lacks it.
 func NewClaims(find func(name string) string) Claims {
-	var all Context
+	var all Context // has the same encoding as Claims
 	for _, name := range slices.Sorted(maps.Keys(claimNames)) {
 		value := find(name)
-		if chosen := claimNames[name]; !chosen || !strings.Contains(value, "/") {
+		userChosen := claimNames[name]
+		mayEscapePrefix := userChosen && strings.Contains(value, "/")
+		if !mayEscapePrefix {
 			all = all.With(name, value)
 		}
 	}
@@ -65,7 +67,8 @@ func isEscape(variable string) bool { return variable == "*" || variable == "?" 
 
 // readClaim is the reader of the condition keys like jwt:email.
 func readClaim(r *Request, c condition) ([]string, bool) {
-	return single(lookUp(string(r.Claims), strings.TrimPrefix(c.key, claimPrefix))), !r.ClaimsUnknown
+	value, present := lookUp(string(r.Claims), strings.TrimPrefix(c.key, claimPrefix))
+	return single(value, present), !r.ClaimsUnknown
 }
 
 // checkVariables refuses variables that a dialect does not have. It returns the pattern with ${aws:userid} replaced
@@ -80,7 +83,8 @@ func checkVariables(pattern string, d dialect) (string, error) {
 	}
 	for _, rest := range strings.Split(pattern, "${")[1:] {
 		variable, _, closed := strings.Cut(rest, "}")
-		if closed && (variable == "aws:username" || isEscape(variable) || isClaim(variable)) {
+		supported := variable == "aws:username" || isEscape(variable) || isClaim(variable)
+		if closed && supported {
 			continue
 		}
 		return "", malformed("%.200q has a variable other than %s, ${*}, ${?}, ${$} and ${jwt:CLAIM} with one of %s",
@@ -89,9 +93,10 @@ func checkVariables(pattern string, d dialect) (string, error) {
 	return pattern, nil
 }
 
-// expand fills in the variables of a pattern that checkVariables has accepted. Their values hold no
-// wildcards. Ok is false if the caller lacks a value: such a pattern matches nothing. Known is false if
-// a claim is unknown; it is then replaced by *.
+// expand replaces the variables of a pattern that checkVariables has accepted. A * or ? in a value becomes literal.
+//
+// If a variable has no value for this caller, ok is false, and the pattern must match nothing. If the caller's claims
+// are unknown, each claim is replaced by the wildcard *, and known is false.
 func expand(pattern string, r *Request) (expanded string, ok, known bool) {
 	if !strings.Contains(pattern, "${") {
 		return pattern, true, true
@@ -125,7 +130,8 @@ func expand(pattern string, r *Request) (expanded string, ok, known bool) {
 	}
 }
 
-// widest expands a pattern so that it matches whatever it does for some caller.
+// widest replaces the user name and the claims in a pattern by *. The result matches all that the pattern can match
+// for any caller.
 func widest(pattern string) string {
 	expanded, _, _ := expand(strings.ReplaceAll(pattern, username, "*"), &Request{ClaimsUnknown: true})
 	return expanded
@@ -138,7 +144,7 @@ func cutCharacter(pattern, character string) (rest string, found bool) {
 		character = literalStar
 	case "?":
 		character = literalMark
-	case literalStar, literalMark:
+	case literalStar, literalMark: // in the text these are invalid UTF-8, and must not match an escaped * or ?
 		return pattern, false
 	}
 	return strings.CutPrefix(pattern, character)
@@ -149,14 +155,14 @@ func (p *Policy) NamedKeys() (names []string) {
 	p.any(func(s *statement) bool {
 		names = append(names, s.principals...)
 		for _, c := range s.conditions {
-			if c.key != "aws:username" && c.key != "aws:userid" && c.key != "aws:principalarn" {
+			if !c.testsPrincipal() {
 				continue
 			}
 			for _, value := range c.values {
 				names = append(names, keyIn(value))
 			}
 		}
-		return false
+		return false // visit every statement
 	})
 	return names
 }
@@ -178,7 +184,7 @@ func (p *Policy) PersonalPrefixes(principal string) (prefixes []string) {
 				prefixes = append(prefixes, unquoteWildcards.Replace(key))
 			}
 		}
-		return false
+		return false // visit every statement
 	})
 	return prefixes
 }
