@@ -10,7 +10,7 @@ type Mutex struct {
 	writer   bool // holds the lock, or waits for the readers to leave
 }
 
-// wait is called with mu held.
+// wait blocks until Unlock or the last RUnlock. The caller holds mu, which is released meanwhile.
 func (m *Mutex) wait() {
 	if m.released.L == nil {
 		m.released.L = &m.mu
