@@ -26,11 +26,12 @@ func ReplaceVia(temporary, file string, data []byte, prepare func(*os.File) erro
 	if err == nil && prepare != nil {
 		err = prepare(f)
 	}
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+	err = errors.Join(err, f.Sync(), f.Close())
+	if err == nil {
 		err = os.Rename(temporary, file)
 	}
 	if err != nil {
-		return errors.Join(err, Remove(temporary)) // on a full disk it has taken the last free space
+		return errors.Join(err, Remove(temporary)) // on a full disk, a leftover would hold the last free space
 	}
 	return SyncDir(filepath.Dir(file))
 }
@@ -42,11 +43,12 @@ func Write(path string, write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(write(Steady(file, file.Sync)), file.Sync(), file.Close())
+	err = write(Steady(file, file.Sync))
+	return errors.Join(err, file.Sync(), file.Close())
 }
 
-// Create makes an empty file in the place of what may be left at path: to
-// write into a FIFO, say, would wait for ever.
+// Create removes whatever is at path, and creates an empty file there. Opening a leftover is not safe: writing to a
+// FIFO, for example, would block for ever.
 func Create(path string) (*os.File, error) {
 	if err := Remove(path); err != nil {
 		return nil, err

@@ -2,8 +2,7 @@ package durable
 
 import "io"
 
-// syncEvery is how many bytes a steady writer leaves to one sync: what a slow disk
-// writes in some tens of milliseconds.
+// syncEvery is the number of bytes between two syncs. A slow disk writes that much in some tens of milliseconds.
 const syncEvery = 2 << 20
 
 // Steady returns a writer to w that calls sync after every 2 MiB. One sync at the end of a
@@ -20,11 +19,15 @@ type steady struct {
 // Write is part of io.Writer.
 func (s *steady) Write(p []byte) (written int, err error) {
 	for written < len(p) && err == nil {
+		untilSync := syncEvery - s.unsynced
+		end := min(len(p), written+untilSync)
 		var n int
-		n, err = s.w.Write(p[written:min(len(p), written+syncEvery-s.unsynced)])
+		n, err = s.w.Write(p[written:end])
 		written += n
-		if s.unsynced += n; err == nil && s.unsynced == syncEvery {
-			s.unsynced, err = 0, s.sync()
+		s.unsynced += n
+		if err == nil && s.unsynced == syncEvery {
+			s.unsynced = 0
+			err = s.sync()
 		}
 	}
 	return written, err
