@@ -32,9 +32,9 @@ func fill(t *testing.T, b *Budget, address string, bytes int64) (accounts []Acco
 
 func TestBudgetIsBounded(t *testing.T) {
 	for _, size := range []int64{20 << 10, mib, 64 * mib} {
-		for _, bytes := range []int64{free, free + 1, 10_000, 100_000, mib, 20 * mib} {
+		for _, bytes := range []int64{exempt, exempt + 1, 10_000, 100_000, mib, 20 * mib} {
 			b := NewBudget(size)
-			if bytes <= free { // costs nothing
+			if bytes <= exempt { // costs nothing
 				a := b.Open("a")
 				if err := a.TryTake(bytes); err != nil || b.Taken() != 0 {
 					t.Errorf("%v, %d bytes taken", err, b.Taken())
@@ -45,7 +45,7 @@ func TestBudgetIsBounded(t *testing.T) {
 			if b.Taken() > size {
 				t.Errorf("%d bytes of %d were taken", b.Taken(), size)
 			}
-			if want := int64(len(all)) * (bytes - free); b.Taken() < want {
+			if want := int64(len(all)) * (bytes - exempt); b.Taken() < want {
 				t.Errorf("%d bytes are taken by %d calls that hold %d each", b.Taken(), len(all), bytes)
 			}
 			for i := range all {
@@ -161,7 +161,7 @@ func TestAccountsGiveBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		a.Give(move.give)
-		if held := b.Taken(); held < a.Used()-free || held > a.Used()+step {
+		if held := b.Taken(); held < a.Used()-exempt || held > a.Used()+step {
 			t.Errorf("after %+v %d bytes are used and %d taken", move, a.Used(), held)
 		}
 	}

@@ -11,20 +11,20 @@ import (
 
 // Connections bounds the connections of an http.Server. A connection is quiet while none of its requests is being
 // served, which includes a client that is slow with a header or a body. At the limit, each new connection evicts a
-// quiet one: the longest quiet of the address that has the most quiet connections. If none is quiet, the new
-// connection is closed.
+// quiet one. The address with the most quiet connections loses the one that has been quiet the longest. If no
+// connection is quiet, the new one is closed.
 //
-// File descriptors are used for other things too: half of what the process may have is left for them, even if that
-// changes while it runs.
+// Connections never take more than half of the file descriptors that the process may have (RLIMIT_NOFILE), even if
+// that limit changes while it runs.
 type Connections struct {
-	most int
+	maxOpen int
 
 	mu      sync.Mutex
 	all     map[net.Conn]*Connection // guarded by mu
-	origins map[string]*origin       // by address, of all connections; guarded by mu
+	origins map[string]*origin       // by address; guarded by mu
 	evicted uint64                   // guarded by mu
 	refused uint64                   // guarded by mu
-	high    bool                     // over an eighth was open since the last signal on eased; guarded by mu
+	high    bool                     // a burst: set above maxOpen/8, cleared below maxOpen/16; guarded by mu
 
 	eased chan struct{} // tells Relieve that a burst is over
 }
@@ -44,20 +44,25 @@ type Connection struct {
 // Connections.
 type origin struct {
 	address        string
-	open, quiet    int
-	oldest, newest *Connection // of the quiet ones
+	open, quiet    int         // numbers of connections
+	oldest, newest *Connection // the ends of the list of quiet connections
 }
 
-// NewConnections makes a bound of most connections.
-func NewConnections(most int) *Connections {
-	return &Connections{most: most, all: make(map[net.Conn]*Connection), origins: make(map[string]*origin), eased: make(chan struct{}, 1)}
+// NewConnections returns a Connections whose limit is maxOpen open connections.
+func NewConnections(maxOpen int) *Connections {
+	return &Connections{
+		maxOpen: maxOpen,
+		all:     make(map[net.Conn]*Connection),
+		origins: make(map[string]*origin),
+		eased:   make(chan struct{}, 1),
+	}
 }
 
 // connectionKey is the key of a *Connection in the context of its requests.
 type connectionKey struct{}
 
-// Watch has the connections of the server count. It is called before the server serves,
-// with a listener of Listen.
+// Watch tracks the connections of the server, by wrapping its ConnContext and ConnState. Call it before the server
+// starts, and let the server serve on a listener from Listen, which enforces the limit.
 func (c *Connections) Watch(server *http.Server) {
 	previousContext, previousState := server.ConnContext, server.ConnState
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
@@ -72,14 +77,14 @@ func (c *Connections) Watch(server *http.Server) {
 		}
 		switch state {
 		case http.StateIdle:
-			c.rest(conn)
+			c.markIdle(conn)
 		case http.StateClosed, http.StateHijacked:
 			c.remove(conn)
 		}
 	}
 }
 
-// ConnectionOf returns the connection that a request came by, nil when nobody watches it.
+// ConnectionOf returns the connection of a request, given its context, or nil if Watch was not called for the server.
 func ConnectionOf(ctx context.Context) *Connection {
 	connection, _ := ctx.Value(connectionKey{}).(*Connection)
 	return connection
@@ -93,8 +98,8 @@ func (c *Connection) Conn() net.Conn {
 	return c.conn
 }
 
-// Busy says that a call is being served: the connection stays. It is quiet again when
-// the response is sent.
+// Busy protects the connection from eviction while its request is being served. The connection becomes quiet again
+// when the response has been sent.
 func (c *Connection) Busy() {
 	if c == nil {
 		return
@@ -109,57 +114,63 @@ func (c *Connections) wake(connection *Connection) {
 	if !connection.quiet {
 		return
 	}
-	of, earlier, later := connection.origin, connection.earlier, connection.later
+	o := connection.origin
+	earlier, later := connection.earlier, connection.later
 	if earlier != nil {
 		earlier.later = later
 	} else {
-		of.oldest = later
+		o.oldest = later
 	}
 	if later != nil {
 		later.earlier = earlier
 	} else {
-		of.newest = earlier
+		o.newest = earlier
 	}
-	connection.quiet, connection.earlier, connection.later = false, nil, nil
-	of.quiet--
+	connection.earlier, connection.later = nil, nil
+	connection.quiet = false
+	o.quiet--
 }
 
-// hush moves a connection to the newest end of the list of quiet ones; c.mu is held.
-func (c *Connections) hush(connection *Connection) {
-	c.wake(connection)
-	of := connection.origin
-	connection.quiet, connection.earlier = true, of.newest
-	if of.newest != nil {
-		of.newest.later = connection
+// makeQuiet puts a connection at the newest end of the list of quiet ones; c.mu is held.
+func (c *Connections) makeQuiet(connection *Connection) {
+	c.wake(connection) // unlink it, in case it is in the list already
+	o := connection.origin
+	connection.quiet = true
+	connection.earlier = o.newest
+	if o.newest != nil {
+		o.newest.later = connection
 	} else {
-		of.oldest = connection
+		o.oldest = connection
 	}
-	of.newest = connection
-	of.quiet++
+	o.newest = connection
+	o.quiet++
 }
 
+// add begins to track a new connection, which is quiet until Busy is called.
 func (c *Connections) add(conn net.Conn) *Connection {
 	address := Address(conn.RemoteAddr().String())
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	of := c.origins[address]
-	if of == nil {
-		of = &origin{address: address}
-		c.origins[address] = of
+	o := c.origins[address]
+	if o == nil {
+		o = &origin{address: address}
+		c.origins[address] = o
 	}
-	of.open++
-	connection := &Connection{of: c, conn: conn, origin: of}
+	o.open++
+	connection := &Connection{of: c, conn: conn, origin: o}
 	c.all[conn] = connection
-	c.high = c.high || len(c.all) > c.most/8
-	c.hush(connection)
+	if len(c.all) > c.maxOpen/8 {
+		c.high = true
+	}
+	c.makeQuiet(connection)
 	return connection
 }
 
-func (c *Connections) rest(conn net.Conn) {
+func (c *Connections) markIdle(conn net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if connection := c.all[conn]; connection != nil {
-		c.hush(connection)
+		c.makeQuiet(connection)
 	}
 }
 
@@ -171,32 +182,33 @@ func (c *Connections) remove(conn net.Conn) {
 	}
 }
 
-// drop forgets a connection; c.mu is held.
+// drop forgets a connection, and signals the end of a burst; c.mu is held.
 func (c *Connections) drop(connection *Connection) {
 	c.wake(connection)
 	delete(c.all, connection.conn)
-	if connection.origin.open--; connection.origin.open == 0 {
+	connection.origin.open--
+	if connection.origin.open == 0 {
 		delete(c.origins, connection.origin.address)
 	}
-	if c.high && len(c.all) < c.most/16 {
+	if c.high && len(c.all) < c.maxOpen/16 {
 		c.high = false
 		select {
 		case c.eased <- struct{}{}:
-		default: // one is under way
+		default: // a signal is pending already
 		}
 	}
 }
 
-// limit is how many there may be now.
+// limit returns how many connections may be open now.
 func (c *Connections) limit() int {
 	var files syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err == nil && files.Cur/2 < uint64(c.most) {
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err == nil && files.Cur/2 < uint64(c.maxOpen) {
 		return int(files.Cur / 2)
 	}
-	return c.most
+	return c.maxOpen
 }
 
-// makeRoom makes room for one more, and tells whether there is any.
+// makeRoom evicts quiet connections until one more connection is allowed. It returns false if too few are quiet.
 func (c *Connections) makeRoom() bool {
 	limit := c.limit()
 	c.mu.Lock()
@@ -210,13 +222,12 @@ func (c *Connections) makeRoom() bool {
 	return true
 }
 
-// evict closes the quiet connection that is to go first, and tells whether there is
-// one; c.mu is held.
+// evict closes one quiet connection, and returns false if there is none; c.mu is held.
 func (c *Connections) evict() bool {
-	var most *origin
-	for _, of := range c.origins {
-		if most == nil || of.quiet > most.quiet {
-			most = of
+	var most *origin // the origin with the most quiet connections
+	for _, o := range c.origins {
+		if most == nil || o.quiet > most.quiet {
+			most = o
 		}
 	}
 	if most == nil || most.oldest == nil {
@@ -246,7 +257,7 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
 		switch {
-		case errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE):
+		case errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE): // free a descriptor for the next try
 			l.connections.mu.Lock()
 			l.connections.evict()
 			l.connections.mu.Unlock()
@@ -257,11 +268,11 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 			BoundUnsent(conn)
 			return conn, nil
 		}
-		_ = conn.Close() // nobody has used it
+		_ = conn.Close() // there is no room: refuse this connection, and wait for the next
 	}
 }
 
-// Open returns how many there are.
+// Open returns how many connections are open.
 func (c *Connections) Open() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -265,6 +265,6 @@ func BenchmarkConnection(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		connection.Busy()
-		c.rest(ours)
+		c.markIdle(ours)
 	}
 }

@@ -20,7 +20,7 @@ func FuzzBudget(f *testing.F) {
 			var held int64
 			for i := range accounts {
 				held += accounts[i].held
-				if accounts[i].used-free > accounts[i].held {
+				if accounts[i].used-exempt > accounts[i].held {
 					t.Fatalf("an account uses %d bytes and holds %d", accounts[i].used, accounts[i].held)
 				}
 			}

@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// MinMemory is the least that a daemon can be told to do with.
+	// MinMemory is the smallest memory size that a daemon accepts.
 	MinMemory Memory = 128 << 20
 	// MinTransfers is the least that Memory.Transfers returns.
 	MinTransfers = 72 << 20
-	// TransferBuffer is the bytes that each transfer of a gateway has for sure.
+	// TransferBuffer is the size of the buffer that each upload or download of a gateway is guaranteed.
 	TransferBuffer = 256 << 10
-	// unknownMemory is taken for what a machine has that does not say.
+	// unknownMemory is assumed for a machine that does not report its memory.
 	unknownMemory = 4 << 30
 )
 
@@ -32,10 +32,12 @@ type Memory int64
 func ParseMemory(text string) (Memory, error) {
 	trimmed := strings.TrimSpace(text)
 	number := strings.TrimRightFunc(trimmed, unicode.IsLetter)
-	unit, badUnit := dfs.ParseSize("1" + trimmed[len(number):])
-	value, badNumber := strconv.ParseFloat(strings.TrimSpace(number), 64) // templates write 1.073741824e+09
+	unit, unitErr := dfs.ParseSize("1" + trimmed[len(number):])
+	// ParseFloat, because configuration templates write large numbers like 1.073741824e+09.
+	value, numberErr := strconv.ParseFloat(strings.TrimSpace(number), 64)
 	bytes := value * float64(unit)
-	if badUnit != nil || badNumber != nil || math.IsNaN(bytes) || bytes < float64(MinMemory) || bytes > 1<<50 {
+	inRange := float64(MinMemory) <= bytes && bytes <= 1<<50 // false for NaN
+	if unitErr != nil || numberErr != nil || !inRange {
 		return 0, dfs.Errorf(dfs.Invalid, "%.40q is not a valid memory size: give 128MiB or more, like 512MiB or 2GiB", text)
 	}
 	return Memory(bytes), nil
@@ -50,16 +52,16 @@ func (m *Memory) Set(text string) (err error) {
 	return err
 }
 
-// DefaultMemory is what GOMEMLIMIT says, or else half of what the machine has, or the
-// group of processes (cgroup) that this one is in.
+// DefaultMemory returns GOMEMLIMIT if that is set, and otherwise half of the memory of the machine or of the
+// process's cgroup, whichever is less. It returns at least MinMemory.
 func DefaultMemory() Memory {
-	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 {
+	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 { // -1 only reads the limit
 		return max(MinMemory, Memory(limit))
 	}
 	return max(MinMemory, Memory(available(os.ReadFile)/2))
 }
 
-// available is the memory of the machine, or what its control group leaves of it.
+// available returns the memory of the machine, or the limit of the process's cgroup if that is lower.
 func available(read func(string) ([]byte, error)) int64 {
 	bytes := int64(unknownMemory)
 	if content, err := read("/proc/meminfo"); err == nil {
@@ -78,7 +80,7 @@ func available(read func(string) ([]byte, error)) int64 {
 			continue
 		}
 		if limit, err := strconv.ParseInt(strings.TrimSpace(string(content)), 10, 64); err == nil && limit > 0 {
-			bytes = min(bytes, limit) // "max" is no number, and means that there is none
+			bytes = min(bytes, limit) // a cgroup without a limit has "max", which does not parse
 		}
 	}
 	return bytes
@@ -95,8 +97,8 @@ func (m Memory) Transfers() int64 { return max(int64(m)/32, MinTransfers) }
 // TransferBuffer take an eighth of the memory.
 func (m Memory) TransferCount() int { return int(min(max(int64(m)/8/TransferBuffer, 128), 8192)) }
 
-// TransferReserve is how many bytes there are to raise the buffers of transfers to 1 MiB. It is enough
-// for 128 of them, and for no fewer than a third of all.
+// TransferReserve is how many bytes the transfers share to enlarge their buffers from TransferBuffer to 1 MiB.
+// That is enough for a third of TransferCount, or for 128 transfers if that is more.
 func (m Memory) TransferReserve() int64 {
 	return max(int64(m.TransferCount())*TransferBuffer, 128*(1<<20-TransferBuffer))
 }
@@ -106,15 +108,15 @@ func (m Memory) AllTransfers() int64 {
 	return int64(m.TransferCount())*TransferBuffer + m.TransferReserve() + m.Transfers()
 }
 
-// Bytes is how large the budget of a process is: a quarter of its memory, and 128 MiB at
-// most, as nobody needs more.
+// Bytes is the size for the Budget of a process: a quarter of its memory, and 128 MiB at most.
 func (m Memory) Bytes() int64 { return min(int64(m)/4, 128<<20) }
 
-// Connections is how many a process may have. The rest of the process
-// is set aside first, or a small one would do little but collect garbage.
+// Connections is how many connections a process may have, from 512 to 10,000. Memory for everything else is set
+// aside first, because a small process would otherwise do little but collect garbage.
 func (m Memory) Connections() int {
-	const rest, each = 64 << 20, 64 << 10
-	return int(max(512, min((int64(m)-rest)/each, 10_000)))
+	const setAside, perConnection = 64 << 20, 64 << 10
+	affordable := (int64(m) - setAside) / perConnection
+	return int(max(512, min(affordable, 10_000)))
 }
 
 // Relieve pauses for reliefPause after it has returned memory. It waits for reliefDelay before, because one burst
@@ -124,20 +126,19 @@ const (
 	reliefDelay = time.Second
 )
 
-// Relieve gives memory back to the system after each burst: when an eighth of the budget
-// or of the connections was taken, and next to nothing is any more. It returns when ctx
-// ends.
+// Relieve gives memory back to the operating system after each burst. A burst begins when over an eighth of the
+// budget or of the connections is in use, and ends when nearly all is free again. Relieve returns when ctx ends.
 func Relieve(ctx context.Context, b *Budget, c *Connections) {
 	relieve(ctx, b.eased, c.eased, reliefDelay, reliefPause, debug.FreeOSMemory)
 }
 
-func relieve(ctx context.Context, bytes, connections <-chan struct{}, delay, pause time.Duration, free func()) {
+func relieve(ctx context.Context, budgetEased, connsEased <-chan struct{}, delay, pause time.Duration, free func()) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-bytes:
-		case <-connections:
+		case <-budgetEased:
+		case <-connsEased:
 		}
 		if dfs.Sleep(ctx, delay) != nil {
 			return

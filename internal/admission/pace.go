@@ -23,20 +23,25 @@ type Pace struct {
 // Calls is the pace of bodies and responses that are kept in memory.
 var Calls = Pace{Idle: 5 * time.Second, Grace: 10 * time.Second, Rate: 64 << 10}
 
-// WorthReading is the longest body that is read only to be refused. That keeps the connection,
-// and costs less than the handshake of the caller's next try.
+// WorthReading is the longest body that a server still reads when it is going to refuse the request. Reading it keeps
+// the connection open, and costs less than a new handshake for the client's next try.
 const WorthReading = 64 << 10
 
-// deadline is when the next byte must have moved, at the latest.
+// deadline returns when the next byte must move, for a transfer that has moved that many bytes since started.
 func (p Pace) deadline(started, now time.Time, moved int64) time.Time {
-	allowed := started.Add(p.Grace + time.Duration(float64(moved)/float64(p.Rate)*float64(time.Second)))
+	earned := time.Duration(float64(moved) / float64(p.Rate) * float64(time.Second))
+	allowed := started.Add(p.Grace + earned)
 	if idle := now.Add(p.Idle); idle.Before(allowed) {
 		return idle
 	}
 	return allowed
 }
 
-// Body is the body of a request that has to come at a pace. Its zero value is none.
+// isStale tells whether a deadline of this age has to be set anew. Renewing it only then, and not for each read or
+// write, saves time, and shortens the allowed pause by a sixteenth at most.
+func (p Pace) isStale(age time.Duration) bool { return age > p.Idle/16 }
+
+// Body reads the body of a request, and enforces a Pace and a size limit. The zero value stands for no body.
 type Body struct {
 	pace      Pace
 	body      io.Reader
@@ -44,23 +49,23 @@ type Body struct {
 	ctx       context.Context // of the request
 	limit     int64
 	announced int64     // the Content-Length; -1 without one
-	started   time.Time // moved forward by the time between two Reads
-	set       time.Time // when the deadline was set
+	started   time.Time // when reading began, shifted by the time that the server has spent between Reads
+	set       time.Time // when the read deadline was last set
 	lastRead  time.Time // when the last Read returned
-	http2     bool      // its deadline also ends a body that nobody reads, so there is one only during a Read
-	moved     int64
-	finished  bool // the end has come
-	account   *Account
-	factor    int64
+	// With HTTP/2, the deadline ends a body even while nobody reads it. So the deadline is set only during a Read.
+	http2    bool
+	moved    int64 // bytes read so far
+	finished bool  // Read has returned io.EOF
+	account  *Account
+	factor   int64 // bytes taken from account for each byte read
 }
 
-// Body returns the body of r, of at most limit bytes. Each byte that arrives takes
-// factor bytes from the account, unless that is nil: for what it is copied to and
-// decoded into. What is announced to be longer is refused at once. Whoever has it calls
-// Finish in the end, before the response.
+// Body returns a reader for the body of r, of at most limit bytes. A body that is announced to be longer is refused
+// at once. Unless account is nil, each byte that arrives takes factor bytes from it, to cover the memory that the
+// byte is copied to and decoded into. The caller must call Finish before it writes the response.
 //
-// Errors of Read: dfs.TooLarge, dfs.Timeout when it comes too slowly, those of the
-// account, and dfs.Invalid when the caller ends in the middle.
+// Errors of Read: dfs.TooLarge, dfs.Timeout when the body comes too slowly, those of the
+// account, and dfs.Invalid when the client stops in the middle.
 func (p Pace) Body(w http.ResponseWriter, r *http.Request, limit int64, account *Account, factor int64) (Body, error) {
 	if r.ContentLength > limit {
 		return Body{}, dfs.Errorf(dfs.TooLarge, "the body is longer than %d bytes", limit)
@@ -69,16 +74,18 @@ func (p Pace) Body(w http.ResponseWriter, r *http.Request, limit int64, account 
 		pace: p, body: r.Body, control: http.NewResponseController(w), ctx: r.Context(), limit: limit, announced: r.ContentLength,
 		started: time.Now(), account: account, factor: factor, http2: r.ProtoMajor == 2,
 	}
-	if b.lastRead = b.started; b.http2 {
+	b.lastRead = b.started
+	if b.http2 {
 		return b, b.clearDeadline()
 	}
-	return b, b.allow(b.started)
+	return b, b.setDeadline(b.started)
 }
 
-// allow sets the read deadline to what the pace allows from now on.
-func (b *Body) allow(now time.Time) error {
+// setDeadline sets the read deadline to what the pace allows from now on.
+func (b *Body) setDeadline(now time.Time) error {
 	b.set = now
-	if err := b.control.SetReadDeadline(b.pace.deadline(b.started, now, b.moved)); err != nil && !errors.Is(err, http.ErrNotSupported) {
+	err := b.control.SetReadDeadline(b.pace.deadline(b.started, now, b.moved))
+	if err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return dfs.Errorf(dfs.Internal, "no deadline can be set for a body: %w", err)
 	}
 	return nil
@@ -95,16 +102,17 @@ func (b *Body) clearDeadline() error {
 func (b *Body) Read(data []byte) (int, error) {
 	now := time.Now()
 	b.started = b.started.Add(now.Sub(b.lastRead))
-	if b.http2 || now.Sub(b.set) > b.pace.Idle/16 {
-		if err := b.allow(now); err != nil {
+	if b.http2 || b.pace.isStale(now.Sub(b.set)) {
+		if err := b.setDeadline(now); err != nil {
 			return 0, err
 		}
 	}
-	if most := b.limit - b.moved + 1; int64(len(data)) > most {
+	if most := b.limit - b.moved + 1; int64(len(data)) > most { // one byte more, to detect a body that is too long
 		data = data[:most]
 	}
 	n, err := b.body.Read(data)
-	b.moved, b.lastRead = b.moved+int64(n), time.Now()
+	b.moved += int64(n)
+	b.lastRead = time.Now()
 	if b.moved > b.limit {
 		return 0, dfs.Errorf(dfs.TooLarge, "the body is longer than %d bytes", b.limit)
 	}
@@ -133,14 +141,16 @@ const firstBuffer = 4 << 10
 // ReadAll reads the body to its end. Memory grows with what arrives, and not with what
 // was announced.
 func (b *Body) ReadAll() ([]byte, error) {
-	most := b.limit + 1 // with room to see the end
+	most := b.limit + 1 // the largest buffer needed; the extra byte lets the last Read return io.EOF
 	if b.announced >= 0 {
 		most = min(most, b.announced+1)
 	}
 	data := make([]byte, 0, min(most, firstBuffer))
 	for {
 		if len(data) == cap(data) {
-			data = append(make([]byte, 0, max(min(most, 2*int64(cap(data))), int64(cap(data))+1)), data...)
+			size := int64(cap(data))
+			doubled := min(2*size, most)
+			data = append(make([]byte, 0, max(doubled, size+1)), data...) // always grow, even beyond most
 		}
 		n, err := b.Read(data[len(data):cap(data)])
 		data = data[:len(data)+n]
@@ -159,8 +169,8 @@ func (b *Body) ReadAll() ([]byte, error) {
 func (b *Body) Moved() int64 { return b.moved }
 
 // Finish is called when nobody reads the body any more. If the body was read to its end, Finish clears the read
-// deadline, because the server goes on reading to notice a disconnect. Otherwise the connection is closed after the
-// response.
+// deadline, because net/http goes on reading to notice a disconnect. Otherwise Finish calls TurnAway, so that the
+// connection is closed after the response.
 func (b *Body) Finish(w http.ResponseWriter) error {
 	if !b.finished {
 		TurnAway(w)
@@ -173,41 +183,40 @@ func (b *Body) Finish(w http.ResponseWriter) error {
 // a client that is still sending from receiving the response.
 const linger = time.Second
 
-// TurnAway has the connection end with the response that follows, without waiting for the
-// rest of the body. After the response comes Linger.
+// TurnAway makes the connection close after the response, without waiting for the rest of the request's body. Call
+// it before writing the response, and call Linger afterwards.
 func TurnAway(w http.ResponseWriter) {
 	w.Header().Set("Connection", "close")
 	// It fails only when the connection is closed.
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(linger))
 }
 
-// Linger is called after the response of a call that was turned away. It reads on for a
-// second at most, as closing a connection on which more comes would take the response away
-// from the caller.
+// Linger flushes the response to a request for which TurnAway was called, and then discards the request's body for
+// up to a second. Closing a connection on which data still arrives resets it, and the client could lose the response.
 func Linger(w http.ResponseWriter, r *http.Request) {
 	if http.NewResponseController(w).Flush() == nil {
-		_, _ = io.Copy(io.Discard, r.Body) // until it ends or the deadline
+		_, _ = io.Copy(io.Discard, r.Body) // until the body ends, or the deadline that TurnAway has set
 	}
 }
 
-// Response is a response that has to be taken at a pace.
+// Response writes the body of a response, and fails if the client reads it more slowly than a Pace allows.
 type Response struct {
 	pace    Pace
 	w       io.Writer
 	control *http.ResponseController
 	started time.Time
-	set     time.Time // when the deadline was set
-	moved   int64
-	fast    int64 // bytes that have moved since a piece took longer than fastPiece
-	wide    bool  // the deadline is that of a wide piece
+	set     time.Time // when the write deadline was last set; zero before the first time
+	moved   int64     // bytes written since started
+	fast    int64     // bytes that have moved since a piece took longer than fastPiece
+	wide    bool      // the current deadline was set for a wide piece
 }
 
 const (
-	// pieces is how much of a response is written at a time, so that the time for one is short.
+	// pieces is the size of the pieces in which a response is written, so that the deadline is renewed often.
 	pieces = 64 << 10
 
-	// Wide pieces take fewer system calls. A caller gets them once it has taken provenBytes, which is
-	// more than its socket holds, and no piece of those has taken longer than fastPiece.
+	// Wide pieces take fewer system calls. A client gets them once it has read provenBytes in a row with no piece
+	// taking longer than fastPiece. That is more than its socket buffers, so the client has proved to be fast.
 	widePieces  = 256 << 10
 	provenBytes = 4 << 20
 	fastPiece   = time.Second
@@ -218,24 +227,27 @@ func (p Pace) Response(w http.ResponseWriter) *Response {
 	return &Response{pace: p, w: w, control: http.NewResponseController(w), started: time.Now()}
 }
 
-// Restart begins the time anew, for a response of which a part comes later.
+// Restart resets the clock and the byte count, so that a pause of the server between two parts of the response does
+// not count against the client.
 func (a *Response) Restart() { a.started, a.set, a.moved = time.Now(), time.Time{}, 0 }
 
-// Write implements io.Writer. Errors: dfs.Timeout when the caller does not take it, or
-// what the connection says.
+// Write implements io.Writer. Errors: dfs.Timeout when the client reads too slowly, or those of the connection.
 func (a *Response) Write(data []byte) (int, error) {
 	written := 0
 	for written < len(data) {
 		now := time.Now()
 		pace, piece := a.pace, pieces
 		wide := pace.Wide && a.fast >= provenBytes
-		if wide { // the caller may turn slow during this piece, and is still not cut off at the pace's rate
+		if wide {
 			piece = widePieces
+			// Add the time that the extra bytes take at Rate, in case the client slows down during this piece.
 			pace.Idle += (widePieces - pieces) * time.Second / time.Duration(pace.Rate)
 		}
-		if a.set.IsZero() || now.Sub(a.set) > a.pace.Idle/16 || wide != a.wide {
-			a.set, a.wide = now, wide
-			if err := a.control.SetWriteDeadline(pace.deadline(a.started, now, a.moved)); err != nil && !errors.Is(err, http.ErrNotSupported) {
+		if a.set.IsZero() || a.pace.isStale(now.Sub(a.set)) || wide != a.wide {
+			a.set = now
+			a.wide = wide
+			err := a.control.SetWriteDeadline(pace.deadline(a.started, now, a.moved))
+			if err != nil && !errors.Is(err, http.ErrNotSupported) {
 				return written, dfs.Errorf(dfs.Internal, "no deadline can be set for a response: %w", err)
 			}
 		}

@@ -14,15 +14,15 @@ const (
 	share = 3
 	// waitersPerSlot bounds the requests that wait. The waiting places are shared among addresses like the slots.
 	waitersPerSlot = 4
-	// remembered is how many addresses stay in the table when they hold nothing: most
-	// come again at once.
+	// remembered is up to which size Slots.held keeps the entries of addresses that hold no slot. Most addresses
+	// return at once.
 	remembered = 256
 )
 
 // Slots bounds how many calls of a kind are served at a time, with a share for each
 // remote address. It is safe for concurrent use.
 type Slots struct {
-	what  string // of calls, in the plural
+	what  string // names the calls in rejections
 	count int
 
 	mu      sync.Mutex
@@ -43,8 +43,8 @@ func NewSlots(what string, count int) *Slots {
 }
 
 // Take takes a slot for a call from the address. It does not wait. It fails with
-// dfs.OverLimit when there is none, or when the address has its share. Whoever has
-// taken one calls Give.
+// dfs.OverLimit when no slot is free, or when the address has its share already. After
+// a success, the caller must call Give.
 func (p *Slots) Take(address string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,11 +56,11 @@ func (p *Slots) Take(address string) error {
 }
 
 // Wait takes a slot like Take, but waits for one up to timeout. A slot that becomes
-// free goes to the address that holds the fewest; of one address the first comes first.
+// free goes to the address that holds the fewest, and there to the oldest waiter.
 // Besides dfs.OverLimit, it fails with dfs.Unavailable when ctx ends.
 func (p *Slots) Wait(ctx context.Context, address string, timeout time.Duration) error {
 	w, err := p.enqueue(address)
-	if w == nil {
+	if w == nil { // granted or rejected at once
 		return err
 	}
 	timer := time.NewTimer(timeout)
@@ -69,12 +69,12 @@ func (p *Slots) Wait(ctx context.Context, address string, timeout time.Duration)
 	case <-w.granted:
 		return nil
 	case <-ctx.Done():
-		if p.leave(address, w) {
+		if granted := p.leave(address, w); granted {
 			return nil
 		}
 		return dfs.Errorf(dfs.Unavailable, "the client disconnected while it waited for one of %d %s to finish: %w", p.count, p.what, context.Cause(ctx))
 	case <-timer.C:
-		if p.leave(address, w) {
+		if granted := p.leave(address, w); granted {
 			return nil
 		}
 		p.mu.Lock()
@@ -83,15 +83,18 @@ func (p *Slots) Wait(ctx context.Context, address string, timeout time.Duration)
 	}
 }
 
-// enqueue returns neither a waiter nor an error when there is a slot at once.
+// enqueue queues a waiter for the address, and returns it. If a slot is available at once, it grants the slot and
+// returns nil, nil. If the address has its share of the waiting places, it returns a rejection.
 func (p *Slots) enqueue(address string) (*waiter, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	queued := len(p.queues[address])
+	freePlaces := waitersPerSlot*p.count - p.waiting
 	switch {
-	case len(p.queues[address]) == 0 && p.fits(address): // else those before it come first
+	case queued == 0 && p.fits(address): // a call must not overtake the waiters of its address
 		p.grant(address)
 		return nil, nil
-	case len(p.queues[address]) >= share*(waitersPerSlot*p.count-p.waiting):
+	case queued >= share*freePlaces:
 		return nil, p.rejection(address)
 	}
 	w := &waiter{granted: make(chan struct{})}
@@ -100,8 +103,8 @@ func (p *Slots) enqueue(address string) (*waiter, error) {
 	return w, nil
 }
 
-// leave takes a waiter out of its queue. It returns true when there is a slot for it
-// nevertheless.
+// leave takes a waiter out of its queue. It returns true if the waiter is no longer queued, because Give has
+// granted it a slot in the meantime.
 func (p *Slots) leave(address string, w *waiter) (granted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -127,22 +130,23 @@ func (p *Slots) remove(address string, index int) {
 	p.waiting--
 }
 
-// Give gives a slot back that the address has taken.
+// Give gives back a slot that the address has taken, and grants slots to waiters while any fits.
 func (p *Slots) Give(address string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.taken--
-	if p.held[address]--; p.held[address] <= 0 && len(p.held) > remembered {
+	p.held[address]--
+	if p.held[address] <= 0 && len(p.held) > remembered {
 		delete(p.held, address)
 	}
 	for p.waiting > 0 {
-		next, found := "", false
+		next, found := "", false // the waiting address that holds the fewest slots
 		for candidate := range p.queues {
 			if !found || p.held[candidate] < p.held[next] {
 				next, found = candidate, true
 			}
 		}
-		if !p.fits(next) { // nor does any other: they all hold as many at least
+		if !p.fits(next) { // then no other address fits either, since each holds at least as many
 			return
 		}
 		p.grant(next)

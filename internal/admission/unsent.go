@@ -7,16 +7,16 @@ import (
 	"syscall"
 )
 
-// unsentBytes is how much may wait in the kernel for a caller to make room for it before
-// a write blocks. The last write may add a segment.
+// unsentBytes is how many unsent bytes the kernel holds for a connection before a write blocks.
+// The last write may exceed that by a segment.
 const unsentBytes = 128 << 10
 
 // BoundUnsent keeps the kernel from holding megabytes for a caller who does not read.
 // All connections of a machine share one amount of such memory (net.ipv4.tcp_mem), and
 // when it is used up the kernel drops everybody's packets.
 //
-// It sets TCP_NOTSENT_LOWAT, which unlike SO_SNDBUF does not count what is on its way,
-// so long and fast lines stay full. A connection without that option is left as it is.
+// It sets TCP_NOTSENT_LOWAT, which unlike SO_SNDBUF does not count the bytes in flight,
+// so it does not slow down links with a high latency. A connection without that option is left as it is.
 func BoundUnsent(conn net.Conn) {
 	socket, ok := withoutTLS(conn).(syscall.Conn)
 	if !ok {
