@@ -10,10 +10,10 @@ import (
 func AdaptFlag(flag *pflag.Flag) {
 	if duration, ok := AsDuration(flag.Value); ok {
 		flag.Value = duration
-		if flag.DefValue == "0s" { // the help shows no default of 0
+		if flag.DefValue == "0s" { // pflag leaves a default of "0" out of the help
 			flag.DefValue = "0"
 		}
-	} else if fmt.Sprintf("%T", flag.Value) == "*pflag.stringValue" { // a type of our own may collect its values
+	} else if fmt.Sprintf("%T", flag.Value) == "*pflag.stringValue" { // other types may accept repeats
 		flag.Value = &Text{Value: flag.Value}
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Where to find NameNodes.
+// The names of environment variables, and the default for NameNodesVariable.
 const (
-	NameNodesVariable  = "DFS_NAMENODES"   // of the environment
-	SecretFileVariable = "DFS_SECRET_FILE" // likewise
+	NameNodesVariable  = "DFS_NAMENODES"   // has the addresses of the NameNodes
+	SecretFileVariable = "DFS_SECRET_FILE" // names the file with the cluster's secret
 	// MasterKeyVariable names the file with the master key of encrypted directories.
 	MasterKeyVariable = "DFS_MASTER_KEY_FILE"
 	// MembersFileVariable names a file with more NameNodes, and ServerIDVariable has the IDs of the
@@ -30,9 +30,9 @@ func Errorf(format string, args ...any) error {
 	return &Error{fmt.Sprintf(format, args...)}
 }
 
-// PlainError drops what the flag packages let through of the parsers they
-// use, `strconv.ParseInt: parsing "x": invalid syntax`, and says on the same line
-// which commands may have been meant.
+// PlainError rewrites an error of a flag package or of cobra as one line for the user. It replaces the details of
+// parsers, like `strconv.ParseInt: parsing "x": invalid syntax`, with plain words, and joins the lines of cobra's
+// "Did you mean this?" into one question.
 func PlainError(err error) string {
 	text := strings.TrimSpace(err.Error())
 	if mistake, meant, found := strings.Cut(text, "\n\nDid you mean this?\n"); found {
@@ -47,10 +47,9 @@ func PlainError(err error) string {
 	return strings.Replace(text, ": parse error", ": that is not a valid value", 1)
 }
 
-// EnvOr returns the value of a variable, also an empty one, which is not the same
-// as none.
+// EnvOr returns the value of an environment variable, even if that is empty, or fallback if the variable is not set.
 func EnvOr(name, fallback string) string {
-	if value, there := LookupEnv(name); there {
+	if value, set := LookupEnv(name); set {
 		return value
 	}
 	return fallback
@@ -70,9 +69,12 @@ func SplitList(list string) []string {
 // RemotePath reads a path from the command line. It may be written dfs:/path, as for sync. Any
 // other prefix of that form is a mistake, and must not become a directory.
 func RemotePath(text string) (dfs.Path, error) {
-	if first, _, more := strings.Cut(text, "/"); first == "dfs:" && more {
+	first, _, hasSlash := strings.Cut(text, "/")
+	switch {
+	case first == "dfs:" && hasSlash:
 		text = strings.TrimPrefix(text, first)
-	} else if more && strings.HasSuffix(first, ":") || strings.HasPrefix(first, "dfs:") {
+	case hasSlash && strings.HasSuffix(first, ":"), // like s3:/path
+		strings.HasPrefix(first, "dfs:"): // like dfs:path
 		return dfs.Path{}, Errorf("%.200q has an unknown prefix: write a path in the cluster as /path or dfs:/path", text)
 	}
 	path, err := dfs.ParsePath(text)
@@ -82,7 +84,7 @@ func RemotePath(text string) (dfs.Path, error) {
 	return path, nil
 }
 
-// Named reads an argument, and names it when it makes no sense.
+// Named parses the text of an argument. If that fails, it returns an Error that begins with the argument's name.
 func Named[T any](name string, parse func(string) (T, error), text string) (T, error) {
 	value, err := parse(text)
 	if err != nil {
@@ -91,8 +93,8 @@ func Named[T any](name string, parse func(string) (T, error), text string) (T, e
 	return value, nil
 }
 
-// MasterKeyFile returns the value of MasterKeyVariable. It refuses an empty one, with which new
-// directories would stay plain.
+// MasterKeyFile returns the value of MasterKeyVariable, or "" if it is not set. It refuses a variable that is set
+// but empty, because new directories would then silently stay unencrypted.
 func MasterKeyFile() (string, error) {
 	file, set := LookupEnv(MasterKeyVariable)
 	if set && file == "" {

@@ -19,13 +19,15 @@ type Duration time.Duration
 // the same variable. For any other value, ok is false.
 func AsDuration(value flag.Value) (_ *Duration, ok bool) {
 	switch value := value.(type) {
-	case interface{ Type() string }:
+	case interface{ Type() string }: // of pflag
 		ok = value.Type() == "duration"
 	case flag.Getter:
 		_, ok = value.Get().(time.Duration)
 	}
-	// Both packages keep the pointer to the variable, under a type that they do not export.
-	pointer, wanted := reflect.ValueOf(value), reflect.TypeFor[*Duration]()
+	// In both packages, value is the pointer to the flag's variable. Its type is not exported, so only reflection
+	// can convert it.
+	pointer := reflect.ValueOf(value)
+	wanted := reflect.TypeFor[*Duration]()
 	if !ok || !pointer.CanConvert(wanted) {
 		return nil, false
 	}

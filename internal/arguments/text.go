@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Empty is the error for a flag or a variable without a value. An empty value is never the
+// Empty is the error for a flag, or a variable ("$NAME"), without a value. An empty value is never the
 // default: it is what a script passes when its own variable is not set.
 func Empty(name string) error {
 	if strings.HasPrefix(name, "$") {
@@ -31,7 +31,9 @@ type Text struct {
 
 // Set keeps the last value.
 func (t *Text) Set(text string) error {
-	t.repeated = t.repeated || t.set && t.String() != text
+	if t.set && t.String() != text {
+		t.repeated = true
+	}
 	t.set = true
 	return t.Value.Set(text)
 }
