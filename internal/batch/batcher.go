@@ -20,37 +20,39 @@ import (
 type Batcher[Q, A any] struct {
 	Start func(func()) bool     // runs a function in the background; false after shutdown
 	Limit int                   // batches under way at once
-	Fit   func(waiting []Q) int // how many, from the first on, can share a batch; at least one
-	Carry func(batch []Q) []A   // a response for each request; ends by itself, in bounded time
+	Fit   func(waiting []Q) int // how many of the first waiting requests can share a batch; at least one
+	Carry func(batch []Q) []A   // sends a batch, and returns a response for each request within a bounded time
 
-	// Traced, if set, takes the place of Carry for a batch in which some request was asked
-	// with a trace ID. Traces is the list that dfs.ParseTrace reads.
+	// Traced, if set, is called instead of Carry for a batch in which some request has a trace ID.
+	// The argument traces has the IDs, in the form that dfs.ParseTrace reads.
 	Traced func(traces string, batch []Q) []A
 
-	// Timeout, if not 0, is how long a batch counts towards the limit: a slow one must not
-	// hold up those that could go.
+	// Timeout, if not 0, is how long a batch counts towards Limit. A slower batch is not cancelled, but the next
+	// batch no longer waits for it.
 	Timeout time.Duration
-	// Yield lets the goroutines that can run have a turn before each batch. It is for callers
-	// that are woken together.
+	// Yield makes a sender yield the processor before each batch, so that callers who were woken together can all
+	// queue their next requests first.
 	Yield bool
 
-	mu      sync.Mutex
-	waiting []Q              // guarded by mu
-	askers  []*Pending[Q, A] // of those, in the same order; guarded by mu
-	senders int              // goroutines in send; guarded by mu
-	company int              // lonely after a batch of several, less 1 for each batch of one; guarded by mu
+	mu       sync.Mutex
+	waiting  []Q              // the queue; guarded by mu
+	pendings []*Pending[Q, A] // one for each request in waiting, in the same order; guarded by mu
+	senders  int              // the senders that count towards Limit, and a caller in Directly; guarded by mu
+	// untilAlone is how many more batches of a single request it takes until the Batcher assumes that it has only
+	// one caller; see Directly. A batch of several requests resets it to aloneAfter. Guarded by mu.
+	untilAlone int
 }
 
-// Pending is a request whose response has not been taken.
+// Pending is the caller's handle for a submitted request.
 type Pending[Q, A any] struct {
-	of       *Batcher[Q, A] // nil when the request was never queued
-	trace    string         // of who asks, if the batcher has Traced
-	begun    bool           // guarded by the mutex of the batcher
+	batcher  *Batcher[Q, A] // nil when the request was never queued
+	trace    string         // the caller's trace ID, if the batcher has Traced
+	begun    bool           // a sender has taken the request; guarded by batcher.mu
 	done     chan struct{}  // closed when response is set
 	response A
 }
 
-// ErrClosed says that a request was not taken, because its Workers are closed.
+// ErrClosed says that a request was not queued, because Batcher.Start refused to start a sender.
 var ErrClosed = errors.New("closed")
 
 type togetherKey struct{}
@@ -66,8 +68,8 @@ func (b *Batcher[Q, A]) Ask(ctx context.Context, request Q) (response A, begun b
 	return b.Submit(ctx, request)[0].Wait(ctx)
 }
 
-// Submit queues requests side by side, unless ctx has ended, and does not wait. The caller
-// has to Wait for each, or to Withdraw it.
+// Submit queues requests next to each other, and does not wait. The caller has to Wait for each, or to Withdraw it.
+// If ctx has ended or no sender can start, Submit queues nothing, and Wait returns the error.
 func (b *Batcher[Q, A]) Submit(ctx context.Context, requests ...Q) []Pending[Q, A] {
 	all := make([]Pending[Q, A], len(requests))
 	if ctx.Err() != nil || len(all) == 0 {
@@ -82,35 +84,36 @@ func (b *Batcher[Q, A]) Submit(ctx context.Context, requests ...Q) []Pending[Q, 
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.senders < b.Limit {
-		if !b.startSender(ctx.Value(togetherKey{}) != nil) {
+		together := ctx.Value(togetherKey{}) != nil
+		if !b.startSender(together) {
 			return all
 		}
 		b.senders++
 	}
 	for i := range all {
-		all[i].of, all[i].done, all[i].trace = b, make(chan struct{}), trace
-		b.askers = append(b.askers, &all[i])
+		all[i] = Pending[Q, A]{batcher: b, trace: trace, done: make(chan struct{})}
+		b.pendings = append(b.pendings, &all[i])
 	}
 	b.waiting = append(b.waiting, requests...)
 	return all
 }
 
-// startSender starts a sender. With company, the sender first yields, so that the requests that arrived together
+// startSender starts a sender. With yieldFirst, the sender first yields, so that the requests that arrived together
 // with the first can queue up too. It returns false after shutdown.
-func (b *Batcher[Q, A]) startSender(company bool) bool {
+func (b *Batcher[Q, A]) startSender(yieldFirst bool) bool {
 	return b.Start(func() {
 		GrowStack()
-		if company {
+		if yieldFirst {
 			runtime.Gosched()
 		}
 		b.send()
 	})
 }
 
-// Wait returns the response. It fails with the error of ctx, and then begun tells whether the
-// request is or was under way, and with ErrClosed when the process is about to end.
+// Wait returns the response. If ctx ends first, Wait returns the error of ctx, and withdraws the request if it is
+// still queued. After shutdown it returns ErrClosed. If begun is false, the request was not sent and never will be.
 func (p *Pending[Q, A]) Wait(ctx context.Context) (response A, begun bool, err error) {
-	if p.of == nil {
+	if p.batcher == nil {
 		return response, false, cmp.Or(ctx.Err(), ErrClosed)
 	}
 	select {
@@ -122,69 +125,73 @@ func (p *Pending[Q, A]) Wait(ctx context.Context) (response A, begun bool, err e
 		return response, false, ctx.Err()
 	}
 	select {
-	case <-p.done: // came at the same moment
+	case <-p.done: // the response came just as ctx ended
 		return p.response, true, nil
 	default:
 		return response, true, ctx.Err()
 	}
 }
 
-// Waiting returns how many requests wait to go off.
+// Waiting returns how many requests are queued.
 func (b *Batcher[Q, A]) Waiting() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.waiting)
 }
 
-// Withdraw takes the request out of the queue, and tells whether that was in time.
+// Withdraw takes the request out of the queue, and returns false if a sender has taken it already.
 func (p *Pending[Q, A]) Withdraw() bool {
-	b := p.of
+	b := p.batcher
 	if b == nil {
 		return true
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if i := slices.Index(b.askers, p); i >= 0 {
-		b.waiting, b.askers = slices.Delete(b.waiting, i, i+1), slices.Delete(b.askers, i, i+1)
+	if i := slices.Index(b.pendings, p); i >= 0 {
+		b.waiting = slices.Delete(b.waiting, i, i+1)
+		b.pendings = slices.Delete(b.pendings, i, i+1)
 	}
 	return !p.begun
 }
 
-// send carries what waits, batch by batch, until nothing does or another sender has taken over.
+// send is the loop of a sender. It sends batches until the queue is empty, or until a batch exceeds Timeout.
 func (b *Batcher[Q, A]) send() {
-	for inTime := true; inTime; {
+	for {
 		if b.Yield {
 			runtime.Gosched()
 		}
-		batch, askers := b.take()
+		batch, pendings := b.take()
 		if len(batch) == 0 {
 			return
 		}
-		inTime = b.runWithTimeout(func() {
-			for i, response := range b.carry(batch, askers) {
-				askers[i].response = response
-				close(askers[i].done)
+		inTime := b.runWithTimeout(func() {
+			for i, response := range b.carry(batch, pendings) {
+				pendings[i].response = response
+				close(pendings[i].done)
 			}
 		})
+		if !inTime {
+			return
+		}
 	}
 }
 
-func (b *Batcher[Q, A]) carry(batch []Q, askers []*Pending[Q, A]) []A {
-	if traces := tracesOf(askers); traces != "" {
+func (b *Batcher[Q, A]) carry(batch []Q, pendings []*Pending[Q, A]) []A {
+	if traces := tracesOf(pendings); traces != "" {
 		return b.Traced(traces, batch)
 	}
 	return b.Carry(batch)
 }
 
-// tracesOf returns the trace ID that all askers have, or else that of each.
-func tracesOf[Q, A any](askers []*Pending[Q, A]) string {
-	first := askers[0].trace
-	if !slices.ContainsFunc(askers, func(p *Pending[Q, A]) bool { return p.trace != first }) {
+// tracesOf returns the trace ID of the requests if all have the same, and otherwise a comma-separated list.
+func tracesOf[Q, A any](pendings []*Pending[Q, A]) string {
+	first := pendings[0].trace
+	if !slices.ContainsFunc(pendings, func(p *Pending[Q, A]) bool { return p.trace != first }) {
 		return first
 	}
 	var list strings.Builder
-	list.Grow(len(askers) * (len(first) + 1))
-	for i, p := range askers {
+	list.Grow(len(pendings) * (len(first) + 1))
+	for i, p := range pendings {
 		if i > 0 {
 			list.WriteByte(',')
 		}
@@ -205,7 +212,8 @@ func (b *Batcher[Q, A]) runWithTimeout(work func()) bool {
 	return timer.Stop()
 }
 
-// handOver gives the place of a sender to a new one, if anything waits.
+// handOver releases a place that is counted in senders. If requests are queued, a new sender takes over the place,
+// and the count stays as it is.
 func (b *Batcher[Q, A]) handOver() {
 	b.mu.Lock()
 	idle := len(b.waiting) == 0
@@ -213,27 +221,33 @@ func (b *Batcher[Q, A]) handOver() {
 		b.senders--
 	}
 	b.mu.Unlock()
-	if !idle && !b.startSender(false) {
-		b.send() // those who wait need their responses also at the end
+	if idle {
+		return
+	}
+	const yieldFirst = false
+	if !b.startSender(yieldFirst) {
+		b.send() // after shutdown no goroutine starts, but the queued requests still need their responses
 	}
 }
 
-// lonely is after how many batches of a single request the Batcher assumes that it has only one caller.
-const lonely = 4
+// aloneAfter is after how many batches of a single request the Batcher assumes that it has only one caller.
+const aloneAfter = 4
 
-// Directly runs carry in the place of a batch, on the caller's goroutine, if nobody else has
-// asked of late, and tells whether it did. That spares a lone caller two changes of thread.
+// Directly runs carry on the caller's goroutine and returns true, if no batch is under way and the Batcher seems to
+// have only one caller. That spares the caller two goroutine switches. Meanwhile the caller counts as a sender.
+// Otherwise Directly does nothing and returns false.
 func (b *Batcher[Q, A]) Directly(carry func()) bool {
 	b.mu.Lock()
-	free := b.senders == 0 && b.company == 0
-	if free {
-		b.senders++
+	if b.senders != 0 || b.untilAlone != 0 {
+		b.mu.Unlock()
+		return false
 	}
+	b.senders++
 	b.mu.Unlock()
-	if free && b.runWithTimeout(carry) {
+	if inTime := b.runWithTimeout(carry); inTime { // otherwise the timer has called handOver
 		b.handOver()
 	}
-	return free
+	return true
 }
 
 // take removes the next batch from the queue. If the queue is empty, it counts the calling sender as ended.
@@ -245,19 +259,22 @@ func (b *Batcher[Q, A]) take() ([]Q, []*Pending[Q, A]) {
 		return nil, nil
 	}
 	count := b.Fit(b.waiting)
-	if b.company = max(0, b.company-1); count > 1 {
-		b.company = lonely
+	if count > 1 {
+		b.untilAlone = aloneAfter
+	} else {
+		b.untilAlone = max(0, b.untilAlone-1)
 	}
-	batch, askers := b.waiting[:count:count], b.askers[:count:count]
-	b.waiting, b.askers = append([]Q(nil), b.waiting[count:]...), append([]*Pending[Q, A](nil), b.askers[count:]...)
-	for _, a := range askers {
-		a.begun = true
+	batch, pendings := b.waiting[:count:count], b.pendings[:count:count]
+	// Copy the rest, so that the queue does not keep the requests of this batch in memory.
+	b.waiting = append([]Q(nil), b.waiting[count:]...)
+	b.pendings = append([]*Pending[Q, A](nil), b.pendings[count:]...)
+	for _, p := range pendings {
+		p.begun = true
 	}
-	return batch, askers
+	return batch, pendings
 }
 
-// Workers are goroutines that are begun when there is something to do. The zero
-// value is ready.
+// Workers is a group of goroutines that can be closed. Its Start fits Batcher.Start. The zero value is ready.
 type Workers struct {
 	mu      sync.Mutex
 	closed  bool // guarded by mu
@@ -275,7 +292,7 @@ func (w *Workers) Start(f func()) bool {
 	return true
 }
 
-// Close waits for those that are running.
+// Close makes Start refuse, and waits for the goroutines that are running.
 func (w *Workers) Close() {
 	w.mu.Lock()
 	w.closed = true

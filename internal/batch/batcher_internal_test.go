@@ -163,7 +163,7 @@ func TestBatcherUnderRace(t *testing.T) {
 	}
 	wg.Wait()
 	h.crew.Close()
-	if h.senders != 0 || len(h.waiting) != 0 || len(h.askers) != 0 {
-		t.Fatalf("left over: %d senders, %d questions, %d askers", h.senders, len(h.waiting), len(h.askers))
+	if h.senders != 0 || len(h.waiting) != 0 || len(h.pendings) != 0 {
+		t.Fatalf("left over: %d senders, %d questions, %d askers", h.senders, len(h.waiting), len(h.pendings))
 	}
 }

@@ -13,8 +13,8 @@ import (
 const (
 	// laneTimeout is how long a batch may hold up the next one of its lane; see Batcher.Timeout.
 	laneTimeout = 20 * time.Millisecond
-	// laneRest is how long a server gets no batches after it has refused one as a whole.
-	laneRest = time.Second
+	// laneBackoff is how long a server gets no batches after it has refused a whole batch.
+	laneBackoff = time.Second
 )
 
 // Crew owns the goroutines of some lanes.
@@ -45,11 +45,11 @@ func (c *Crew) Close() {
 type Lane[Q, A any] struct {
 	queue   Batcher[Q, frame.Result[A]]
 	send    func(context.Context, []Q) []frame.Result[A]
-	refused atomic.Pointer[time.Time]
+	refused atomic.Pointer[time.Time] // when the server last refused a whole batch; nil if it never has
 }
 
-// NewLane makes a Lane. Send makes one request, in bounded time, and returns a result for
-// each request, or nil when the server has refused the batch and done nothing.
+// NewLane makes a Lane. The function send sends one batch to the server, within a bounded time. It returns a result
+// for each request, or nil when the server has refused the batch and done nothing.
 func NewLane[Q, A any](crew *Crew, send func(context.Context, []Q) []frame.Result[A]) *Lane[Q, A] {
 	l := &Lane[Q, A]{send: send}
 	l.queue = Batcher[Q, frame.Result[A]]{
@@ -63,9 +63,10 @@ func NewLane[Q, A any](crew *Crew, send func(context.Context, []Q) []frame.Resul
 	return l
 }
 
-// Carry sends 1 to frame.MaxItems requests at once, past the queue.
+// Carry sends 1 to frame.MaxItems requests as one batch, bypassing the queue. If the server refuses the batch, or
+// has refused one within the last second, all results are frame.ErrAlone.
 func (l *Lane[Q, A]) Carry(ctx context.Context, requests []Q) []frame.Result[A] {
-	if at := l.refused.Load(); at == nil || time.Since(*at) > laneRest {
+	if at := l.refused.Load(); at == nil || time.Since(*at) > laneBackoff {
 		if results := l.send(ctx, requests); results != nil {
 			return results
 		}
@@ -74,17 +75,16 @@ func (l *Lane[Q, A]) Carry(ctx context.Context, requests []Q) []frame.Result[A] 
 	return frame.Failed[A](len(requests), frame.ErrAlone)
 }
 
-// Submit queues a request, and returns the function that waits for its result. That fails
-// with frame.ErrAlone when nothing was done, and with the error of ctx when that has ended
-// while the request was under way; the lane may still read the request then.
+// Submit queues a request, and returns the function that waits for its result. That function fails with
+// frame.ErrAlone if the request was not carried out. It fails with the error of ctx if ctx ends while the request is
+// under way; the lane may then still be reading the request.
 func (l *Lane[Q, A]) Submit(ctx context.Context, request Q) (wait func() (A, error)) {
 	_, wait = l.Begin(ctx, request)
 	return wait
 }
 
-// Begin is Submit that also returns a channel, which is closed when the result is there. It
-// is nil for a request that was never queued, whose wait fails at once. Wait may be called
-// again once it has returned a result.
+// Begin is Submit that also returns a channel, which is closed when the result is there. If the request was never
+// queued, the channel is nil and wait fails at once. After wait has returned a result, it may be called again.
 func (l *Lane[Q, A]) Begin(ctx context.Context, request Q) (done <-chan struct{}, wait func() (A, error)) {
 	pending := &l.queue.Submit(ctx, request)[0]
 	return pending.done, func() (A, error) {
@@ -99,7 +99,7 @@ func (l *Lane[Q, A]) Begin(ctx context.Context, request Q) (done <-chan struct{}
 // Directly is Batcher.Directly: a lone caller may send its request in another way.
 func (l *Lane[Q, A]) Directly(send func()) bool { return l.queue.Directly(send) }
 
-// Ask is Submit for a caller who waits at once.
+// Ask sends a request and waits for its result. For a lone caller, it sends on the caller's own goroutine.
 func (l *Lane[Q, A]) Ask(ctx context.Context, request Q) (A, error) {
 	var result frame.Result[A]
 	if ctx.Err() == nil && l.Directly(func() { result = l.Carry(ctx, []Q{request})[0] }) {
