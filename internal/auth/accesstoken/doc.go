@@ -1,10 +1,13 @@
-// Package accesstoken makes and checks the proofs with which DataNodes are called. A DataNode
-// serves whoever a NameNode has sent to it, and knows neither users nor files.
+// Package accesstoken makes and checks the tokens that authorize requests to DataNodes, much like the block access
+// tokens of HDFS. A DataNode serves whoever a NameNode has sent to it, and knows neither users nor files.
 //
-// The NameNodes share a key with each DataNode. With it they make an access token: one operation,
-// on one chunk, at that DataNode, in one epoch. The holder signs each request with the
-// access token, so a listener can repeat that request and make no other. The DataNode signs its
-// response, so nobody else can say that a chunk is stored. No clock decides what is valid.
+// The NameNodes share a key with each DataNode. With that key they make an access token, which allows one operation,
+// on one chunk, at that DataNode. An epoch is a counter in the replicated state, and a token is valid in its own
+// epoch and the next; no clock decides that.
+//
+// The text of a token is "HEAD.SECRET". The head, "OPERATION.EPOCH.MAXSIZE", is public. The holder does not send the
+// secret, but signs each request with it, so an eavesdropper can repeat that request and make no other. The DataNode
+// derives the same secret from the head, and signs its response, so nobody else can say that a chunk is stored.
 //
 //   - token.go: what an access token is
 //   - mint.go: NameNodes make access tokens

@@ -10,13 +10,13 @@ import (
 )
 
 // Mint makes the access tokens of one epoch. All NameNodes make the same ones, so a failover
-// breaks none. A Mint never changes. The nil Mint, of a NameNode without a secret, makes none.
+// invalidates none. A Mint never changes. A NameNode without a secret has the nil Mint, which makes no tokens.
 type Mint struct {
 	roots    [][32]byte
 	epoch    uint64
 	required bool
 	enrolled map[dfs.NodeID]dfs.Fingerprint
-	keys     map[dfs.NodeID][]byte // of the first root
+	keys     map[dfs.NodeID][]byte // the signing key for each enrolled DataNode, derived from roots[0]
 }
 
 // NewMint makes a Mint for the DataNodes that are enrolled with these public keys. Roots has one root key for each
@@ -30,7 +30,7 @@ func NewMint(roots [][32]byte, epoch uint64, enrolled map[dfs.NodeID]dfs.Fingerp
 	return m
 }
 
-// Keys returns what a DataNode checks access tokens with, one key for each root.
+// Keys derives the keys with which a DataNode checks access tokens, one for each root.
 func (m *Mint) Keys(node dfs.NodeID) (keys [][]byte) {
 	for _, root := range m.roots {
 		key := sum(root[:], nil, "node", string(node), string(m.enrolled[node]))
@@ -45,12 +45,12 @@ func (m *Mint) AccessToken(node dfs.NodeID, scope Scope) protocol.AccessToken {
 		return ""
 	}
 	key, enrolled := m.keys[node]
-	switch {
-	case enrolled:
-	case m.required:
-		key = m.Keys(node)[0] // nobody has this one, so no response will be believed
-	default:
-		return ""
+	if !enrolled {
+		if !m.required {
+			return ""
+		}
+		// The DataNode is locked out. It was never given this key, so the caller will accept no response from it.
+		key = m.Keys(node)[0]
 	}
 	head := string(scope.appendHead(make([]byte, 0, maxHeadSize), m.epoch))
 	return protocol.AccessToken(head + "." + accessTokenSecret(key, head, scope.Chunk).String())
@@ -74,14 +74,20 @@ func (m *Mint) Targets(targets []protocol.Target, scope Scope) []protocol.Target
 // SignPut returns the protocol.HeaderGrant of a request that stores a chunk with this size and checksum
 // on a DataNode. Unlike an access token, it allows no other request. It is "" where no access token is needed.
 func (m *Mint) SignPut(node dfs.NodeID, chunk protocol.ChunkInfo) string {
-	r := &http.Request{Method: protocol.PutChunk.Method, URL: &url.URL{Path: protocol.PutChunk.Path(chunk.ID.String())}, ContentLength: chunk.Size, Header: make(http.Header)}
+	r := &http.Request{
+		Method:        protocol.PutChunk.Method,
+		URL:           &url.URL{Path: protocol.PutChunk.Path(chunk.ID.String())},
+		ContentLength: chunk.Size,
+		Header:        make(http.Header),
+	}
 	r.Header.Set(protocol.HeaderChecksum, chunk.CRC32C.String())
-	entry, _ := entryFor(r, m.AccessToken(node, Scope{Operation: Write, Chunk: chunk.ID, MaxSize: chunk.Size}))
+	token := m.AccessToken(node, Scope{Operation: Write, Chunk: chunk.ID, MaxSize: chunk.Size})
+	entry, _ := entryFor(r, token)
 	return entry
 }
 
-// Claim proves that a chunk of a pool was handed out to a key: such IDs can be guessed.
-// The operator, whose key is "", needs none.
+// Claim returns the proof that a chunk ID from a pool, a stock of IDs for small files, was handed out to a user's
+// key. Without that proof, another user could guess the ID and use it. The operator, whose key is "", needs no claim.
 func (m *Mint) Claim(key dfs.KeyID, pool dfs.UploadID, chunk dfs.ChunkID) string {
 	if key == "" {
 		return ""
@@ -91,7 +97,8 @@ func (m *Mint) Claim(key dfs.KeyID, pool dfs.UploadID, chunk dfs.ChunkID) string
 
 // CheckClaim refuses what Claim has not made. Errors: dfs.Forbidden.
 func (m *Mint) CheckClaim(claim string, key dfs.KeyID, pool dfs.UploadID, chunk dfs.ChunkID) error {
-	if key == "" || slices.ContainsFunc(m.roots, func(root [32]byte) bool { return claimOf(root, key, pool, chunk).is(claim) }) {
+	madeWith := func(root [32]byte) bool { return claimOf(root, key, pool, chunk).is(claim) }
+	if key == "" || slices.ContainsFunc(m.roots, madeWith) {
 		return nil
 	}
 	return dfs.Errorf(dfs.Forbidden, "chunk %s was not handed out to key %s; send the claim that POST /files gave with it, or ask again if the secret was rotated since", chunk, key)

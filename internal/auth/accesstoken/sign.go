@@ -12,8 +12,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Signature is that of one request at one DataNode, and proves the response to it. The zero
-// Signature is that of a request without an access token.
+// Signature holds the secret and the nonce with which one request to one DataNode is signed. Both sides use it again
+// to sign and check the response. A request without an access token has the zero Signature.
 type Signature struct {
 	secret []byte
 	nonce  string
@@ -22,35 +22,42 @@ type Signature struct {
 // IsZero tells whether the request was not signed.
 func (s Signature) IsZero() bool { return s.nonce == "" }
 
-// of returns the MAC of everything that decides what a request does. The secret is already bound to the DataNode
-// and the chunk.
-func (s Signature) of(r *http.Request) tag {
+// requestMAC returns the MAC of everything that decides what a request does. The secret is already bound to the
+// DataNode and the chunk.
+func (s Signature) requestMAC(r *http.Request) tag {
 	return mac(s.secret, nil, "request", s.nonce, r.Method, r.URL.Path, strconv.FormatInt(r.ContentLength, 10),
 		r.Header.Get(protocol.HeaderChecksum), r.Header.Get("Range"), r.Header.Get("If-Range"), r.Header.Get(protocol.HeaderDigest))
 }
 
-// Sign signs a request that is complete, for the DataNode that gets it and for those
-// behind it in a pipeline. It sets protocol.HeaderGrant to one entry for each,
-// "HEAD.NONCE.MAC" or nothing, with commas between. Without any access token it does nothing.
+// Sign signs a request, whose other headers must be final, for the first DataNode and for those behind it in a
+// pipeline. It sets protocol.HeaderGrant to a comma-separated list with one entry for each DataNode. Without any
+// access token it sets nothing. It returns the Signature for the first DataNode.
 func Sign(r *http.Request, first protocol.AccessToken, behind []protocol.Target) Signature {
 	entries, signature := entryFor(r, first)
 	for _, target := range behind {
 		entry, _ := entryFor(r, target.Ticket)
 		entries += "," + entry
 	}
-	if len(entries) > len(behind) {
+	if len(entries) > len(behind) { // there is more than the commas
 		r.Header.Set(protocol.HeaderGrant, entries)
 	}
 	return signature
 }
 
+// entryFor signs a request with one access token. It returns the entry "HEAD.NONCE.MAC", or "" without a token.
 func entryFor(r *http.Request, t protocol.AccessToken) (string, Signature) {
 	if t == "" {
 		return "", Signature{}
 	}
+	headAndDot, secret := splitToken(t)
+	s := Signature{[]byte(secret), rand.Text()}
+	return headAndDot + s.nonce + "." + s.requestMAC(r).String(), s
+}
+
+// splitToken cuts "HEAD.SECRET" into "HEAD." and "SECRET".
+func splitToken(t protocol.AccessToken) (headAndDot, secret string) {
 	cut := strings.LastIndexByte(string(t), '.') + 1
-	s := Signature{[]byte(t[cut:]), rand.Text()}
-	return string(t[:cut]) + s.nonce + "." + s.of(r).String(), s
+	return string(t[:cut]), string(t[cut:])
 }
 
 // Behind returns the value of protocol.HeaderGrant for the DataNode that comes so many
@@ -82,15 +89,15 @@ func (s Signature) CheckResponse(header http.Header, status int, body []byte) er
 	return nil
 }
 
-// Prove shows for one item of a batch that the caller holds its access token: "HEAD.MAC", or ""
-// without an access token. Digest is the Digest of a chunk to store, and "" for one to read. So a
-// listener can repeat the item, with these very bytes, and make no other.
+// Prove returns the proof, "HEAD.MAC", that the caller holds the access token for one item of a batch, or ""
+// without an access token. The argument digest is the Digest of a chunk to store, and "" for a chunk to read. So an
+// eavesdropper can repeat the item, with these very bytes, and make no other.
 func Prove(t protocol.AccessToken, digest string) string {
 	if t == "" {
 		return ""
 	}
-	cut := strings.LastIndexByte(string(t), '.') + 1
-	return string(t[:cut]) + itemMAC([]byte(t[cut:]), digest).String()
+	headAndDot, secret := splitToken(t)
+	return headAndDot + itemMAC([]byte(secret), digest).String()
 }
 
 func itemMAC(secret []byte, digest string) tag { return mac(secret, nil, "item", digest) }

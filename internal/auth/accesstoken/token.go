@@ -35,7 +35,7 @@ func OperationOf(route *protocol.Route) Operation {
 		return Inspect
 	case *route == protocol.StatChunks, *route == protocol.ChunkContents:
 		return Stat
-	case route.Server == "":
+	case route.Server == "": // a route that every daemon serves
 		return Probe
 	}
 	return 0
@@ -44,8 +44,8 @@ func OperationOf(route *protocol.Route) Operation {
 // Scope is what an access token is for.
 type Scope struct {
 	Operation Operation
-	Chunk     dfs.ChunkID // 0 but for Read and Write
-	MaxSize   int64       // bytes, of Write; of Read, a voucher or 0
+	Chunk     dfs.ChunkID // set only for Read and Write
+	MaxSize   int64       // for Write, the most bytes to store; for Read, 0 or a voucher (see Mint.Decoders)
 }
 
 // maxHeadSize is how many bytes any head fits into.
@@ -69,8 +69,8 @@ func accessTokenSecret(key []byte, head string, chunk dfs.ChunkID) tag {
 
 const macBytes = 16
 
-// tag is a MAC as it is sent, in base64. It is an array because most tags are only compared,
-// or are the key of the next, and a small read makes six.
+// tag is a MAC as it is sent, in base64. It is an array to save allocations: a small read makes six tags, and most
+// of them are only compared, or used as the key for another MAC.
 type tag [(8*macBytes + 5) / 6]byte
 
 func (t tag) String() string { return string(t[:]) }
@@ -80,7 +80,7 @@ func (t tag) is(text string) bool { return equal(t.String(), text) }
 
 // sum is the HMAC-SHA256 (RFC 2104) of fields, each with its length before it, and of a
 // body. It is spelt out because crypto/hmac takes six allocations for each key, and nearly
-// every key here is used once; a test holds the two against each other.
+// every key here is used once; a test compares the two.
 func sum(key, body []byte, fields ...string) (digest [sha256.Size]byte) {
 	if len(key) > sha256.BlockSize {
 		short := sha256.Sum256(key)
@@ -94,7 +94,7 @@ func sum(key, body []byte, fields ...string) (digest [sha256.Size]byte) {
 		text = append(binary.AppendUvarint(text, uint64(len(field))), field...)
 	}
 	digest = sha256.Sum256(append(text, body...))
-	pad(text, inner^outer)
+	pad(text, inner^outer) // turns the inner key block into the outer one
 	return sha256.Sum256(append(text[:sha256.BlockSize], digest[:]...))
 }
 

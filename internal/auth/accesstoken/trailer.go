@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -19,7 +18,8 @@ const checksumBytes = 4
 const TrailerSize = checksumBytes + dfs.MaxReplication*len(tag{})
 
 // Trailer is the checksum of a chunk that was sent before all of it was known, with a MAC for each
-// DataNode of the pipeline. All get the same, since the signed length of the body must not change.
+// DataNode of the pipeline. Each DataNode forwards the whole trailer, since the signed length of the body must not
+// change.
 type Trailer [TrailerSize]byte
 
 // NewTrailer signs a checksum for a pipeline.
@@ -27,8 +27,8 @@ func NewTrailer(sum dfs.Checksum, pipeline []protocol.Target) (t Trailer) {
 	binary.BigEndian.PutUint32(t[:], uint32(sum))
 	rest := t[checksumBytes:]
 	for _, target := range pipeline {
-		if text := string(target.Ticket); text != "" {
-			secret := text[strings.LastIndexByte(text, '.')+1:]
+		if target.Ticket != "" {
+			_, secret := splitToken(target.Ticket)
 			signed := trailerMAC([]byte(secret), sum)
 			rest = rest[copy(rest, signed[:]):]
 		}
@@ -50,8 +50,8 @@ func (s Signature) CheckTrailer(t *Trailer) error {
 		return nil
 	}
 	want := trailerMAC(s.secret, t.Checksum())
-	for shown := range slices.Chunk(t[checksumBytes:], len(want)) {
-		if want.is(string(shown)) {
+	for sent := range slices.Chunk(t[checksumBytes:], len(want)) { // any of the MACs may be the one for this DataNode
+		if want.is(string(sent)) {
 			return nil
 		}
 	}

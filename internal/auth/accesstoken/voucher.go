@@ -3,7 +3,6 @@ package accesstoken
 import (
 	"encoding/binary"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -20,7 +19,7 @@ func voucherOf(root [32]byte, epoch uint64, node dfs.NodeID, chunk dfs.ChunkID) 
 	return int64(binary.LittleEndian.Uint64(digest[:]) >> 1)
 }
 
-// Decoders is Targets for DataNodes that are to reconstruct a chunk for a reader.
+// Decoders is like Targets, for DataNodes that are to reconstruct a chunk for a reader: each token has a voucher.
 func (m *Mint) Decoders(targets []protocol.Target, chunk dfs.ChunkID) []protocol.Target {
 	if m == nil {
 		return targets
@@ -36,28 +35,31 @@ func (m *Mint) Decoders(targets []protocol.Target, chunk dfs.ChunkID) []protocol
 // Voucher returns the voucher of a read request, or "" if the request has no access token.
 func Voucher(header http.Header) string {
 	if parts := strings.SplitN(header.Get(protocol.HeaderGrant), ".", 4); len(parts) == 4 {
-		return parts[2]
+		return parts[2] // MAXSIZE in "OPERATION.EPOCH.MAXSIZE.REST"
 	}
 	return ""
 }
 
-// ReadsReplica tells whether an access token is for reading a replica, and not one of Decoders.
+// ReadsReplica tells whether an access token is for reading a replica: it is a Read token without a voucher.
 func ReadsReplica(t protocol.AccessToken) bool {
 	operation, rest, _ := strings.Cut(string(t), ".")
-	_, rest, _ = strings.Cut(rest, ".")
+	_, rest, _ = strings.Cut(rest, ".") // skip the epoch; MaxSize follows
 	return operation == string(Read) && strings.HasPrefix(rest, "0.")
 }
 
 // CheckVoucher refuses what Decoders has not made for this DataNode and chunk, in this epoch or the
 // one before. A cluster that requires no credentials requires no voucher. Errors: ErrExpired.
 func (m *Mint) CheckVoucher(voucher string, node dfs.NodeID, chunk dfs.ChunkID) error {
-	if m == nil || !m.required || slices.ContainsFunc(m.roots, func(root [32]byte) bool {
-		is := func(epoch uint64) bool {
-			return equal(voucher, strconv.FormatInt(voucherOf(root, epoch, node, chunk), 10))
-		}
-		return is(m.epoch) || is(m.epoch-1)
-	}) {
+	if m == nil || !m.required {
 		return nil
+	}
+	for _, root := range m.roots {
+		for _, epoch := range [...]uint64{m.epoch, m.epoch - 1} {
+			want := voucherOf(root, epoch, node, chunk)
+			if equal(voucher, strconv.FormatInt(want, 10)) {
+				return nil
+			}
+		}
 	}
 	return ErrExpired
 }
