@@ -17,7 +17,7 @@ import (
 // Prefix is how every identity begins.
 const Prefix = "AGE-SECRET-KEY-"
 
-// errNoKey advises no new key, which would open nothing that the lost one has encrypted.
+// errNoKey deliberately does not suggest making a new key, which could not decrypt the existing data.
 var errNoKey = errors.New("it is not an age key, or is damaged; give another copy of the key file, whose key begins with " + Prefix)
 
 // Key is the content of a key file. The first identity encrypts, and all decrypt.
