@@ -18,47 +18,47 @@ import (
 )
 
 const (
-	// DefaultSize is how many bytes a file has before the next is begun.
+	// DefaultSize is the size in bytes at which the file is rotated.
 	DefaultSize = 64 << 20
 	keptFiles   = 8        // FILE.1, the newest, to FILE.8
 	queueLength = 4096     // records
-	maxObjects  = 64 << 10 // in all queued records
-	writeAtOnce = 64 << 10 // bytes
+	maxObjects  = 64 << 10 // Record.Objects of all queued records together; this bounds the queue's memory
+	writeAtOnce = 64 << 10 // bytes, after which flush adds no more records to a write
 )
 
 // Record is one call.
 type Record struct {
 	Time      time.Time     `json:"time"`
-	Key       dfs.KeyID     `json:"key,omitempty"`  // that was shown, also in vain
-	Peer      string        `json:"peer,omitempty"` // whom a certificate names
+	Key       dfs.KeyID     `json:"key,omitempty"`  // the key that the caller presented, even if it was rejected
+	Peer      string        `json:"peer,omitempty"` // the identity in the caller's certificate
 	Address   string        `json:"address"`
 	Route     string        `json:"route"`
 	Paths     []dfs.Path    `json:"paths,omitempty"`
 	Objects   []Object      `json:"objects,omitempty"`
 	Subject   string        `json:"subject,omitempty"` // the key, node or secret that the call is about
-	Code      dfs.Code      `json:"code"`              // "ok", or that of the rejection
+	Code      dfs.Code      `json:"code"`              // "ok", or the code of the rejection
 	RequestID dfs.RequestID `json:"request_id,omitempty"`
-	Index     uint64        `json:"index"`             // how far the log was applied at the response
+	Index     uint64        `json:"index"`             // the applied Raft index at the time of the response
 	Dropped   uint64        `json:"dropped,omitempty"` // records that are missing before this one
 
 	Person
-	RoleARN string `json:"role_arn,omitempty"` // that a call of STS has named
+	RoleARN string `json:"role_arn,omitempty"` // the role that an STS call has named
 	Reason  string `json:"reason,omitempty"`   // why a login was refused
 }
 
 // Person is who stands behind a key, as far as that is known.
 type Person struct {
-	Credential  string `json:"credential,omitempty"` // that was shown in the place of the key, or issued
+	Credential  string `json:"credential,omitempty"` // the credential that was presented instead of the key, or issued
 	Issuer      string `json:"issuer,omitempty"`
 	Sub         string `json:"sub,omitempty"`
 	SessionName string `json:"session_name,omitempty"`
 }
 
-// Object is one that a call names by bucket and key.
+// Object is an S3 object that a call names by bucket and key.
 type Object struct {
-	Bucket    string `json:"bucket,omitempty"` // its path; a NameNode has that in Paths
+	Bucket    string `json:"bucket,omitempty"` // the bucket's path; a NameNode puts that into Record.Paths instead
 	Key       string `json:"key,omitempty"`
-	VersionID string `json:"version_id,omitempty"` // that was read, made or deleted
+	VersionID string `json:"version_id,omitempty"` // the version that was read, made or deleted
 	Note      string `json:"note,omitempty"`       // "source" of a copy, or the error code of this object alone
 }
 
@@ -72,16 +72,17 @@ type Log struct {
 	dropped atomic.Uint64
 	objects atomic.Int64 // in the queue
 
-	// Of the goroutine of Run.
-	told    uint64 // how many dropped records the file tells of
-	failing bool
+	// Only the goroutine of Run uses these.
+	reported uint64 // how many dropped records the file has reported in Record.Dropped
+	failing  bool   // the last write failed, which is logged already
 }
 
-// Open makes sure that the file can be written. Limit is its size in bytes at which it is
-// rotated. Errors: dfs.Invalid.
+// Open returns a log that is on, after checking that its file can be written. The file is rotated when it has limit
+// bytes. Errors: dfs.Invalid.
 func Open(path string, limit int64, logger hclog.Logger) (*Log, error) {
 	l := Standby(path, logger)
-	l.Configure(true, limit)
+	const on = true
+	l.Configure(on, limit)
 	if err := l.write(nil); err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "the audit log cannot be written: %w; set audit-file to another", err)
 	}
@@ -117,11 +118,8 @@ func (l *Log) Add(r Record) {
 	l.dropped.Add(1)
 }
 
-// release takes the objects of a record out of the count, and returns the record.
-func (l *Log) release(r Record) Record {
-	l.objects.Add(-int64(len(r.Objects)))
-	return r
-}
+// release subtracts the objects of a record that is not, or no longer, in the queue from l.objects.
+func (l *Log) release(r Record) { l.objects.Add(-int64(len(r.Objects))) }
 
 // Dropped counts the records that did not get into the file.
 func (l *Log) Dropped() uint64 { return l.dropped.Load() }
@@ -131,20 +129,25 @@ func (l *Log) Run(ctx context.Context) {
 	for ctx.Err() == nil || len(l.queue) > 0 {
 		select {
 		case first := <-l.queue:
-			l.flush(l.release(first))
+			l.release(first)
+			l.flush(first)
 		case <-ctx.Done():
 		}
 	}
 }
 
-// flush writes a record, and those that wait behind it.
+// flush writes a record, and those that wait behind it, in one write. If that fails, it counts them all as dropped.
 func (l *Log) flush(first Record) {
 	var lines bytes.Buffer
 	encoder := json.NewEncoder(&lines)
-	first.Dropped = l.Dropped() - l.told
-	count, err := uint64(1), encoder.Encode(first)
-	for ; err == nil && len(l.queue) > 0 && lines.Len() < writeAtOnce; count++ {
-		err = encoder.Encode(l.release(<-l.queue))
+	first.Dropped = l.Dropped() - l.reported
+	err := encoder.Encode(first)
+	count := uint64(1)
+	for err == nil && len(l.queue) > 0 && lines.Len() < writeAtOnce {
+		next := <-l.queue
+		l.release(next)
+		err = encoder.Encode(next)
+		count++
 	}
 	if err == nil {
 		err = l.write(dfs.PrintableJSON(lines.Bytes()))
@@ -152,20 +155,23 @@ func (l *Log) flush(first Record) {
 	if err != nil && !l.failing {
 		l.logger.Error("the audit log cannot be written; its lines are dropped until it can", "error", err)
 	}
-	if l.failing = err != nil; l.failing {
+	l.failing = err != nil
+	if l.failing {
 		l.dropped.Add(count)
 		return
 	}
-	l.told += first.Dropped
+	l.reported += first.Dropped
 }
 
-// write opens the file each time, so that others may move it away.
+// write appends lines to the file, after rotating it if it is full. It opens the file each time, so that other
+// programs may move it away.
 func (l *Log) write(lines []byte) error {
 	size := int64(0)
 	if info, err := os.Stat(l.path); err == nil {
-		if size = info.Size(); !info.Mode().IsRegular() {
+		if !info.Mode().IsRegular() {
 			return fmt.Errorf("%s is not a regular file", l.path)
 		}
+		size = info.Size()
 	}
 	if size >= l.limit.Load() {
 		if err := l.rotate(); err != nil {
