@@ -19,7 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// LeafLife is how long browsers and curl take a certificate for valid.
+// LeafLife is how long a leaf certificate is valid for browsers and curl. Daemons ignore its dates.
 const LeafLife = 90 * 24 * time.Hour
 
 // maxValidity is the longest period that Apple's systems accept in a certificate of a private CA.
@@ -39,12 +39,12 @@ type Identity struct {
 // name of a certificate for the name of a host.
 func (i Identity) String() string { return strings.TrimSpace(string(i.Role) + " " + string(i.ID)) }
 
-// authorityKey is the key of the CA. Every NameNode derives the same one, before there is
-// anything that they could agree upon.
+// authorityKey derives the private key of the CA from the secret. So all NameNodes have the same CA before they
+// have formed a Raft group.
 func (s Secret) authorityKey() *ecdsa.PrivateKey {
 	for purpose := forAuthority; ; purpose += "+" {
 		seed := s.derive(purpose)
-		// One in four billion is not below the order of the curve: the next is taken.
+		// One seed in four billion is no valid P-256 key. The loop then derives another, with a longer purpose.
 		if key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), seed[:]); err == nil {
 			return key
 		}
@@ -54,7 +54,7 @@ func (s Secret) authorityKey() *ecdsa.PrivateKey {
 // Fingerprint names the secret by its CA.
 func (s Secret) Fingerprint() dfs.Fingerprint { return FingerprintOf(s.authorityKey()) }
 
-// FingerprintOf names a key.
+// FingerprintOf returns the SHA-256 of a key's public half.
 func FingerprintOf(key *ecdsa.PrivateKey) dfs.Fingerprint {
 	public, _ := x509.MarshalPKIXPublicKey(key.Public()) // fails only for kinds of keys that it does not know
 	return fingerprint(public)
@@ -65,6 +65,7 @@ func fingerprint(publicKeyInfo []byte) dfs.Fingerprint {
 	return fingerprintAt(sum[:])
 }
 
+// authority returns the template for the certificate of the secret's CA.
 func (s Secret) authority() *x509.Certificate {
 	name := s.Fingerprint()
 	return &x509.Certificate{
@@ -95,34 +96,38 @@ func (s Secret) Endorse(next Secret) ([]byte, error) {
 // Issuer makes certificates.
 type Issuer struct {
 	Secrets []Secret // the one in use comes first
-	// Lineage is the CA of the first secret as the secret before it has endorsed it, then
-	// the CA of that one, and so on. It may be empty.
+	// Lineage holds the CA certificates of past rotations, the newest first. Lineage[0] is the CA of Secrets[0],
+	// signed by the CA of the previous secret; Lineage[1] is that previous CA, signed by its predecessor; and so on.
+	// With them, a client that trusts only an old CA accepts new certificates. It may be empty.
 	Lineage [][]byte
 	Now     time.Time
 	// ClusterTime is zero if it is not known. It or Now may be wrong, so a certificate is valid at both.
 	ClusterTime time.Time
 }
 
-// validity is the period of a certificate. Of two times that are too far apart it covers the
-// later, because a clock that has lost its battery is in the past.
+// validity returns the period for a new certificate. If Now and ClusterTime are too far apart for one period, it
+// covers the later of them, because a clock that has lost its battery is in the past.
 func (i Issuer) validity() (from, until time.Time) {
 	earlier, later := i.Now, cmp.Or(i.ClusterTime, i.Now)
 	if later.Before(earlier) {
 		earlier, later = later, earlier
 	}
-	from, until = earlier.Add(-24*time.Hour), later.Add(LeafLife-24*time.Hour)
+	const backdate = 24 * time.Hour
+	from = earlier.Add(-backdate)
+	until = later.Add(LeafLife - backdate)
 	if until.Sub(from) > maxValidity {
 		from = until.Add(-maxValidity)
 	}
 	return from, until
 }
 
-// Outdates tells whether a certificate of an earlier Issuer is due to be replaced: half its life
-// is over, or it begins too late.
+// Outdates tells whether a certificate of an earlier Issuer is due to be replaced by one of i.
 func (i Issuer) Outdates(earlier Issuer) bool {
 	from, until := i.validity()
-	hasFrom, hasUntil := earlier.validity()
-	return until.Sub(hasUntil) > LeafLife/2 || hasFrom.Sub(from) > time.Hour
+	oldFrom, oldUntil := earlier.validity()
+	halfLifeOver := until.Sub(oldUntil) > LeafLife/2
+	beginsTooLate := oldFrom.Sub(from) > time.Hour // a clock has gone back since it was issued
+	return halfLifeOver || beginsTooLate
 }
 
 // Certify returns a certificate chain that binds a public key to the identity who, and to hosts for browsers and
@@ -150,7 +155,7 @@ func (i Issuer) Certify(who Identity, public crypto.PublicKey, hosts ...string) 
 		if err != nil {
 			return nil, err
 		}
-		if n == 0 && len(i.Lineage) > 0 {
+		if n == 0 && len(i.Lineage) > 0 { // the lineage takes the place of the root certificate
 			chain = append([][]byte{leaf}, i.Lineage[:min(len(i.Lineage), MaxLineage)]...)
 			continue
 		}
@@ -170,7 +175,7 @@ func (i Issuer) Issue(who Identity, hosts ...string) (*tls.Certificate, error) {
 	return &tls.Certificate{Certificate: chain, PrivateKey: key}, err
 }
 
-// NewPrivateKey makes a key of P-256.
+// NewPrivateKey makes a random P-256 key, by deriving it from a throwaway secret.
 func NewPrivateKey() *ecdsa.PrivateKey { return NewSecret().authorityKey() }
 
 // Roots returns the root certificates of all secrets, in PEM.

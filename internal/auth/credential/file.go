@@ -11,18 +11,18 @@ import (
 
 const (
 	maxFile = 1 << 20 // bytes of a file with secrets
-	// MaxSecrets bounds the lines of a secret file: one that is used, and those that are
-	// coming or going.
+	// MaxSecrets bounds the lines of a secret file: the secret in use, and those that a rotation
+	// is adding or dropping.
 	MaxSecrets = 4
 )
 
 // Secrets is the content of a secret file: secrets of the cluster, or join strings.
 type Secrets struct {
-	All   []Secret // by line; none in a file with join strings
-	Joins []Join   // by line; of the secrets, if there are any
+	All   []Secret // one for each line; empty for a file with join strings
+	Joins []Join   // one for each line; derived from the secrets in a file with secrets
 }
 
-// Fingerprints returns those of all lines.
+// Fingerprints returns the fingerprint of the CA of each line.
 func (s Secrets) Fingerprints() []dfs.Fingerprint {
 	all := make([]dfs.Fingerprint, len(s.Joins))
 	for i, join := range s.Joins {
@@ -64,6 +64,7 @@ func ParseSecrets(text string) (s Secrets, err error) {
 	return s, nil
 }
 
+// add parses one line and appends it. After an error, s must be discarded.
 func (s *Secrets) add(line string) error {
 	if len(s.Joins) == MaxSecrets {
 		return dfs.Errorf(dfs.Invalid, "%d secrets are enough: remove those that were dropped", MaxSecrets)
@@ -74,7 +75,8 @@ func (s *Secrets) add(line string) error {
 		return err
 	}
 	secret, err := ParseSecret(line)
-	s.All, s.Joins = append(s.All, secret), append(s.Joins, secret.Join())
+	s.All = append(s.All, secret)
+	s.Joins = append(s.Joins, secret.Join())
 	return err
 }
 
@@ -94,8 +96,12 @@ func ReadPrivateText(name string) (string, error) {
 // ReadPrivate returns the bytes of a small file that nobody else may read. They are for the parsers
 // of this package, which call Clean; any other parser needs ReadPrivateText.
 func ReadPrivate(name string) (string, error) {
-	if text := Clean(name); strings.HasPrefix(text, secretPrefix) || strings.HasPrefix(text, joinPrefix) || strings.HasPrefix(text, keyPrefix) || strings.HasPrefix(text, tokenPrefix) {
-		return "", dfs.Errorf(dfs.Invalid, "%s was given where the name of a file is needed", kindOf(text))
+	// The errors below quote the name, so first make sure that it is not itself a credential.
+	cleanName := Clean(name)
+	for _, prefix := range []string{secretPrefix, joinPrefix, keyPrefix, tokenPrefix} {
+		if strings.HasPrefix(cleanName, prefix) {
+			return "", dfs.Errorf(dfs.Invalid, "%s was given where the name of a file is needed", kindOf(cleanName))
+		}
 	}
 	file, err := owner.OpenFile(name, maxFile)
 	if err != nil {

@@ -17,7 +17,7 @@ const keyLength = 32 // bytes of every secret and of every key derived from one
 // Secret is the root of all trust in a cluster. Who can read it is its operator.
 type Secret struct{ root [keyLength]byte }
 
-// NewSecret returns one that nobody else has.
+// NewSecret returns a random secret.
 func NewSecret() Secret {
 	var s Secret
 	_, _ = rand.Read(s.root[:]) // never fails: see crypto/rand
@@ -41,13 +41,13 @@ func (s Secret) derive(purpose string) [keyLength]byte {
 // AccessTokenKey is the root of the access tokens for chunks.
 func (s Secret) AccessTokenKey() [keyLength]byte { return s.derive(forAccessTokens) }
 
-// Join returns what a machine needs that is to have DataNodes only.
+// Join derives the credential for a machine that runs only DataNodes, and must not have the secret itself.
 func (s Secret) Join() Join { return Join{proof: s.derive(forJoining), CA: s.Fingerprint()} }
 
 // Format implements fmt.Formatter.
 func (Secret) Format(f fmt.State, _ rune) { conceal(f, "a secret") }
 
-// Join lets a DataNode into a cluster, and lets it know the NameNodes of it. Nobody
+// Join lets a DataNode into a cluster, and names the CA by which it recognizes the NameNodes. Nobody
 // becomes a NameNode with it.
 type Join struct {
 	proof [keyLength]byte
@@ -58,11 +58,11 @@ type Join struct {
 // to anybody who lacks the private key.
 func (j Join) Proof(node dfs.NodeID, key dfs.Fingerprint) string {
 	mac := hmac.New(sha256.New, j.proof[:])
-	mac.Write([]byte(string(key) + string(node))) // the first has a fixed length
+	mac.Write([]byte(string(key) + string(node))) // needs no separator, since key has a fixed length
 	return hex.EncodeToString(mac.Sum(nil))
 }
 
-// Proves tells whether proof is that of Proof.
+// Proves tells whether proof is what Proof returns for this DataNode and key.
 func (j Join) Proves(proof string, node dfs.NodeID, key dfs.Fingerprint) bool {
 	return hmac.Equal([]byte(proof), []byte(j.Proof(node, key)))
 }
@@ -70,14 +70,13 @@ func (j Join) Proves(proof string, node dfs.NodeID, key dfs.Fingerprint) bool {
 // Format implements fmt.Formatter.
 func (Join) Format(f fmt.State, _ rune) { conceal(f, "a DataNode token") }
 
-// Key is what a user is given: who they are, how they prove it, and which cluster they
-// are to believe.
+// Key is what a user is given: who they are, how they prove it, and which CA they trust.
 type Key struct {
 	ID     dfs.KeyID
 	Secret KeySecret
 	CA     dfs.Fingerprint
 	// Generation is the log index that gave the key this secret. A NameNode that has not
-	// come so far knows by it that it cannot validate the key.
+	// yet applied that index knows that it cannot validate the key.
 	Generation uint64
 }
 
@@ -87,7 +86,7 @@ func (k Key) Format(f fmt.State, _ rune) { conceal(f, "key "+string(k.ID)) }
 // KeySecret proves that somebody has a key.
 type KeySecret [keyLength]byte
 
-// NewKeySecret returns one that nobody else has.
+// NewKeySecret returns a random KeySecret.
 func NewKeySecret() KeySecret { return KeySecret(NewSecret().root) }
 
 // Format implements fmt.Formatter.

@@ -23,15 +23,15 @@ func (s KeySecret) derive(purpose string) KeySecret {
 	return KeySecret(mac.Sum(nil))
 }
 
-// Temporary returns a temporary credential of the key, in the form of a key. Only the holder of a
-// login is given that; others get its S3Secret and SessionToken, from which it cannot be computed.
+// Temporary returns a temporary credential of the key, in the form of a key. Only the holder of a login
+// is given this Key. Others get its S3Secret and SessionToken, from which the Key cannot be computed.
 func (k Key) Temporary(id dfs.TemporaryID, generation uint64) Key {
 	secret := k.Secret.derive("temporary " + id.String() + " " + strconv.FormatUint(generation, 10))
 	return Key{ID: dfs.KeyID(id.String()), Secret: secret, CA: k.CA, Generation: generation}
 }
 
-// S3Secret returns a secret access key of 40 characters, as at AWS. It is that of a temporary
-// credential, and the short one of a key. The key cannot be computed from it.
+// S3Secret returns a secret access key of 40 characters, as at AWS. A temporary credential signs S3 requests
+// with it, and a permanent key may use it as a short form. The key cannot be computed from it.
 func (k Key) S3Secret() string {
 	secret := k.Secret.derive("s3 secret")
 	return digits.EncodeToString(secret[:25])
@@ -40,7 +40,8 @@ func (k Key) S3Secret() string {
 // SessionToken returns the session token of a temporary credential.
 func (k Key) SessionToken(expires time.Time) string {
 	proof := k.Secret.derive("session token")
-	return write(sessionPrefix, binary.BigEndian.AppendUint64(nil, uint64(expires.UnixMilli())), proof[:sessionProofLength])
+	expiry := binary.BigEndian.AppendUint64(nil, uint64(expires.UnixMilli()))
+	return write(sessionPrefix, expiry, proof[:sessionProofLength])
 }
 
 // SessionExpiry returns the expiry that a session token states. That proves nothing: it lets a

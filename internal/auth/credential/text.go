@@ -12,14 +12,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// The prefixes of what is written down. The number is that of the format.
+// The prefixes of the text forms of credentials. The number is the version of the format.
 const (
 	secretPrefix = "dfs-secret-1-"
 	joinPrefix   = "dfs-join-1-"
 	keyPrefix    = "dfs-key-1-"
 )
 
-const sumLength = 5 // bytes
+const sumLength = 5 // bytes of the checksum that detects typing errors
 
 // maxTextLength bounds everything that Text returns, in bytes.
 const maxTextLength = 512
@@ -37,7 +37,8 @@ func sumOf(prefix string, content []byte) []byte {
 	return sum[:sumLength]
 }
 
-// read parses what write returns. What names the kind of credential in errors, which never quote the text.
+// read undoes write, and returns the content. The argument what names the kind of credential in errors, which never
+// quote the text.
 func read(prefix, what, text string) ([]byte, error) {
 	return readUpTo(maxTextLength, prefix, what, text)
 }
@@ -52,14 +53,20 @@ func readUpTo(length int, prefix, what, text string) ([]byte, error) {
 	case !strings.HasPrefix(text, prefix):
 		return nil, dfs.Errorf(dfs.Invalid, "it is %s, not %s, which begins with %s", kindOf(text), what, prefix)
 	}
-	all, err := digits.DecodeString(text[len(prefix):])
-	if end := len(all) - sumLength; err == nil && end > 0 && digits.EncodeToString(all) == text[len(prefix):] && hmac.Equal(all[end:], sumOf(prefix, all[:end])) {
-		return all[:end], nil
+	encoded := text[len(prefix):]
+	all, err := digits.DecodeString(encoded)
+	// Encode again, because the decoder ignores line breaks and the spare bits of the last digit.
+	canonical := err == nil && digits.EncodeToString(all) == encoded
+	if canonical && len(all) > sumLength {
+		content, sum := all[:len(all)-sumLength], all[len(all)-sumLength:]
+		if hmac.Equal(sum, sumOf(prefix, content)) {
+			return content, nil
+		}
 	}
 	return nil, dfs.Errorf(dfs.Invalid, "there is a typing error in it, or a part is missing; copy %s whole", what)
 }
 
-// kindOf says what a text is that is not what was asked for.
+// kindOf names the kind of credential that a text is, by its prefix.
 func kindOf(text string) string {
 	for prefix, what := range map[string]string{
 		secretPrefix: "the secret of a cluster", joinPrefix: "a DataNode token", keyPrefix: "the key of a user", tokenPrefix: "a server token",
@@ -72,7 +79,7 @@ func kindOf(text string) string {
 	return "something else"
 }
 
-// Text writes the secret down.
+// Text returns the text form of the secret.
 func (s Secret) Text() string { return write(secretPrefix, s.root[:]) }
 
 // ParseSecret reads what Text writes.
@@ -89,7 +96,7 @@ func ParseSecret(text string) (Secret, error) {
 
 var errLength = dfs.Errorf(dfs.Invalid, "it does not have the right length: a later version may have written it")
 
-// Text writes the join string down.
+// Text returns the join string.
 func (j Join) Text() string { return write(joinPrefix, j.proof[:], bytesOf(j.CA)) }
 
 // ParseJoin reads what Text writes.
@@ -101,10 +108,10 @@ func ParseJoin(text string) (Join, error) {
 	if len(content) != keyLength+sha256.Size {
 		return Join{}, errLength
 	}
-	return Join{[keyLength]byte(content), fingerprintAt(content[keyLength:])}, nil
+	return Join{proof: [keyLength]byte(content[:keyLength]), CA: fingerprintAt(content[keyLength:])}, nil
 }
 
-// Text writes the key down.
+// Text returns the text form of the key.
 func (k Key) Text() string {
 	return write(keyPrefix, k.Secret[:], bytesOf(k.CA), binary.BigEndian.AppendUint64(nil, k.Generation), []byte(k.ID))
 }
@@ -115,19 +122,29 @@ func ParseKey(text string) (Key, error) {
 	if err != nil {
 		return Key{}, err
 	}
-	const before = keyLength + sha256.Size + 8
-	if len(content) <= before {
+	// The offsets of the fields that follow the secret.
+	const (
+		caAt         = keyLength
+		generationAt = caAt + sha256.Size
+		idAt         = generationAt + 8
+	)
+	if len(content) <= idAt {
 		return Key{}, errLength
 	}
-	id, err := dfs.ParseKeyID(string(content[before:]))
+	id, err := dfs.ParseKeyID(string(content[idAt:]))
 	if err != nil {
 		return Key{}, errLength
 	}
-	return Key{id, KeySecret(content), fingerprintAt(content[keyLength:]), binary.BigEndian.Uint64(content[before-8:])}, nil
+	return Key{
+		ID:         id,
+		Secret:     KeySecret(content[:keyLength]),
+		CA:         fingerprintAt(content[caAt:]),
+		Generation: binary.BigEndian.Uint64(content[generationAt:]),
+	}, nil
 }
 
 func bytesOf(f dfs.Fingerprint) []byte {
-	raw, _ := hex.DecodeString(string(f)) // fingerprintAt has written it
+	raw, _ := hex.DecodeString(string(f)) // cannot fail: fingerprintAt has encoded it
 	return raw
 }
 

@@ -18,11 +18,11 @@ import (
 // maxChain is the longest chain that an Issuer makes.
 const maxChain = 2*MaxSecrets + MaxLineage
 
-// TLSIdentity is one side of the connections of a cluster: what it shows, and whom it believes.
+// TLSIdentity is one side of the connections of a cluster: what it presents, and which CAs it trusts.
 // A TLSIdentity never changes. A daemon makes a new one when its secrets do.
 type TLSIdentity struct {
 	Mode        dfs.Mode          // of a daemon; "" for a user
-	Believed    []dfs.Fingerprint // CAs
+	Believed    []dfs.Fingerprint // the trusted CAs
 	Certificate *tls.Certificate  // of a daemon or of the operator
 	Bearer      string            // the key of a user, as text
 }
@@ -30,8 +30,8 @@ type TLSIdentity struct {
 // Format implements fmt.Formatter.
 func (*TLSIdentity) Format(f fmt.State, _ rune) { conceal(f, "credentials") }
 
-// ParseTLSIdentity reads what a user has: a key, the lines of a secret file (the operator), the
-// fingerprint of a cluster (no key), or "" for nothing. Errors: dfs.Invalid.
+// ParseTLSIdentity makes a user's identity from text. That is a key; or the lines of a secret file, for the operator;
+// or the fingerprint of a cluster, for a user without a key; or "", which is Anonymous. Errors: dfs.Invalid.
 func ParseTLSIdentity(text string) (*TLSIdentity, error) {
 	text = strings.ToLower(Clean(text))
 	switch {
@@ -65,16 +65,16 @@ func (p *TLSIdentity) Anonymous() bool {
 // ErrNoTLS says that the other side answered a handshake with something else.
 var ErrNoTLS = dfs.Errorf(dfs.Unauthenticated, "it does not speak TLS: it runs without -secret-file, so connect with http:// and without a key or a secret")
 
-// Connect begins TLS on conn and makes sure that want answers; an empty field of want
-// matches any. Nothing is shown or sent before that. An Anonymous TLS identity has nothing to
-// check with: it gets encryption, and no proof of who answers.
+// Connect does a client handshake on conn, and verifies that the server has the identity want; an empty field of want
+// matches any. No credential is sent before that. An Anonymous identity trusts no CA, and so verifies nothing: it
+// gets encryption, but no proof of who answers.
 //
 // Errors: ErrNoTLS, dfs.Unauthenticated when somebody else answers, or one of conn.
 func (p *TLSIdentity) Connect(ctx context.Context, conn net.Conn, want Identity) (*tls.Conn, error) {
 	secured := tls.Client(conn, &tls.Config{
 		MinVersion:                  tls.VersionTLS13,
 		DynamicRecordSizingDisabled: true,
-		InsecureSkipVerify:          true, // by names and dates; VerifyConnection checks the CA and the identity
+		InsecureSkipVerify:          true, // skips host names and dates; VerifyConnection checks CA and identity
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if p.Anonymous() {
 				return nil
@@ -93,8 +93,8 @@ func (p *TLSIdentity) Connect(ctx context.Context, conn net.Conn, want Identity)
 	return secured, err
 }
 
-// IsOfTLSIdentity tells whether a handshake is like that of Connect, which asks for no host and no protocol,
-// and offers only TLS 1.3. It proves nothing.
+// IsOfTLSIdentity tells whether a ClientHello looks like that of TLSIdentity.Connect, which asks for no host and no
+// protocol, and offers only TLS 1.3. That helps a server to choose its certificate, but proves nothing.
 func IsOfTLSIdentity(hello *tls.ClientHelloInfo) bool {
 	return hello.ServerName == "" && len(hello.SupportedProtos) == 0 && len(hello.SupportedVersions) == 1
 }
@@ -118,22 +118,34 @@ func ServerConfig(tlsIdentity func() *TLSIdentity, protocols ...string) *tls.Con
 // enough. Errors: dfs.Unauthenticated.
 func (p *TLSIdentity) Verify(chain []*x509.Certificate, want Identity) (Identity, error) {
 	who, key := Claimed(chain)
-	certified := false
-	for i := 0; i < len(chain) && len(chain) <= maxChain && !certified; i++ {
-		named, itsKey := Claimed(chain[i:])
-		certified = named == who && itsKey == key && p.believes(chain[i:])
-	}
-	switch {
-	case !certified || who.Role == "":
+	if who.Role == "" || !p.trustsAnyLeaf(chain, who, key) {
 		return Identity{}, dfs.Errorf(dfs.Unauthenticated, "the two sides have no secret in common: a key, a DataNode token or a secret file is of another cluster, or of a secret that was dropped or lost; compare 'dfs secret show --fingerprint'")
-	case want.Role != "" && who.Role != want.Role, want.ID != "" && who.ID != want.ID:
+	}
+	wrongRole := want.Role != "" && who.Role != want.Role
+	wrongID := want.ID != "" && who.ID != want.ID
+	if wrongRole || wrongID {
 		return Identity{}, dfs.Errorf(dfs.Unauthenticated, "the certificate is that of %s, where %s was expected", who, want)
 	}
 	return who, nil
 }
 
-// believes tells whether the CAs behind the first certificate lead to one that is believed.
-func (p *TLSIdentity) believes(chain []*x509.Certificate) bool {
+// trustsAnyLeaf tells whether the chain has a trusted leaf for the identity who and its key. The key must match,
+// because the handshake proves only that the peer has the key of the first certificate.
+func (p *TLSIdentity) trustsAnyLeaf(chain []*x509.Certificate, who Identity, key dfs.Fingerprint) bool {
+	if len(chain) > maxChain {
+		return false
+	}
+	for i := range chain {
+		named, itsKey := Claimed(chain[i:])
+		if named == who && itsKey == key && p.trusts(chain[i:]) {
+			return true
+		}
+	}
+	return false
+}
+
+// trusts tells whether the CA certificates that directly follow chain[0] link it to a trusted CA.
+func (p *TLSIdentity) trusts(chain []*x509.Certificate) bool {
 	for end := 1; end < len(chain) && chain[end].IsCA; end++ {
 		if !slices.Contains(p.Believed, fingerprint(chain[end].RawSubjectPublicKeyInfo)) {
 			continue
@@ -149,8 +161,8 @@ func (p *TLSIdentity) believes(chain []*x509.Certificate) bool {
 	return false
 }
 
-// Claimed returns whom the first certificate of a chain names, and its key, without asking
-// who says so. Both are zero when it names nobody.
+// Claimed returns the identity that the first certificate of a chain names, and the fingerprint of its key. It
+// verifies nothing. Both results are zero if the certificate names no valid identity.
 func Claimed(chain []*x509.Certificate) (Identity, dfs.Fingerprint) {
 	if len(chain) == 0 || len(chain[0].URIs) != 1 || chain[0].URIs[0].Scheme != "dfs" {
 		return Identity{}, ""

@@ -22,7 +22,7 @@ const (
 // TokenSecret is the part of a token that only its holder knows, in hexadecimal digits.
 type TokenSecret string
 
-// NewTokenSecret returns one that nobody else has.
+// NewTokenSecret returns a random TokenSecret.
 func NewTokenSecret() TokenSecret {
 	random := NewSecret()
 	return TokenSecret(hex.EncodeToString(random.root[:tokenSecretLength]))
@@ -42,9 +42,10 @@ type Token struct {
 // Format implements fmt.Formatter.
 func (Token) Format(f fmt.State, _ rune) { conceal(f, "a server token") }
 
-// Text writes the token down.
+// Text returns the text form of the token.
 func (t Token) Text() string {
-	raw, _ := hex.DecodeString(string(t.Secret) + string(t.Cluster) + string(t.CA)) // ParseToken refuses the result of any other digits
+	// All three are hexadecimal. If one is not, the result is a token that ParseToken refuses.
+	raw, _ := hex.DecodeString(string(t.Secret) + string(t.Cluster) + string(t.CA))
 	return write(tokenPrefix, raw, []byte(strings.Join(t.Hosts, ",")))
 }
 
@@ -54,15 +55,16 @@ func ParseToken(text string) (Token, error) {
 	if err != nil {
 		return Token{}, err
 	}
-	const ca = tokenSecretLength + clusterIDLength
-	if len(content) <= ca+sha256.Size {
+	const caAt = tokenSecretLength + clusterIDLength // offsets in content
+	const hostsAt = caAt + sha256.Size
+	if len(content) <= hostsAt {
 		return Token{}, errLength
 	}
 	t := Token{
 		Secret:  TokenSecret(hex.EncodeToString(content[:tokenSecretLength])),
-		Cluster: dfs.ClusterID(hex.EncodeToString(content[tokenSecretLength:ca])),
-		CA:      fingerprintAt(content[ca:]),
-		Hosts:   strings.Split(string(content[ca+sha256.Size:]), ","),
+		Cluster: dfs.ClusterID(hex.EncodeToString(content[tokenSecretLength:caAt])),
+		CA:      fingerprintAt(content[caAt:]),
+		Hosts:   strings.Split(string(content[hostsAt:]), ","),
 	}
 	for _, host := range t.Hosts {
 		if _, err := dfs.ParseHostPort(host); err != nil || len(t.Hosts) > MaxTokenHosts {
