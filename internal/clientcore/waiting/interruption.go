@@ -16,7 +16,8 @@ func Interruptibly(ctx context.Context, stream any, move func() (int, error)) (i
 	switch s := stream.(type) {
 	case *bytes.Reader, *bytes.Buffer, *strings.Reader, *strings.Builder, interface{ prompt() }:
 		return move()
-	case interface{ IsPartialFile() bool }: // a write that is left behind would keep it locked against the next try
+	case interface{ IsPartialFile() bool }:
+		// The local file of a download: a write that is left behind would keep it locked against the next try.
 		if s.IsPartialFile() {
 			return move()
 		}
@@ -41,8 +42,8 @@ func Interruptibly(ctx context.Context, stream any, move func() (int, error)) (i
 	}
 }
 
-// Prompt is embedded by a stream whose calls end with their context by themselves, and must not
-// be left behind. Interruptibly calls it directly.
+// Prompt marks a stream that embeds it as one that Interruptibly calls directly. It is for a stream whose calls
+// return by themselves when their context ends, and must not go on in an abandoned goroutine.
 type Prompt struct{}
 
 func (Prompt) prompt() {}

@@ -8,7 +8,7 @@ import (
 // endless is a timeout that nobody sits out, such as that of a hard mount.
 const endless = 7 * 24 * time.Hour
 
-// Notice words a wait for the user: its cause, how long it lasts at most, and a hint at how to change that.
+// Notice returns the message that tells the user of a wait: its cause, its timeout, and a hint at how to change that.
 func Notice(cause string, timeout time.Duration, hint string) string {
 	if timeout >= endless {
 		return cause

@@ -18,11 +18,11 @@ const (
 // OutageMonitor counts the persistent operations that have outlasted their timeout. The zero value is ready,
 // and safe for concurrent use.
 type OutageMonitor struct {
-	stalled atomic.Int64
-	timeout atomic.Int64 // a time.Duration
+	stalled atomic.Int64 // operations under way that have outlasted their timeout
+	timeout atomic.Int64 // a time.Duration: the timeout of the operation that was tracked last
 
-	slow    atomic.Int64 // operations that have outlasted hurriedTimeout
-	hurried atomic.Bool
+	slow    atomic.Int64 // operations under way that have outlasted hurriedTimeout
+	hurried atomic.Bool  // Hurry has been called
 }
 
 // Hurry shortens the timeout to a few seconds, also for the operations that have begun.
@@ -37,17 +37,19 @@ func (m *OutageMonitor) TimedOut(since time.Time) bool {
 	return m.stalled.Load() > 0 && time.Since(since) >= time.Duration(m.timeout.Load())
 }
 
-// track counts an operation as stalled from its timeout on, until done is called once.
+// track counts an operation as stalled from its timeout on, and as slow from hurriedTimeout on. Call done exactly
+// once, when the operation has ended.
 func (m *OutageMonitor) track(began time.Time, timeout time.Duration) (done func()) {
 	m.timeout.Store(int64(timeout))
-	endStall, endSlow := countAfter(&m.stalled, timeout-time.Since(began)), countAfter(&m.slow, hurriedTimeout-time.Since(began))
+	endStall := countAfter(&m.stalled, timeout-time.Since(began))
+	endSlow := countAfter(&m.slow, hurriedTimeout-time.Since(began))
 	return func() {
 		endStall()
 		endSlow()
 	}
 }
 
-// countAfter adds one to a count from the end of a delay until the result is called.
+// countAfter increments count after the delay. The function end prevents the increment, or undoes it.
 func countAfter(count *atomic.Int64, delay time.Duration) (end func()) {
 	timer := time.AfterFunc(delay, func() { count.Add(1) })
 	return func() {
@@ -80,8 +82,8 @@ func WithTimeout(ctx context.Context, timeout time.Duration) (_ context.Context,
 	return context.WithTimeout(ctx, timeout)
 }
 
-// Retry calls try once or, under a persistent context, until its error is not dfs.Unavailable. That code
-// says that nothing was changed; an unknown outcome is never retried.
+// Retry calls try. Under a persistent context it calls try again for as long as that fails with dfs.Unavailable,
+// which says that nothing was changed. The timeout does not end the retries; it only marks them as stalled.
 func Retry(ctx context.Context, timeout time.Duration, try func() error) error {
 	began := time.Now()
 	err := try()

@@ -2,16 +2,16 @@ package waiting
 
 import "context"
 
-// Semaphore lets only so many go on at once. The nil Semaphore lets all.
+// Semaphore has as many slots as its channel has capacity. With the nil Semaphore, Take never waits.
 type Semaphore chan struct{}
 
 // Take waits for a slot. It fails only when ctx ends.
-func (t Semaphore) Take(ctx context.Context) error {
-	if t == nil {
+func (s Semaphore) Take(ctx context.Context) error {
+	if s == nil {
 		return nil
 	}
 	select {
-	case t <- struct{}{}:
+	case s <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -19,18 +19,18 @@ func (t Semaphore) Take(ctx context.Context) error {
 }
 
 // Give releases a slot.
-func (t Semaphore) Give() {
-	if t != nil {
-		<-t
+func (s Semaphore) Give() {
+	if s != nil {
+		<-s
 	}
 }
 
-// Hold takes a slot without waiting, unless *held says that the caller has one already. It updates and returns
-// *held.
-func (t Semaphore) Hold(held *bool) bool {
+// Hold tries to take a slot without waiting, and tells whether the caller now has one. The caller keeps that fact in
+// *held, so that repeated calls take no second slot.
+func (s Semaphore) Hold(held *bool) bool {
 	if !*held {
 		select {
-		case t <- struct{}{}:
+		case s <- struct{}{}:
 			*held = true
 		default:
 		}
@@ -39,9 +39,9 @@ func (t Semaphore) Hold(held *bool) bool {
 }
 
 // LetGo releases the slot that Hold took, if *held says that it took one.
-func (t Semaphore) LetGo(held *bool) {
+func (s Semaphore) LetGo(held *bool) {
 	if *held {
-		t.Give()
+		s.Give()
 	}
 	*held = false
 }
