@@ -20,52 +20,53 @@ import (
 const (
 	// uncut is the value of Buffer.cut while the buffer has not been truncated.
 	uncut = math.MaxInt64
-	// maxChanges is how many ranges a shared buffer collects before it commits by itself.
+	// maxChanges is how many ranges a shared buffer collects before it commits by itself. A range takes up to two
+	// edits, and a commit may add a resize and a grow.
 	maxChanges = dfs.MaxEdits/2 - 2
-	// glance is how many bytes at the start of a file can be read in order without its whole layout.
+	// maxHeadRead is how many bytes at the start of a file can be read in order without fetching its whole layout.
 	// It is less than one request of a program that downloads over SFTP.
-	glance = 16 << 10
+	maxHeadRead = 16 << 10
 )
 
 // Buffer is a file with changes that nobody else sees until they are committed. It is read and
 // written at any offset, as a local file is. It is for one goroutine at a time, its owner.
 // When changes are lost, every later call fails with the same error.
 type Buffer struct {
-	c       *Client
+	client  *Client
 	ctx     context.Context
 	sending context.Context // for buffered changes. Unlike ctx it may be persistent: see waiting.Persist
 	scratch *Scratch
 	path    dfs.Path
 	pin     protocol.Pinned
 	opened  io.Closer // of Options.Opened, which may hold a pin; nil after the first commit
-	own     *Reader
+	own     *Reader   // serves the owner's reads
 
 	shared  bool   // see Options.Shared
 	foreign bool   // see Foreign
 	session uint64 // see Fence
-	writer  uint64 // makes all its commits one version in a versioned bucket; drawn by the first
+	writer  uint64 // a random ID that makes the commits of a save one version in a versioned bucket; 0 until the first
 
 	around   upload.Around // see Around; may be nil
 	saving   bool          // see BeginSave
 	finished bool          // the cluster needs no FinishSave for the last commit
 
 	// See rejection.go.
-	refusedSince time.Time // valid while the store has a rejection
-	base         uint64    // the version on which the changes were made
-	guarded      bool      // the commit fails unless the file is still at base
+	rejectedSince time.Time // valid while the store has a rejection
+	base          uint64    // the version on which the changes were made
+	guarded       bool      // the commit fails unless the file is still at base
 
 	// See late.go.
 	supervision *supervision // may be nil
 	due         time.Time    // when the commit of the changes was or is to begin; zero if no time is set
 
-	// Readers hold mu to look at what follows, and the owner holds it to change that. Only layout and
-	// readers are changed by others too. It is never held during a request.
+	// mu guards the fields below. Readers hold it to read them, and the owner holds it to change them. Only layout
+	// and readers are changed by other goroutines too. It is never held during a request.
 	mu      sync.Mutex
-	entry   Committed // the last version that it knows
-	failure error
+	entry   Committed        // the last committed version that the buffer knows
+	failure error            // see Err
 	layout  *download.Layout // of that version; see layout.go
 	readers map[*Reader]struct{}
-	partial *download.Version // the part that New was given, until the first change; else nil
+	partial *download.Version // of Options.Opened, if that describes only a part; nil if shared, or once changed
 
 	// The content of the buffer is the committed file, cut off or lengthened to cut, then lengthened to end, with
 	// the changes of the store laid over it. While appending, the content is the committed file followed by the
@@ -84,15 +85,22 @@ func (c *Client) New(ctx context.Context, path dfs.Path, entry Committed, option
 		sending = waiting.Persist(ctx, options.Outages)
 	}
 	chunkSize := entry.ChunkSize
-	if scratch.clusterChunks && entry.ChunkSize == dfs.DefaultChunkSize && entry.Size <= entry.ChunkSize {
+	oneDefaultChunk := entry.ChunkSize == dfs.DefaultChunkSize && entry.Size <= entry.ChunkSize
+	if scratch.clusterChunks && oneDefaultChunk {
 		chunkSize = c.Session.NameNodes.ChunkSize()
 	}
-	b := &Buffer{c: c, ctx: ctx, sending: sending, scratch: scratch, entry: entry, path: path, shared: shared, cut: uncut}
-	b.store = changeStore{c: c, mu: &b.mu, scratch: scratch, chunkSize: chunkSize, spool: newSpool(scratch.disk), copies: newSpool(scratch.disk), refuse: b.refuse, begin: func() (*upload.Staging, error) {
-		options := b.uploadOptions()
-		options.ChunkSize = chunkSize // the commit of these chunks raises that of the file
-		return c.Uploads.Stage(sending, b.path, options)
-	}}
+	b := &Buffer{
+		client: c, ctx: ctx, sending: sending, scratch: scratch, entry: entry, path: path, shared: shared, cut: uncut,
+	}
+	b.store = changeStore{
+		client: c, mu: &b.mu, scratch: scratch, chunkSize: chunkSize,
+		spool: newSpool(scratch.disk), copies: newSpool(scratch.disk), recordRejection: b.recordRejection,
+		begin: func() (*upload.Staging, error) {
+			options := b.uploadOptions()
+			options.ChunkSize = chunkSize // the commit of these chunks raises the file's chunk size to this
+			return c.Uploads.Stage(sending, b.path, options)
+		},
+	}
 	b.layout = c.Downloads.NewLayout(b.ctx, path, entry.Inode)
 	opened := options.Opened
 	if opened != nil {
@@ -117,7 +125,10 @@ func (c *Client) New(ctx context.Context, path dfs.Path, entry Committed, option
 
 // uploadOptions are those of an upload whose chunks suit the file.
 func (b *Buffer) uploadOptions() upload.Options {
-	return upload.Options{Late: true, Overwrite: true, ChunkSize: min(b.entry.ChunkSize, b.store.chunkSize), Replication: upload.KeptReplication(b.entry.Replication), Editing: true}
+	return upload.Options{
+		Late: true, Overwrite: true, Editing: true,
+		ChunkSize: min(b.entry.ChunkSize, b.store.chunkSize), Replication: upload.KeptReplication(b.entry.Replication),
+	}
 }
 
 // Size returns how many bytes the buffer has. Appends may end up behind those of others.
@@ -131,15 +142,16 @@ func (b *Buffer) Size() int64 {
 	return max(b.entry.Size, b.end)
 }
 
-// kept returns how many bytes of the committed file are part of the buffer.
-func (b *Buffer) kept() int64 { return min(b.entry.Size, b.cut) }
+// keptBytes returns how many bytes of the committed file are part of the buffer.
+func (b *Buffer) keptBytes() int64 { return min(b.entry.Size, b.cut) }
 
 // Allocated returns about how many bytes of the buffer are not holes.
 func (b *Buffer) Allocated() int64 {
-	return min(b.Size(), min(b.kept(), b.entry.Size-b.entry.Holes)+b.store.bytes())
+	committed := min(b.keptBytes(), b.entry.Size-b.entry.Holes)
+	return min(b.Size(), committed+b.store.dataBytes())
 }
 
-// Version returns the one that the changes apply to.
+// Version returns the committed version that the changes apply to.
 func (b *Buffer) Version() uint64 { return b.entry.Version }
 
 // Entry returns the file without the changes, as a shared buffer has learned of it last.
@@ -171,11 +183,12 @@ func (b *Buffer) Pin(session uint64) error {
 		return nil
 	}
 	var pin protocol.Pinned
-	if err := b.c.Names.Call(b.ctx, protocol.Pin, leader.Request{Body: protocol.PinRequest{Session: session, Path: b.path.String()}, Out: &pin}); err != nil {
+	request := leader.Request{Body: protocol.PinRequest{Session: session, Path: b.path.String()}, Out: &pin}
+	if err := b.client.Names.Call(b.ctx, protocol.Pin, request); err != nil {
 		return b.public(err)
 	}
 	if pin.Inode != b.entry.Inode {
-		b.c.Names.Tidy(b.ctx, protocol.Unpin, leader.Request{Body: pin})
+		b.client.Names.Tidy(b.ctx, protocol.Unpin, leader.Request{Body: pin})
 		return b.public(b.stale())
 	}
 	b.pin = pin
@@ -183,7 +196,7 @@ func (b *Buffer) Pin(session uint64) error {
 }
 
 // public gives an error, which may be nil, the form that package client promises.
-func (b *Buffer) public(err error) error { return b.c.Session.Result(err) }
+func (b *Buffer) public(err error) error { return b.client.Session.Result(err) }
 
 func (b *Buffer) stale() error {
 	return dfs.Errorf(dfs.Conflict, "somebody else has changed %s since it was opened; open it again", b.path)
@@ -200,6 +213,9 @@ func (b *Buffer) check(offset, length int64) error {
 	return b.failure
 }
 
+// checkSign is check for a read or a punch, which may reach beyond the largest file: it refuses no large n.
+func (b *Buffer) checkSign(n int64) error { return b.check(min(n, 0), 0) }
+
 // fail makes err the error of all later calls, and returns it. A nil err changes nothing. A shared buffer keeps its
 // changes for SaveChanges; any other frees them.
 func (b *Buffer) fail(err error) error {
@@ -215,17 +231,36 @@ func (b *Buffer) fail(err error) error {
 	return b.failure
 }
 
-// change prepares for an append or for another change. A buffer holds only one of the two kinds, because the offset
-// of appends is unknown until their commit. So a shared buffer first commits its changes if they are of the other
-// kind, or too many. If that commit is rejected, pending appends become plain writes.
-func (b *Buffer) change(appends bool) error {
-	crowded := len(b.store.changes) >= maxChanges && b.store.rejection == nil
-	if b.shared && (b.appending != appends || crowded) {
-		err := b.Merge("")
-		if err != nil && b.failure == nil && b.appending && !appends {
-			err = b.placeAppends()
-		}
-		if err != nil && (b.failure != nil || b.appending != appends) {
+// The two kinds of changes, as values of Buffer.appending.
+const (
+	atOffset = false // a write, a truncation or a punch
+	atEnd    = true  // an append to a shared buffer
+)
+
+// commitBeforeChange commits the changes of a shared buffer if they are too many, or of another kind than the next
+// change. It returns nil if that change can be made, even if the commit was rejected.
+func (b *Buffer) commitBeforeChange(appends bool) error {
+	tooMany := len(b.store.changes) >= maxChanges && b.store.rejection == nil
+	if b.appending == appends && !tooMany {
+		return nil
+	}
+	err := b.Merge("")
+	switch {
+	case err == nil || b.failure != nil:
+		return err
+	case b.appending == appends: // the next change joins the rejected ones
+		return nil
+	case b.appending: // rejected appends can become plain writes, but not the reverse
+		return b.placeAppends()
+	}
+	return err
+}
+
+// beginChange prepares for a change of either kind, and marks the buffer as changed. A buffer holds only one kind at
+// a time, because the offset of appends is unknown until their commit.
+func (b *Buffer) beginChange(appends bool) error {
+	if b.shared {
+		if err := b.commitBeforeChange(appends); err != nil {
 			return err
 		}
 	}
@@ -248,7 +283,7 @@ func (b *Buffer) WriteAt(p []byte, offset int64) (int, error) {
 	if err := b.check(offset, int64(len(p))); err != nil || len(p) == 0 {
 		return 0, err
 	}
-	if err := b.change(false); err != nil {
+	if err := b.beginChange(atOffset); err != nil {
 		return 0, err
 	}
 	return b.write(p, offset)
@@ -263,7 +298,7 @@ func (b *Buffer) Append(p []byte) (int, error) {
 	if err := b.check(b.Size(), int64(len(p))); err != nil || len(p) == 0 {
 		return 0, err
 	}
-	if err := b.change(true); err != nil {
+	if err := b.beginChange(atEnd); err != nil {
 		return 0, err
 	}
 	return b.write(p, b.end)
@@ -272,7 +307,7 @@ func (b *Buffer) Append(p []byte) (int, error) {
 func (b *Buffer) write(p []byte, offset int64) (int, error) {
 	began := time.Now()
 	n, err := b.store.write(p, offset)
-	if time.Since(began) >= lateAfter { // no commit could begin meanwhile
+	if time.Since(began) >= lateAfter { // a stalled write has held up the commit, which so counts as late
 		b.dueBy(began)
 	}
 	if err != nil {
@@ -284,9 +319,9 @@ func (b *Buffer) write(p []byte, offset int64) (int, error) {
 		b.mu.Lock()
 		b.store.truncate(b.end)
 		b.mu.Unlock()
-		n = int(max(0, min(int64(n), b.end-offset)))
+		remaining := max(0, min(int64(n), b.end-offset)) // of the written bytes
 		b.resetIfEmpty()
-		return n, b.public(err)
+		return int(remaining), b.public(err)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -297,16 +332,22 @@ func (b *Buffer) write(p []byte, offset int64) (int, error) {
 // Truncate cuts the buffer off, or lengthens it with zeros. The commit also cuts off what others have
 // written until then; Resize does not.
 func (b *Buffer) Truncate(size int64) error {
-	// Unless it is cut already, a shared buffer does not know the size: others may have appended.
-	if err := b.check(size, 0); err != nil || size == b.Size() && (!b.shared || b.cut != uncut) {
+	if err := b.check(size, 0); err != nil {
 		return err
 	}
-	atOnce := size == b.Size() && !b.changed // so that it does not cut off what others write later
-	if err := b.change(false); err != nil {
+	sameSize := size == b.Size()
+	sizeIsCertain := !b.shared || b.cut != uncut // otherwise others may have appended
+	if sameSize && sizeIsCertain {
+		return nil
+	}
+	// A truncation that seems to change nothing is committed at once, lest it cut off what others write later.
+	atOnce := sameSize && !b.changed
+	if err := b.beginChange(atOffset); err != nil {
 		return err
 	}
 	b.mu.Lock()
-	b.cut, b.end = min(b.cut, size), size
+	b.cut = min(b.cut, size)
+	b.end = size
 	b.store.truncate(size)
 	b.mu.Unlock()
 	if atOnce {
@@ -321,7 +362,7 @@ func (b *Buffer) Grow(size int64) error {
 	if err := b.check(size, 0); err != nil || size <= b.Size() {
 		return err
 	}
-	if err := b.change(false); err != nil {
+	if err := b.beginChange(atOffset); err != nil {
 		return err
 	}
 	b.mu.Lock()
@@ -332,16 +373,17 @@ func (b *Buffer) Grow(size int64) error {
 
 // Punch makes zeros of a range, which take no space once they are merged. The size stays.
 func (b *Buffer) Punch(offset, length int64) error {
-	if err := b.check(min(offset, length, 0), 0); err != nil || length == 0 || offset >= b.Size() {
+	if err := b.checkSign(min(offset, length)); err != nil || length == 0 || offset >= b.Size() {
 		return err
 	}
-	if err := b.change(false); err != nil {
+	if err := b.beginChange(atOffset); err != nil {
 		return err
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if length = min(length, b.Size()-offset); length > 0 {
-		b.store.changes.Put(Change{Offset: offset, End: offset + length})
+	length = min(length, b.Size()-offset)
+	if length > 0 { // a commit in beginChange may have found the file shorter
+		b.store.changes.Put(Change{Offset: offset, End: offset + length, Kind: Hole})
 	}
 	return nil
 }
@@ -354,7 +396,7 @@ func (b *Buffer) Close() {
 	}
 	b.layout.Close()
 	if b.pin.Session != 0 {
-		b.c.Names.Tidy(b.ctx, protocol.Unpin, leader.Request{Body: b.pin})
+		b.client.Names.Tidy(b.ctx, protocol.Unpin, leader.Request{Body: b.pin})
 	}
 	b.pin = protocol.Pinned{}
 }
@@ -386,10 +428,10 @@ func (b *Buffer) endRequests() {
 	}
 }
 
-// committed empties the buffer, and makes entry its committed version. Edits, unless nil, are all that
-// distinguishes entry from the previous version, so the rest of the layout is kept. Readers see either the store
+// resetTo drops the changes, and makes entry the buffer's committed version. If edits is not nil, it is all that
+// distinguishes entry from the previous version, and the rest of the layout is kept. Readers see either the store
 // over the old version, or the new version.
-func (b *Buffer) committed(entry Committed, edits []dfs.Edit) {
+func (b *Buffer) resetTo(entry Committed, edits []dfs.Edit) {
 	b.endRequests()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -399,6 +441,7 @@ func (b *Buffer) committed(entry Committed, edits []dfs.Edit) {
 	b.forgetEdited(edits)
 	b.store.release()
 	b.entry = entry
-	b.cut, b.end, b.appending, b.changed = uncut, 0, false, false
-	b.guarded, b.due = false, time.Time{}
+	b.cut, b.end = uncut, 0
+	b.appending, b.changed, b.guarded = false, false, false
+	b.due = time.Time{}
 }

@@ -16,24 +16,30 @@ const (
 type Change struct {
 	Offset, End int64
 	Kind        Kind
-	At          int64
+	At          int64 // if Kind is Logged, the position in the log of the byte at Offset
 }
 
 // From returns the part of the change from an offset on.
 func (c Change) From(offset int64) Change {
-	c.At, c.Offset = c.At+offset-c.Offset, offset
+	c.At += offset - c.Offset
+	c.Offset = offset
 	return c
 }
 
+// continues tells whether c can be joined to the change before it: both are of one kind, and adjacent in the file.
+// Logged changes must be adjacent in the log too.
 func (c Change) continues(before Change) bool {
-	return before.End == c.Offset && before.Kind == c.Kind && (c.Kind != Logged || before.From(c.Offset).At == c.At)
+	if before.End != c.Offset || before.Kind != c.Kind {
+		return false
+	}
+	return c.Kind != Logged || before.From(c.Offset).At == c.At
 }
 
 // Changes are in order and do not overlap. They are exact to the byte, so that a commit leaves alone
 // what other writers have put beside them.
 type Changes []Change
 
-// Behind returns the changes that end behind an offset.
+// Behind returns the change that holds the byte at offset, if there is one, and all later changes.
 func (cs Changes) Behind(offset int64) Changes {
 	i, _ := slices.BinarySearchFunc(cs, offset, func(c Change, offset int64) int {
 		if c.End <= offset {
@@ -53,13 +59,14 @@ func (cs Changes) Overlaps(from, to int64) bool {
 // Put lays a change over those that are there, and joins it with neighbors that it continues.
 func (cs *Changes) Put(c Change) {
 	all := *cs
-	first := len(all) - len(all.Behind(c.Offset-1)) // also those that only touch it
+	// The changes all[first:end] overlap or touch c. Up to three parts replace them: what is left of the first, c
+	// itself, and what is left of the last.
+	first := len(all) - len(all.Behind(c.Offset-1))
 	end := first
 	for end < len(all) && all[end].Offset <= c.End {
 		end++
 	}
-	var few [3]Change
-	parts := few[:0]
+	parts := make([]Change, 0, 3)
 	add := func(next Change) {
 		if last := len(parts) - 1; last >= 0 && next.continues(parts[last]) {
 			parts[last].End = next.End
@@ -72,7 +79,8 @@ func (cs *Changes) Put(c Change) {
 		left.End = c.Offset
 		add(left)
 	}
-	if add(c); first < end && all[end-1].End > c.End {
+	add(c)
+	if first < end && all[end-1].End > c.End {
 		add(all[end-1].From(c.End))
 	}
 	*cs = slices.Replace(all, first, end, parts...)

@@ -25,7 +25,8 @@ func (b *Buffer) Commit(attributes dfs.Attributes) error {
 	}
 	size := b.Size()
 	var base download.Window // the committed file; it has a Version if that is known or needed
-	if !b.shared && size > upload.MaxSmall && b.kept() > 0 {
+	mayReuseChunks := size > upload.MaxSmall && b.keptBytes() > 0
+	if !b.shared && mayReuseChunks { // a rewrite needs the layout, so fetch it if necessary
 		var err error
 		if base, err = b.windowAt(0); err != nil {
 			return b.fail(err)
@@ -35,12 +36,16 @@ func (b *Buffer) Commit(attributes dfs.Attributes) error {
 	}
 	// Send only the edits if the buffer is shared, or if the file consists of extents already and the edits fit one
 	// commit. Otherwise rewrite the file as whole chunks.
-	if b.shared || base.Version != nil && base.Version.File.Window != nil && len(b.store.changes) <= maxChanges {
-		return b.fail(b.sendEdits(b.sending, attributes, dfs.Condition{Version: b.entry.Version}, nil))
+	hasExtents := base.Version != nil && base.Version.File.Window != nil
+	canEdit := hasExtents && len(b.store.changes) <= maxChanges
+	unchanged := dfs.Condition{Version: b.entry.Version}
+	if b.shared || canEdit {
+		err := b.sendEdits(b.sending, attributes, unchanged, nil)
+		return b.fail(err)
 	}
 	options := upload.Options{
-		Size: size, If: dfs.Condition{Version: b.entry.Version}, Attributes: attributes,
-		Inode: b.entry.Inode, ChunkSize: b.entry.ChunkSize, Overwrite: true, Replication: upload.KeptReplication(b.entry.Replication),
+		Size: size, If: unchanged, Attributes: attributes, Inode: b.entry.Inode, Overwrite: true,
+		ChunkSize: b.entry.ChunkSize, Replication: upload.KeptReplication(b.entry.Replication),
 	}
 	result, err := b.rewrite(options, base.Version)
 	if err != nil {
@@ -51,7 +56,7 @@ func (b *Buffer) Commit(attributes dfs.Attributes) error {
 	if size > upload.MaxSmall { // it was staged
 		entry.ChunkSize = b.store.chunkSize
 	}
-	b.committed(entry, nil)
+	b.resetTo(entry, nil)
 	return nil
 }
 
@@ -59,23 +64,25 @@ func (b *Buffer) Commit(attributes dfs.Attributes) error {
 func (b *Buffer) rewrite(options upload.Options, base *download.Version) (upload.Result, error) {
 	s := &b.store
 	if options.Size <= upload.MaxSmall {
-		return b.c.Uploads.Store(b.ctx, b.path, &section{b: b, to: options.Size}, options, nil)
+		return b.client.Uploads.Store(b.ctx, b.path, &section{b: b, to: options.Size}, options, nil)
 	}
-	if !s.writing { // else it has its memory already
-		give, err := b.scratch.commits.Take(b.ctx, -1) // it stages whole chunks
+	if !s.writing { // a store that sends ahead has been granted its memory already
+		const unknownSize = -1 // takes the largest share, as a staging of whole chunks needs
+		release, err := b.scratch.commits.Take(b.ctx, unknownSize)
 		if err != nil {
 			return upload.Result{}, upload.NotStored(b.ctx, b.path, err)
 		}
-		defer give()
+		defer release()
 	}
 	if err := s.stage(); err != nil {
 		return upload.Result{}, err
 	}
-	result, err := s.staging.Commit(b.ctx, options, b.keeps, func(ctx context.Context, u *upload.Upload) ([]protocol.CommittedChunk, error) {
+	compose := func(ctx context.Context, u *upload.Upload) ([]protocol.CommittedChunk, error) {
 		w := composer{b: b, base: base, u: u, sent: []protocol.CommittedChunk{}}
 		err := w.compose(ctx)
 		return w.sent, err
-	})
+	}
+	result, err := s.staging.Commit(b.ctx, options, b.keepsChanges, compose)
 	s.staging = nil // it has ended in any case
 	return result, err
 }
@@ -99,9 +106,10 @@ func (w *composer) compose(ctx context.Context) error {
 		if c.Kind != Logged {
 			continue
 		}
-		// The staged chunks that lie wholly within the change.
+		// Reuse the staged chunks that lie wholly within the change.
+		logToFile := c.Offset - c.At // converts a position in the log to an offset in the file
 		for _, chunk := range s.staging.Behind(c.At) {
-			from, to := c.Offset+chunk.From-c.At, c.Offset+chunk.To-c.At
+			from, to := chunk.From+logToFile, chunk.To+logToFile
 			if to > c.End {
 				break
 			}
@@ -111,7 +119,8 @@ func (w *composer) compose(ctx context.Context) error {
 			if err := w.fill(ctx, from); err != nil {
 				return err
 			}
-			w.sent, w.done = append(w.sent, *chunk.CommittedChunk), to
+			w.sent = append(w.sent, *chunk.CommittedChunk)
+			w.done = to
 		}
 	}
 	return w.fill(ctx, w.b.Size())
@@ -120,15 +129,17 @@ func (w *composer) compose(ctx context.Context) error {
 // fill builds the list up to an offset. It adopts each chunk of the committed file that is unchanged, except for a
 // short last one (see shortChunk), and uploads all other bytes.
 func (w *composer) fill(ctx context.Context, offset int64) error {
-	b, adopting := w.b, false
-	if w.done >= b.kept() || w.base.File.Window != nil {
+	b, v := w.b, w.base
+	if w.done >= b.keptBytes() || v.File.Window != nil { // no committed byte is left, or the file has extents
 		return w.sendUpTo(ctx, offset)
 	}
-	v := w.base
-	for i, _ := slices.BinarySearch(v.Ends, w.done+1); i < len(v.Ends) && v.Ends[i] <= min(offset, b.kept()); i++ {
+	adopting := false // whether the previous chunk was adopted
+	first, _ := slices.BinarySearch(v.Ends, w.done+1)
+	for i := first; i < len(v.Ends) && v.Ends[i] <= min(offset, b.keptBytes()); i++ {
 		from, to := v.Ends[i]-v.File.Chunks[i].Size, v.Ends[i]
-		switch short := to == b.kept() && to-from < min(shortChunk, b.entry.ChunkSize); {
-		case from < w.done || short || b.store.changes.Overlaps(from, to):
+		shortLast := to == b.keptBytes() && to-from < min(shortChunk, b.entry.ChunkSize)
+		switch {
+		case from < w.done, shortLast, b.store.changes.Overlaps(from, to):
 			adopting = false
 			continue
 		case adopting:
@@ -137,24 +148,30 @@ func (w *composer) fill(ctx context.Context, offset int64) error {
 			if err := w.sendUpTo(ctx, from); err != nil {
 				return err
 			}
-			w.u.Adopt(protocol.Adoption{Before: len(w.sent), Path: b.path.String(), Inode: b.entry.Inode, Version: v.File.Version, From: i, Count: 1})
+			w.u.Adopt(protocol.Adoption{
+				Before: len(w.sent), Path: b.path.String(), Inode: b.entry.Inode, Version: v.File.Version,
+				From: i, Count: 1,
+			})
 		}
-		w.done, adopting = to, true
+		w.done = to
+		adopting = true
 	}
 	return w.sendUpTo(ctx, offset)
 }
 
+// sendUpTo uploads the bytes of the buffer from w.done to offset as new chunks.
 func (w *composer) sendUpTo(ctx context.Context, offset int64) error {
 	if offset == w.done {
 		return nil
 	}
 	w.u.Expect(offset - w.done)
 	chunks, err := w.u.Cut(ctx, &section{b: w.b, from: w.done, to: offset})
-	w.sent, w.done = append(w.sent, chunks...), offset
+	w.sent = append(w.sent, chunks...)
+	w.done = offset
 	return err
 }
 
-// section is a range of a buffer. No Read of it is left behind when a context ends.
+// section reads a range of a buffer. It embeds waiting.Prompt, so that no Read of it outlasts the commit.
 type section struct {
 	waiting.Prompt
 	b        *Buffer

@@ -3,7 +3,8 @@
 //
 // A buffer is shared if others may write to the file too (Options.Shared). Its owner is the one goroutine that
 // changes it. Its log is the bytes that were written in ascending order; it has nothing to do with the Raft log.
-// The layout says in which chunks the committed bytes lie.
+// The staging is the open upload that takes the full chunks of the log. The layout says in which chunks the
+// committed bytes lie; a window is one range of it.
 //
 // Start reading at buffer.go. The other files:
 //

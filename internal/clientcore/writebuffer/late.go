@@ -19,8 +19,9 @@ type supervision struct {
 	named    func() bool   // whether the changes are meant for a file that has a name
 }
 
-// Supervise has the cluster reject a late commit of a buffer that has begun a save, if the commit would overwrite
-// another, or if the file is deleted and named says that it should not be.
+// Supervise has the cluster reject a late commit of a buffer that has begun a save, in two cases: the commit would
+// overwrite that of another writer, or the file is deleted although named returns true. A commit is due at most
+// interval after the first change; an interval of 0 or less sets no such bound.
 func (b *Buffer) Supervise(interval time.Duration, named func() bool) {
 	b.supervision = &supervision{interval, named}
 }
@@ -39,7 +40,7 @@ func (b *Buffer) dueBy(at time.Time) {
 	}
 }
 
-// changedAt notes the time of a change.
+// changedAt notes the time of a change: under supervision, the commit is due one interval later at the latest.
 func (b *Buffer) changedAt(at time.Time) {
 	if s := b.supervision; s != nil && s.interval > 0 {
 		b.dueBy(at.Add(s.interval))
@@ -48,20 +49,24 @@ func (b *Buffer) changedAt(at time.Time) {
 
 // Late tells whether the commit of the changes is late already.
 func (b *Buffer) Late() bool {
-	return b.guarded || !b.due.IsZero() && time.Since(b.due) >= lateAfter
+	if b.guarded {
+		return true
+	}
+	return !b.due.IsZero() && time.Since(b.due) >= lateAfter
 }
 
-// lateConditions returns nil unless the buffer is supervised, its commit is due, and the cluster has told its time.
+// lateConditions returns from when on the next commit is late, and what the cluster must check then. It returns nil
+// if the buffer is not supervised, no commit is due, or the cluster's time is not known.
 func (b *Buffer) lateConditions() *protocol.Late {
-	due, known := b.c.Session.ClusterTimeAt(b.due)
+	due, known := b.client.Session.ClusterTimeAt(b.due)
 	if b.supervision == nil || b.due.IsZero() || !known {
 		return nil
 	}
 	late := &protocol.Late{Named: b.supervision.named()}
-	if !b.guarded {
+	if !b.guarded { // a guarded commit is late at any time, so From stays 0
 		late.From = due.Add(lateAfter).UnixMilli()
 	}
-	if !b.appending {
+	if !b.appending { // appends overwrite nothing, so any version will do
 		late.Version = b.base
 	}
 	return late

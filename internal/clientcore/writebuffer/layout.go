@@ -1,6 +1,8 @@
 package writebuffer
 
 import (
+	"math"
+
 	"github.com/dfs-go/dfs-go/internal/clientcore/download"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -16,19 +18,20 @@ const maxKeptEdits = 256
 // readPlan is what a read still has to fetch, as of one moment of the buffer. The bytes that were available locally
 // are copied already.
 type readPlan struct {
-	length  int
-	unknown bool          // the layout lacks a window, and nothing else is valid
-	stored  []storedRange // of the committed file
-	sent    Changes       // that have to be fetched back from DataNodes
+	length      int           // of the whole read, cut off at the end of the buffer
+	needsLayout bool          // the layout lacks a window; the other fields are then invalid
+	stored      []storedRange // to be read from the committed file
+	sent        Changes       // to be fetched back from the chunks of the staging
 }
 
+// storedRange is a range of the committed file, and the window that says where it lies.
 type storedRange struct {
 	from, to int64
 	window   download.Window
 }
 
-// plan begins a read under the lock: it copies the local bytes into p, and returns what is left to fetch. Fetched
-// is a layout that was fetched for this read, or nil. Owner says that the buffer's owner reads.
+// plan begins a read under the lock: it copies the local bytes into p, and returns what is left to fetch. If a part
+// of the layout was fetched for this read, the caller passes it as fetched. The flag owner says who reads.
 func (b *Buffer) plan(p []byte, offset int64, fetched *download.Version, owner bool) (plan readPlan, _ error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -42,9 +45,10 @@ func (b *Buffer) plan(p []byte, offset int64, fetched *download.Version, owner b
 		return plan, ErrUseOwner
 	}
 	plan.length = int(max(0, min(int64(len(p)), b.Size()-offset)))
-	for at, end := offset, offset+int64(plan.length); at < end && !plan.unknown; {
+	end := offset + int64(plan.length)
+	for at := offset; at < end && !plan.needsLayout; {
 		next := b.changesBehind(at)
-		if len(next) == 0 || next[0].Offset > at {
+		if len(next) == 0 || next[0].Offset > at { // unchanged bytes, up to the next change
 			to := end
 			if len(next) > 0 {
 				to = min(end, next[0].Offset)
@@ -54,11 +58,13 @@ func (b *Buffer) plan(p []byte, offset int64, fetched *download.Version, owner b
 			continue
 		}
 		c := next[0].From(at)
-		if c.End = min(c.End, end); !b.store.isLocal(c) {
+		c.End = min(c.End, end)
+		if !b.store.isLocal(c) {
 			if !owner {
 				return plan, ErrUseOwner
 			}
-			plan.sent, at = append(plan.sent, c), c.End
+			plan.sent = append(plan.sent, c)
+			at = c.End
 			continue
 		}
 		n, err := b.store.read(p[at-offset:], c)
@@ -72,12 +78,13 @@ func (b *Buffer) plan(p []byte, offset int64, fetched *download.Version, owner b
 
 // planUnchanged plans bytes that the store does not have: those of the committed file, and then zeros.
 func (b *Buffer) planUnchanged(plan *readPlan, p []byte, from int64) {
-	to := max(from, min(from+int64(len(p)), b.kept()))
-	if clear(p[to-from:]); from == to {
+	to := max(from, min(from+int64(len(p)), b.keptBytes())) // where the committed bytes end
+	clear(p[to-from:])
+	if from == to {
 		return
 	}
 	windows := b.layout.Find(from, to)
-	plan.unknown = windows == nil
+	plan.needsLayout = windows == nil
 	for _, w := range windows {
 		plan.stored = append(plan.stored, storedRange{max(from, w.From), min(to, w.To), w})
 	}
@@ -89,8 +96,8 @@ func (b *Buffer) learn(v *download.Version, owner bool) error {
 	switch {
 	case v == nil:
 		return nil
-	case v.File.Content() == b.entry.Version:
-	case !owner && v.File.Content() < b.entry.Version: // a commit has overtaken the response
+	case v.File.Content() == b.entry.Version: // the usual case
+	case !owner && v.File.Content() < b.entry.Version: // the owner has committed since v was fetched
 		return nil
 	case !owner:
 		return ErrUseOwner
@@ -98,15 +105,16 @@ func (b *Buffer) learn(v *download.Version, owner bool) error {
 		return b.stale()
 	default:
 		b.layout.Clear()
-		b.entry, b.foreign = committedOfFile(v.File), true
+		b.entry = committedOfFile(v.File)
+		b.foreign = true
 	}
 	b.layout.Add(v)
 	return nil
 }
 
-// isGone tells whether a read of a version has failed because the file has other chunks by now.
-// The version is then forgotten, so that the read can begin again.
-func (b *Buffer) isGone(v *download.Version, err error) bool {
+// dropIfGone drops v from the layout if err, the error of a read of v, says that the file has other chunks by now.
+// It returns true if so; the read should then begin again.
+func (b *Buffer) dropIfGone(v *download.Version, err error) bool {
 	if v == nil || !b.shared || dfs.CodeOf(err) != dfs.NotFound {
 		return false
 	}
@@ -120,7 +128,7 @@ func (b *Buffer) isGone(v *download.Version, err error) bool {
 func (b *Buffer) unchangedWindow(from, to int64) (download.Window, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.failure != nil || to > b.kept() || b.changesBehind(from).Overlaps(from, to) {
+	if b.failure != nil || to > b.keptBytes() || b.changesBehind(from).Overlaps(from, to) {
 		return download.Window{}, false
 	}
 	if windows := b.layout.Find(from, to); len(windows) == 1 {
@@ -146,19 +154,19 @@ func (b *Buffer) lacksLayoutFrom(offset int64) bool {
 	return b.partial != nil && offset < b.entry.Size && b.layout.Find(offset, b.entry.Size) == nil
 }
 
-// windowAt returns the window of an offset, or one without a Version if no committed byte is kept there.
-// It is for the owner.
+// windowAt returns the window of an offset, and fetches it if the layout lacks it. It returns the zero Window if the
+// buffer keeps no committed byte at the offset. Only the owner may call it.
 func (b *Buffer) windowAt(offset int64) (download.Window, error) {
-	for offset < b.kept() {
+	for offset < b.keptBytes() {
 		if w, known := b.knownWindow(offset); known {
 			return w, nil
 		}
-		fetched, err := b.own.fetchWindow(b.ctx, offset, offset+1, true)
+		fetched, err := b.own.fetchWindow(b.ctx, offset, offset+1, readsInOrder)
 		if err != nil {
 			return download.Window{}, err
 		}
 		b.mu.Lock()
-		err = b.learn(fetched, true)
+		err = b.learn(fetched, b.own.owner)
 		b.mu.Unlock()
 		if err != nil {
 			return download.Window{}, err
@@ -167,7 +175,7 @@ func (b *Buffer) windowAt(offset int64) (download.Window, error) {
 	return download.Window{}, nil
 }
 
-// forgetEdited forgets the ranges that edits change in the file of entry. The caller holds mu.
+// forgetEdited removes from the layout the ranges that edits change. The caller holds mu.
 func (b *Buffer) forgetEdited(edits []dfs.Edit) {
 	if len(edits) > maxKeptEdits {
 		b.layout.Clear()
@@ -178,7 +186,7 @@ func (b *Buffer) forgetEdited(edits []dfs.Edit) {
 		case dfs.OpPut, dfs.OpPunch, dfs.OpClone:
 			b.layout.Forget(e.Offset, e.Offset+e.Length)
 		case dfs.OpResize:
-			b.layout.Forget(e.Offset, uncut)
+			b.layout.Forget(e.Offset, math.MaxInt64)
 		case dfs.OpAppend, dfs.OpGrow: // no window reaches beyond the end
 		default:
 			b.layout.Clear()

@@ -12,22 +12,21 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Fence has every later Merge and Clone fail with ErrConflict unless a session still lasts. So a
-// writer that has lost its session, and with it its locks, changes nothing. 0 is no session.
+// Fence makes every later Merge and Clone fail with ErrConflict once the given session has ended. So a writer that
+// has lost its session, and with it its locks, changes nothing. Session 0 removes the fence.
 func (b *Buffer) Fence(session uint64) { b.session = session }
 
 // Around wraps every request that commits changes of a shared buffer. The function around must call send or return
 // an error. It may call send again after a rejection.
 func (b *Buffer) Around(around upload.Around) { b.around = around }
 
-// Merge is Commit for a shared buffer without its condition: what others have written to other bytes
-// stays, and on the same bytes the last commit wins. It sends only the bytes that were changed, and
-// holes stay holes. It also works on a file that is deleted and pinned. For a buffer that is not
-// shared it is Commit.
+// Merge commits the changes of a shared buffer even if others have changed the file: what they have written to other
+// bytes stays, and on the same bytes the last commit wins. It sends only the bytes that were changed, and holes stay
+// holes. It also works on a file that is deleted and pinned. For a buffer that is not shared it is Commit.
 //
-// After an error the buffer keeps its changes, and Merge can be called again, unless Err says otherwise.
-// It then fails with ErrConflict if somebody else has written to the file since the first of
-// those changes, unless they are appends.
+// After an error, the buffer keeps its changes and Merge can be called again, as long as Err returns nil. Such a
+// retry fails with ErrConflict if somebody else has written to the file since the first change. Appends are exempt
+// from that rule.
 func (b *Buffer) Merge(attributes dfs.Attributes) error {
 	if !b.shared {
 		return b.Commit(attributes)
@@ -40,14 +39,15 @@ func (b *Buffer) Merge(attributes dfs.Attributes) error {
 	if err == nil {
 		allLocal := b.store.sent == 0
 		err = b.sendEdits(b.sending, attributes, b.condition(), b.lateConditions())
-		if allLocal && dfs.CodeOf(err) == dfs.NotFound { // the upload may have expired during an outage
+		// The upload may have expired during an outage. If all bytes are still local, a new upload can take them.
+		if allLocal && dfs.CodeOf(err) == dfs.NotFound {
 			err = b.sendEdits(b.sending, attributes, b.condition(), b.lateConditions())
 		}
 	}
-	if b.appending && dfs.CodeOf(err) == dfs.UnknownOutcome { // it must not be stored twice
+	if b.appending && dfs.CodeOf(err) == dfs.UnknownOutcome { // a retry could append the bytes twice
 		return b.fail(err)
 	}
-	b.refuse(err)
+	b.recordRejection(err)
 	return b.public(err)
 }
 
@@ -61,8 +61,9 @@ func (b *Buffer) Resize(size int64, attributes dfs.Attributes) error {
 		return err
 	}
 	err := b.Merge("")
-	if b.store.rejection != nil && b.failure == nil && size <= b.Size() {
-		return b.shrinkRefused(size, attributes)
+	rejected := b.store.rejection != nil && b.failure == nil
+	if rejected && size <= b.Size() {
+		return b.shrinkRejected(size, attributes)
 	}
 	if err != nil {
 		return err
@@ -74,10 +75,10 @@ func (b *Buffer) Resize(size int64, attributes dfs.Attributes) error {
 func (b *Buffer) editNow(edit dfs.Edit, source *protocol.FileRef, attributes dfs.Attributes) error {
 	write := b.newWrite([]dfs.Edit{edit}, attributes)
 	write.Request.Source = source
-	if err := b.c.Uploads.SendWrite(b.ctx, write); err != nil {
+	if err := b.client.Uploads.SendWrite(b.ctx, write); err != nil {
 		return b.public(err)
 	}
-	b.written(write, 0)
+	b.finishWrite(write, 0)
 	return nil
 }
 
@@ -85,8 +86,10 @@ func (b *Buffer) newWrite(edits []dfs.Edit, attributes dfs.Attributes) *upload.W
 	if b.writer == 0 {
 		b.writer = rand.Uint64() // nobody else can guess it: the generator is ChaCha8, seeded by the system
 	}
-	request := protocol.WriteRequest{FileRef: b.ref(), Session: b.session, Base: b.entry.Version, Writer: b.writer, Edits: edits, Attributes: attributes}
-	request.Unfinished = b.saving
+	request := protocol.WriteRequest{
+		FileRef: b.ref(), Session: b.session, Base: b.entry.Version, Writer: b.writer,
+		Edits: edits, Attributes: attributes, Unfinished: b.saving,
+	}
 	return &upload.Write{Request: request, Around: b.around}
 }
 
@@ -98,7 +101,7 @@ func (b *Buffer) ref() protocol.FileRef {
 func (b *Buffer) sendEdits(ctx context.Context, attributes dfs.Attributes, condition dfs.Condition, late *protocol.Late) (err error) {
 	s := &b.store
 	staging := s.staging
-	if s.rejection != nil { // its chunks are read back, and go into a new upload
+	if s.rejection != nil { // the staged chunks are read back, and go into a new upload
 		staging = nil
 	}
 	edits, rest := b.edits(s.changes, staging)
@@ -109,11 +112,11 @@ func (b *Buffer) sendEdits(ctx context.Context, attributes dfs.Attributes, condi
 	write.Request.If, write.Request.Late = condition, late
 	options := b.uploadOptions()
 	options.Size, options.Write = rest.size, write
-	var staged int64 // the chunk size of the staging, which the file has from now on
+	var stagedChunkSize int64 // 0 without a staging
 	if staging == nil {
-		_, err = b.c.Uploads.Store(ctx, b.path, rest, options, b.scratch.commits)
+		_, err = b.client.Uploads.Store(ctx, b.path, rest, options, b.scratch.commits)
 	} else {
-		_, err = staging.Commit(ctx, options, b.keeps, func(ctx context.Context, u *upload.Upload) (chunks []protocol.CommittedChunk, err error) {
+		compose := func(ctx context.Context, u *upload.Upload) (chunks []protocol.CommittedChunk, err error) {
 			if err := staging.Wait(); err != nil {
 				return nil, err
 			}
@@ -123,34 +126,44 @@ func (b *Buffer) sendEdits(ctx context.Context, attributes dfs.Attributes, condi
 			u.Expect(rest.size)
 			last, err := u.Cut(ctx, rest)
 			return append(chunks, last...), err
-		})
-		if !b.keeps(err) {
+		}
+		_, err = staging.Commit(ctx, options, b.keepsChanges, compose)
+		if !b.keepsChanges(err) {
 			s.staging = nil // it has ended
 		}
-		staged = s.chunkSize
+		stagedChunkSize = s.chunkSize
 	}
 	if err == nil {
-		b.written(write, staged)
+		b.finishWrite(write, stagedChunkSize)
 	}
 	return err
 }
 
-// written updates the buffer after a successful write, which has raised the file's chunk size to at least
-// chunkSize.
-func (b *Buffer) written(write *upload.Write, chunkSize int64) {
-	reply, entry, foreign := &write.Reply, b.entry, write.Reply.Foreign
+// finishWrite resets the buffer to the version that a successful write has made. The write has raised the file's
+// chunk size to at least chunkSize, which is 0 if it had no staged chunks.
+func (b *Buffer) finishWrite(write *upload.Write, chunkSize int64) {
+	reply := &write.Reply
+	foreign := reply.Foreign // another writer has committed too
+	entry := b.entry
 	entry.Version, entry.Size = reply.Version, reply.Size
 	entry.ChunkSize = max(entry.ChunkSize, chunkSize)
-	if e := reply.Entry; e != nil && (b.shared || e.Content() == reply.Version) {
-		entry = committedOf(e)
-		foreign = foreign || e.Content() != reply.Version
+	// The reply describes the file as it is by now. Only a shared buffer may follow a later write of another.
+	if current := reply.Entry; current != nil {
+		if current.Content() == reply.Version {
+			entry = committedOf(current)
+		} else if b.shared {
+			entry = committedOf(current)
+			foreign = true
+		}
 	}
 	if foreign || !b.shared { // a buffer that is not shared needs all of the layout or nothing
-		b.committed(entry, nil)
+		b.resetTo(entry, nil)
 	} else {
-		b.committed(entry, write.Request.Edits)
+		b.resetTo(entry, write.Request.Edits)
 	}
-	b.foreign = b.foreign || foreign
+	if foreign {
+		b.foreign = true
+	}
 	b.finished = !reply.AwaitsFinish
 }
 
@@ -158,7 +171,7 @@ func (b *Buffer) written(write *upload.Write, chunkSize int64) {
 // payload is the chunks of the staging, which may be nil, followed by the bytes that rest gives.
 func (b *Buffer) edits(changes Changes, staging *upload.Staging) (edits []dfs.Edit, rest *changeReader) {
 	rest = &changeReader{store: &b.store}
-	var staged int64
+	var staged int64 // bytes of the payload that are in the staging
 	if staging != nil {
 		staged = b.store.sent
 	}
@@ -167,11 +180,7 @@ func (b *Buffer) edits(changes Changes, staging *upload.Staging) (edits []dfs.Ed
 		if b.appending {
 			op = dfs.OpAppend
 		}
-		if n := len(edits) - 1; n >= 0 && edits[n].Op == op && edits[n].Offset+edits[n].Length == offset && edits[n].From+edits[n].Length == from {
-			edits[n].Length += length
-		} else {
-			edits = append(edits, dfs.Edit{Op: op, Offset: offset, Length: length, From: from})
-		}
+		edits = appendEdit(edits, dfs.Edit{Op: op, Offset: offset, Length: length, From: from})
 	}
 	if b.cut != uncut {
 		edits = append(edits, dfs.Edit{Op: dfs.OpResize, Offset: b.cut})
@@ -181,20 +190,34 @@ func (b *Buffer) edits(changes Changes, staging *upload.Staging) (edits []dfs.Ed
 			edits = append(edits, dfs.Edit{Op: dfs.OpPunch, Offset: c.Offset, Length: c.End - c.Offset})
 			continue
 		}
-		if n := min(c.End-c.Offset, staged-c.At); c.Kind == Logged && n > 0 {
+		if n := min(c.End-c.Offset, staged-c.At); c.Kind == Logged && n > 0 { // the first n bytes are staged
 			put(c.Offset, n, c.At)
 			c = c.From(c.Offset + n)
 		}
-		if n := c.End - c.Offset; n > 0 {
+		if n := c.End - c.Offset; n > 0 { // the others come from rest
 			put(c.Offset, n, staged+rest.size)
-			rest.changes, rest.size = append(rest.changes, c), rest.size+n
+			rest.changes = append(rest.changes, c)
+			rest.size += n
 		}
 	}
 	return edits, rest
 }
 
-// changeReader gives the bytes of changes, one after the other. No Read of it is left behind when
-// a context ends.
+// appendEdit appends e to edits, or lengthens the last edit if e continues it both in the file and in the payload.
+func appendEdit(edits []dfs.Edit, e dfs.Edit) []dfs.Edit {
+	if len(edits) > 0 {
+		last := &edits[len(edits)-1]
+		adjacent := last.Offset+last.Length == e.Offset && last.From+last.Length == e.From
+		if last.Op == e.Op && adjacent {
+			last.Length += e.Length
+			return edits
+		}
+	}
+	return append(edits, e)
+}
+
+// changeReader reads the bytes of changes, one after the other. It embeds waiting.Prompt, so that no Read of it
+// outlasts the commit.
 type changeReader struct {
 	waiting.Prompt
 	store   *changeStore
@@ -208,13 +231,14 @@ func (r *changeReader) Read(p []byte) (int, error) {
 	}
 	c := &r.changes[0]
 	n, err := r.store.read(p, *c)
-	if *c = c.From(c.Offset + int64(n)); c.Offset == c.End {
+	*c = c.From(c.Offset + int64(n))
+	if c.Offset == c.End {
 		r.changes = r.changes[1:]
 	}
 	return n, err
 }
 
-// Clone puts length bytes of source, from one offset on, at an offset of this buffer, and returns
+// Clone copies length bytes of source at the offset from to the offset to of this buffer, and returns
 // how many: fewer when the source ends before. No byte moves; the files share chunks from then on.
 // Both buffers must be shared, and may be the same. They are merged first, and the clone is committed
 // at once. Errors: those of Merge; and ErrConflict or ErrInvalid, with nothing lost, when the range
@@ -232,7 +256,8 @@ func (b *Buffer) Clone(source *Buffer, from, to, length int64) (int64, error) {
 	if err := b.check(to, length); err != nil || length == 0 {
 		return 0, err
 	}
-	if err := b.editNow(dfs.Edit{Op: dfs.OpClone, Offset: to, Length: length, From: from}, new(source.ref()), ""); err != nil {
+	edit := dfs.Edit{Op: dfs.OpClone, Offset: to, Length: length, From: from}
+	if err := b.editNow(edit, new(source.ref()), ""); err != nil {
 		return 0, err
 	}
 	return length, nil

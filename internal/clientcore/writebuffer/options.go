@@ -27,7 +27,8 @@ type Options struct {
 	// Shared says that others write to the file as well. The buffer reads what they have committed once it
 	// learns of it, Merge commits just the changed bytes, and a rejected commit keeps the changes.
 	Shared bool
-	// Outages, when set, has the requests that carry buffered changes outlast an outage. It hears of those that stall.
+	// Outages, when set, makes the requests that carry buffered changes retry through an outage, and counts the
+	// requests that stall.
 	Outages *waiting.OutageMonitor
 	// Opened, when set, spares the request for the file's chunks. The buffer closes it, unless New fails.
 	Opened *Opened

@@ -3,6 +3,7 @@ package writebuffer
 import (
 	"cmp"
 	"io"
+	"math"
 )
 
 // Follow tells a shared buffer of a newer version of its file. Its own changes stay on top.
@@ -11,7 +12,8 @@ func (b *Buffer) Follow(entry Committed) error {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.layout.Clear()
-		b.entry, b.foreign = entry, true
+		b.entry = entry
+		b.foreign = true
 	}
 	return b.failure
 }
@@ -24,9 +26,9 @@ func (b *Buffer) Foreign() bool {
 	return foreign
 }
 
-// settle prepares for a read up to an offset. If that reaches into pending appends, it commits them, because only
-// the commit fixes their offset.
-func (b *Buffer) settle(to int64) error {
+// commitAppendsBefore commits the pending appends if a read that ends at the given offset reaches into them, because
+// only the commit fixes their offset. It also returns the buffer's failure.
+func (b *Buffer) commitAppendsBefore(to int64) error {
 	if b.appending && to > b.entry.Size {
 		return b.Merge("")
 	}
@@ -44,20 +46,27 @@ func (b *Buffer) changesBehind(offset int64) Changes {
 
 // ReadAt implements io.ReaderAt, but not for several goroutines.
 func (b *Buffer) ReadAt(p []byte, offset int64) (int, error) {
-	if err := b.check(min(offset, 0), 0); err != nil {
+	if err := b.checkSign(offset); err != nil {
 		return 0, err
 	}
 	for {
-		if err := b.settle(offset + min(int64(len(p)), uncut-offset)); err != nil && b.failure == nil {
-			return b.readRefusedAppends(p, offset)
-		} else if err != nil {
-			return 0, err
+		if err := b.commitAppendsBefore(endOfRead(offset, p)); err != nil {
+			if b.failure != nil {
+				return 0, err
+			}
+			return b.readRejectedAppends(p, offset)
 		}
-		// The read may find that another writer has shortened the file. Then appends need their place after all.
+		// ErrUseOwner here means that another writer has shortened the file, so that the read reaches into the
+		// appends after all. The next round commits them.
 		if n, err := b.own.ReadAt(b.ctx, p, offset); err != ErrUseOwner {
 			return n, err
 		}
 	}
+}
+
+// endOfRead returns offset+len(p), or math.MaxInt64 if that would overflow.
+func endOfRead(offset int64, p []byte) int64 {
+	return offset + min(int64(len(p)), math.MaxInt64-offset)
 }
 
 // Lend is ReadAt without a copy, for reads that follow each other. The bytes are valid until the
@@ -65,7 +74,7 @@ func (b *Buffer) ReadAt(p []byte, offset int64) (int, error) {
 func (b *Buffer) Lend(offset int64, n int) ([]byte, error) {
 	data, err := b.own.Lend(b.ctx, offset, n)
 	if data != nil {
-		b.own.Return() // only the next call uses that reader
+		b.own.Return() // the bytes stay valid: nothing uses b.own before the owner's next call
 	}
 	return data, err
 }
@@ -77,7 +86,7 @@ func (b *Buffer) Rest() {
 	}
 }
 
-// SeekData returns the first offset from one on that is not in a hole, or io.EOF if there is none.
+// SeekData returns the position of the first byte at or after offset that is not in a hole, or io.EOF if none is.
 func (b *Buffer) SeekData(offset int64) (int64, error) {
 	offset, err := b.seek(offset, true)
 	if err == nil && offset >= b.Size() {
@@ -86,12 +95,13 @@ func (b *Buffer) SeekData(offset int64) (int64, error) {
 	return offset, err
 }
 
-// SeekHole returns the first offset from one on that is in a hole, or else the size. It returns
+// SeekHole returns the position of the first byte at or after offset that is in a hole, or else the size. It returns
 // io.EOF for an offset that the buffer does not have.
 func (b *Buffer) SeekHole(offset int64) (int64, error) { return b.seek(offset, false) }
 
+// seek finds the next data if wantData is true, and otherwise the next hole. It returns the size if there is none.
 func (b *Buffer) seek(offset int64, wantData bool) (int64, error) {
-	if err := cmp.Or(b.check(min(offset, 0), 0), b.settle(uncut)); err != nil {
+	if err := cmp.Or(b.checkSign(offset), b.commitAppendsBefore(math.MaxInt64)); err != nil {
 		return 0, err
 	}
 	if offset >= b.Size() {
@@ -107,18 +117,19 @@ func (b *Buffer) seek(offset int64, wantData bool) (int64, error) {
 	return b.Size(), nil
 }
 
-// runAt tells whether an offset has data, and up to where that holds at least.
+// runAt tells whether the byte at offset is data or in a hole. All bytes from there to end are of the same sort.
 func (b *Buffer) runAt(offset int64) (data bool, end int64, err error) {
-	end = uncut
+	end = math.MaxInt64
 	if next := b.changesBehind(offset); len(next) > 0 {
-		if end = next[0].Offset; end <= offset {
+		if next[0].Offset <= offset {
 			return next[0].Kind != Hole, next[0].End, nil
 		}
+		end = next[0].Offset
 	}
 	w, err := b.windowAt(offset)
-	if w.Version == nil {
+	if w.Version == nil { // an error, or the zeros beyond the committed file
 		return false, end, err
 	}
 	data, to := w.Version.RunAt(offset)
-	return data, min(end, to, w.To, b.kept()), nil
+	return data, min(end, to, w.To, b.keptBytes()), nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// A read has two steps. Buffer.plan copies the local changes under the lock, and carryOut fetches the rest without
+// A read has two steps. Buffer.plan copies the local changes under the lock, and fetchRest fetches the rest without
 // it. If the layout is missing or outdated, the read fetches the layout and begins again. A sequential read goes
 // through the Reader's cursor, which reads ahead; any other read fetches just its range.
 
@@ -19,6 +19,9 @@ const (
 	maxRereads     = 8       // how often a read begins again because the file has changed under it
 	maxAheadWindow = 1 << 12 // extents that are requested at once for reads that follow each other
 	usualExtent    = 4 << 10 // bytes, for a guess at how many extents a short range has
+
+	noCursor     = -1   // as Reader.cursorAt
+	readsInOrder = true // as the argument inOrder of fetchWindow
 )
 
 // ErrUseOwner says that a Reader cannot serve a read. Buffer.ReadAt can, or has the reason why not.
@@ -33,26 +36,28 @@ type Reader struct {
 	ctx   context.Context // ends with Close
 	end   context.CancelFunc
 
-	mu       sync.Mutex // never held during a request
-	closed   bool
-	active   int            // reads under way
-	running  sync.WaitGroup // likewise
-	readTo   int64          // where the read that began last ends
-	cursorAt int64          // where the cursor goes on, or -1
-	busy     bool           // a read uses the cursor
-	reading  bool           // it holds a slot of Scratch.reads, which allows read-ahead
-	idle     bool           // the cursor was not used since Rest
-	limit    int            // extents that were requested last
-	limitFor uint64         // the version then
+	mu            sync.Mutex // never held during a request
+	closed        bool
+	active        int            // how many reads are under way
+	running       sync.WaitGroup // lets Close wait for those reads
+	readTo        int64          // where the read that began last ends
+	cursorAt      int64          // the offset of the cursor's next byte, or noCursor
+	cursorBusy    bool           // a read uses the cursor; begin sets it, and finish clears it
+	hasSlot       bool           // the reader holds a slot of Scratch.reads, which allows read-ahead
+	idle          bool           // the cursor was not used since Rest
+	windowExtents int            // how many extents fetchWindow has last requested for reads in order
+	windowVersion uint64         // the version of the file at that time
 
-	lending    sync.Mutex       // held by the read that is busy, and then until lent bytes are returned; guards what follows
-	cursor     *download.Cursor // nil unless it reads ahead
+	// cursorMu guards the fields below. The read that uses the cursor holds it. After Lend it stays locked until
+	// Return, because the lent bytes lie in the cursor's memory.
+	cursorMu   sync.Mutex
+	cursor     *download.Cursor // nil unless the reader reads ahead
 	stopCursor context.CancelFunc
 }
 
-// NewReader returns a reader of the buffer. Only the owner may call it. It ends with its own Close, or with that of the buffer.
+// NewReader returns a reader that lasts until it or the buffer is closed. Only the owner may call NewReader.
 func (b *Buffer) NewReader() *Reader {
-	r := &Reader{b: b, cursorAt: -1}
+	r := &Reader{b: b, cursorAt: noCursor}
 	r.ctx, r.end = context.WithCancel(b.ctx)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -68,9 +73,9 @@ func (r *Reader) Close() {
 	r.end()
 	r.running.Wait()
 	r.mu.Lock()
-	r.lending.Lock()
+	r.cursorMu.Lock()
 	r.dropCursor()
-	r.lending.Unlock()
+	r.cursorMu.Unlock()
 	r.mu.Unlock()
 	r.b.mu.Lock()
 	defer r.b.mu.Unlock()
@@ -81,21 +86,21 @@ func (r *Reader) Close() {
 func (r *Reader) rest() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.idle && !r.busy && r.lending.TryLock() {
+	if r.idle && !r.cursorBusy && r.cursorMu.TryLock() {
 		r.dropCursor()
-		r.lending.Unlock()
+		r.cursorMu.Unlock()
 	}
 	r.idle = true
 }
 
-// dropCursor needs mu and lending.
+// dropCursor ends the read-ahead, and releases its slot. The caller holds mu and cursorMu.
 func (r *Reader) dropCursor() {
 	if r.cursor != nil {
 		r.stopCursor()
 		r.cursor.Stop()
 	}
-	r.cursor, r.cursorAt = nil, -1
-	r.b.scratch.reads.LetGo(&r.reading)
+	r.cursor, r.cursorAt = nil, noCursor
+	r.b.scratch.reads.LetGo(&r.hasSlot)
 }
 
 // readRequest is one call of a Reader.
@@ -105,21 +110,25 @@ type readRequest struct {
 	endCall    func()
 	from, to   int64
 	sequential bool // it begins where the last read has ended
-	ahead      bool // it has the cursor
+	hasCursor  bool // it reads through the cursor, and holds cursorMu
 }
 
-// begin returns nil if the reader is closed. Otherwise the caller must call finish.
+// begin registers a read of a range. A sequential read gets the cursor if that is free and a slot for read-ahead is
+// available. The result is nil if the reader is closed; otherwise the caller must call finish.
 func (r *Reader) begin(ctx context.Context, from, to int64) *readRequest {
 	r.mu.Lock()
 	if r.closed {
 		r.mu.Unlock()
 		return nil
 	}
-	// A program that has several reads under way does its own read-ahead.
-	sequential := from == r.cursorAt || from == r.readTo && r.active == 0
+	// A program that has several reads under way does its own read-ahead, so only a lone read starts the cursor.
+	followsAlone := from == r.readTo && r.active == 0
+	sequential := from == r.cursorAt || followsAlone
 	read := &readRequest{Reader: r, from: from, to: to, sequential: sequential}
-	if read.ahead = sequential && !r.busy && r.b.scratch.reads.Hold(&r.reading); read.ahead {
-		r.busy, r.idle = true, false
+	if sequential && !r.cursorBusy && r.b.scratch.reads.Hold(&r.hasSlot) {
+		read.hasCursor = true
+		r.cursorBusy = true
+		r.idle = false
 	}
 	r.readTo = to
 	r.active++
@@ -128,32 +137,40 @@ func (r *Reader) begin(ctx context.Context, from, to int64) *readRequest {
 
 	call, cancel := context.WithCancel(r.ctx)
 	stop := context.AfterFunc(ctx, cancel)
-	read.call, read.endCall = call, func() {
+	read.call = call
+	read.endCall = func() {
 		stop()
 		cancel()
 	}
-	if read.ahead {
-		r.lending.Lock()
+	if read.hasCursor {
+		r.cursorMu.Lock()
 	}
 	return read
 }
 
-// finish ends the read, and converts err, which may be nil, into the caller's error. Next is the offset at which
-// the cursor goes on. With keep, lending stays locked until Return.
-func (r *readRequest) finish(next int64, keep bool, err error) error {
+// The values of the parameter keepLock of finish.
+const (
+	unlockNow      = false
+	unlockInReturn = true // bytes are lent, so cursorMu stays locked until Return
+)
+
+// finish ends the read, and converts err, which may be nil, into the caller's error. If the read has the cursor,
+// next is the offset of the cursor's next byte.
+func (r *readRequest) finish(next int64, keepLock bool, err error) error {
 	interrupted := r.call.Err()
 	r.endCall()
 	defer r.running.Done()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.active--
-	if r.ahead {
-		r.busy, r.cursorAt = false, next
+	if r.hasCursor {
+		r.cursorBusy = false
+		r.cursorAt = next
 		if err != nil || r.cursor == nil {
 			r.dropCursor()
 		}
-		if !keep {
-			r.lending.Unlock()
+		if !keepLock {
+			r.cursorMu.Unlock()
 		}
 	}
 	switch {
@@ -173,12 +190,12 @@ func (r *Reader) ReadAt(ctx context.Context, p []byte, offset int64) (int, error
 	if offset < 0 {
 		return 0, ErrUseOwner
 	}
-	read := r.begin(ctx, offset, offset+min(int64(len(p)), uncut-offset))
+	read := r.begin(ctx, offset, endOfRead(offset, p))
 	if read == nil {
 		return 0, ErrUseOwner
 	}
 	n, err := read.fill(p[:read.to-offset])
-	if err = read.finish(offset+int64(n), false, err); err != nil {
+	if err = read.finish(offset+int64(n), unlockNow, err); err != nil {
 		return 0, err
 	}
 	if n < len(p) {
@@ -191,7 +208,7 @@ func (r *Reader) ReadAt(ctx context.Context, p []byte, offset int64) (int, error
 // not at hand in one piece: use ReadAt then. Otherwise the caller must call Return soon.
 func (r *Reader) Lend(ctx context.Context, offset int64, n int) ([]byte, error) {
 	r.mu.Lock()
-	sequential := offset == r.cursorAt && !r.busy
+	sequential := offset == r.cursorAt && !r.cursorBusy
 	r.mu.Unlock()
 	if !sequential || offset < 0 || n <= 0 {
 		return nil, nil
@@ -206,49 +223,55 @@ func (r *Reader) Lend(ctx context.Context, offset int64, n int) ([]byte, error) 
 	}
 	var data []byte
 	var err error
-	if read.ahead {
+	if read.hasCursor {
 		err = read.useCursor(w, offset, func() (err error) {
 			data, err = r.cursor.Peek(n)
 			return err
 		})
 	}
 	if err != nil || data == nil {
-		if err = read.finish(offset, false, err); err == ErrUseOwner || r.b.isGone(w.Version, err) {
-			return nil, nil // ReadAt follows the file
+		err = read.finish(offset, unlockNow, err)
+		if err == ErrUseOwner || r.b.dropIfGone(w.Version, err) {
+			return nil, nil // the caller falls back to ReadAt, which handles both cases
 		}
 		return nil, err
 	}
-	return data, read.finish(offset+int64(n), true, nil)
+	return data, read.finish(offset+int64(n), unlockInReturn, nil)
 }
 
 // Return ends the use of the bytes that Lend has returned.
-func (r *Reader) Return() { r.lending.Unlock() }
+func (r *Reader) Return() { r.cursorMu.Unlock() }
 
-// fill returns how many bytes the buffer has for p.
+// fill reads into p, and returns how many bytes the buffer had for it.
 func (r *readRequest) fill(p []byte) (int, error) {
-	var fetched *download.Version
+	var fetched *download.Version // for the next plan
 	// A download gets the whole layout as it begins, so that it survives a rename or a replacement of the file.
-	if r.sequential && r.to > glance && r.b.lacksLayoutFrom(r.from) {
+	isDownload := r.sequential && r.to > maxHeadRead
+	if isDownload && r.b.lacksLayoutFrom(r.from) {
 		var err error
-		if fetched, err = r.fetchWindow(r.call, r.from, r.to, true); err != nil {
+		if fetched, err = r.fetchWindow(r.call, r.from, r.to, readsInOrder); err != nil {
 			return 0, err
 		}
 	}
 	for range 2 * maxRereads { // each may take a round to fetch the layout, and one to read
 		plan, err := r.b.plan(p, r.from, fetched, r.owner)
-		if fetched = nil; err != nil {
+		if err != nil {
 			return 0, err
 		}
-		if plan.unknown {
-			inOrder := r.ahead || r.sequential && !r.b.shared
+		fetched = nil
+		if plan.needsLayout {
+			// Only the cursor's read counts as in order for a shared buffer, and any sequential read for others.
+			inOrder := r.hasCursor || (r.sequential && !r.b.shared)
 			if fetched, err = r.fetchWindow(r.call, r.from, r.to, inOrder); err != nil {
 				return 0, err
 			}
 			continue
 		}
-		if failed, err := r.carryOut(plan, p); !r.b.isGone(failed, err) {
-			return plan.length, err
+		failed, err := r.fetchRest(plan, p)
+		if r.b.dropIfGone(failed, err) {
+			continue
 		}
+		return plan.length, err
 	}
 	if !r.owner {
 		return 0, ErrUseOwner
@@ -256,9 +279,9 @@ func (r *readRequest) fill(p []byte) (int, error) {
 	return 0, dfs.Errorf(dfs.Unavailable, "the chunks of %s that were to be read are gone again and again; try again", r.b.path)
 }
 
-// carryOut fetches what a plan has left open. If the read of a Version fails, it returns that Version with the
-// error.
-func (r *readRequest) carryOut(plan readPlan, p []byte) (*download.Version, error) {
+// fetchRest reads into p what the plan has left to fetch. If the read of a Version fails, it returns that Version
+// with the error.
+func (r *readRequest) fetchRest(plan readPlan, p []byte) (*download.Version, error) {
 	for _, c := range plan.sent { // only the owner has any
 		for c.Offset < c.End {
 			n, err := r.b.store.read(p[c.Offset-r.from:], c)
@@ -271,7 +294,7 @@ func (r *readRequest) carryOut(plan readPlan, p []byte) (*download.Version, erro
 	for _, s := range plan.stored {
 		part := p[s.from-r.from : s.to-r.from]
 		var err error
-		if r.ahead {
+		if r.hasCursor {
 			err = r.useCursor(s.window, s.from, func() error {
 				_, err := io.ReadFull(r.cursor, part)
 				return err
@@ -286,7 +309,8 @@ func (r *readRequest) carryOut(plan readPlan, p []byte) (*download.Version, erro
 	return nil, nil
 }
 
-// useCursor calls do with the cursor at an offset of a window. The cursor outlasts the call, unless that fails.
+// useCursor moves the cursor, which it creates if necessary, to an offset of a window, and calls do. The cursor lives
+// on for later reads, so the end of this read's context stops it only while do runs.
 func (r *readRequest) useCursor(w download.Window, offset int64, do func() error) error {
 	if r.cursor == nil {
 		var ctx context.Context
@@ -297,18 +321,20 @@ func (r *readRequest) useCursor(w download.Window, offset int64, do func() error
 	r.cursor.Enter(w)
 	stop := context.AfterFunc(r.call, r.stopCursor)
 	err := do()
-	if !stop() {
+	if !stop() { // the read was interrupted, and the cursor is stopped
 		return r.call.Err()
 	}
 	return err
 }
 
-// fetchWindow asks the NameNode where a range is. A reader that goes on in order asks for more each time.
+// fetchWindow asks the NameNode for a part of the layout that covers a range. With inOrder it expects the following
+// bytes to be read next, and asks for more.
 func (r *Reader) fetchWindow(ctx context.Context, from, to int64, inOrder bool) (*download.Version, error) {
 	b := r.b
 	b.mu.Lock()
 	partial := b.partial
-	version, unknown := b.entry.Version, b.layout.NextKnown(to)-from
+	version := b.entry.Version
+	gap := b.layout.NextKnown(to) - from // bytes up to the next window that the layout has
 	b.mu.Unlock()
 	if partial != nil {
 		return b.layout.FetchMore(ctx, partial, from, to, inOrder)
@@ -316,14 +342,16 @@ func (r *Reader) fetchWindow(ctx context.Context, from, to int64, inOrder bool) 
 	if !b.shared {
 		return b.layout.FetchWhole(ctx)
 	}
-	limit := int(min(download.WindowExtents, 2+unknown/usualExtent))
+	limit := int(min(download.WindowExtents, 2+gap/usualExtent)) // extents to request
 	if inOrder {
+		// Request four times as many as last time. Start small again if the file has changed, because a large
+		// window of a file that keeps changing is of little use.
 		r.mu.Lock()
-		if r.limitFor != version { // a window of a file that keeps changing may be of little use
-			r.limit = 0
+		if r.windowVersion != version {
+			r.windowExtents = 0
 		}
-		limit = min(max(4*r.limit, download.WindowExtents), maxAheadWindow)
-		r.limit, r.limitFor = limit, version
+		limit = min(max(4*r.windowExtents, download.WindowExtents), maxAheadWindow)
+		r.windowExtents, r.windowVersion = limit, version
 		r.mu.Unlock()
 	}
 	return b.layout.Fetch(ctx, from, to, limit)

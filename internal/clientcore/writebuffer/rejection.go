@@ -19,7 +19,7 @@ import (
 //     new upload, so one that fails half way leaves nothing behind that would take the space of the next.
 //   - If the rejection lasts, those chunks move to the spool, because an upload expires when its renewals are refused too.
 //   - The buffer may collect more changes than one commit can have. They are then committed in batches.
-//   - Appends that another kind of change follows become plain writes.
+//   - If a write at an offset follows rejected appends, the appends become such writes too.
 
 // unstageAfter is how long a rejection lasts before the chunks that were sent ahead move to the spool.
 // Most programs close the file before that.
@@ -39,12 +39,13 @@ func (b *Buffer) Overtaken() bool {
 }
 
 // Discard gives up the changes. The buffer goes on from its last commit.
-func (b *Buffer) Discard() { b.committed(b.entry, nil) }
+func (b *Buffer) Discard() { b.resetTo(b.entry, nil) }
 
-// keeps tells whether the buffer keeps its changes after an error, which may be nil.
-func (b *Buffer) keeps(err error) bool { return b.shared && err != nil }
+// keepsChanges tells whether err, which may be nil, is a failure after which the buffer keeps its changes.
+func (b *Buffer) keepsChanges(err error) bool { return b.shared && err != nil }
 
-// condition is that of the next commit. An append overwrites nothing, however late it comes.
+// condition returns the condition of the next Merge: a guarded buffer requires the version on which its changes were
+// made. Appends need no condition, because they overwrite nothing, however late they come.
 func (b *Buffer) condition() dfs.Condition {
 	if !b.guarded || b.appending {
 		return dfs.Condition{}
@@ -52,29 +53,30 @@ func (b *Buffer) condition() dfs.Condition {
 	return dfs.Condition{Version: b.base}
 }
 
-// refuse tells whether the buffer keeps its changes after err, like keeps. If so, it records err as the rejection,
-// and guards the buffer.
-func (b *Buffer) refuse(err error) bool {
-	if !b.keeps(err) {
+// recordRejection records err as the rejection and guards the buffer, if the buffer keeps its changes after err.
+// It tells whether it has done so; for a nil err it has not.
+func (b *Buffer) recordRejection(err error) bool {
+	if !b.keepsChanges(err) {
 		return false
 	}
 	if b.store.rejection == nil {
-		b.refusedSince = time.Now()
+		b.rejectedSince = time.Now()
 	}
 	b.store.rejection = err
 	b.guarded = b.changed
 	return true
 }
 
-// prepareRetry comes before each commit. It does nothing unless the last one was refused.
+// prepareRetry makes rejected changes ready for another commit. It moves the log to the spool if the rejection has
+// lasted, and commits batches until the remaining changes fit one commit. Without a rejection it does nothing.
 func (b *Buffer) prepareRetry() error {
 	s := &b.store
 	if s.rejection == nil {
 		return nil
 	}
 	leavesSpace := s.sent <= b.scratch.disk.Free()/2 // for other files
-	if s.staging != nil && leavesSpace && time.Since(b.refusedSince) >= unstageAfter {
-		_ = b.unstage() // the commit reads the same chunks, and says why it cannot
+	if s.staging != nil && leavesSpace && time.Since(b.rejectedSince) >= unstageAfter {
+		_ = b.unstage() // if the chunks cannot be read, the commit reports that: it reads them too
 	}
 	for len(s.changes) > maxChanges && !b.appending {
 		if err := b.sendBatch(); err != nil {
@@ -90,11 +92,12 @@ func (b *Buffer) unstage() error {
 	page := make([]byte, PageSize)
 	for _, c := range slices.Clone(s.changes) {
 		for c.Kind == Logged && c.Offset < c.End {
-			n, err := s.read(page[c.Offset%PageSize:], c)
+			part := page[c.Offset%PageSize:] // a write to the spool must lie within one page
+			n, err := s.read(part, c)
 			if err != nil {
 				return err
 			}
-			if err := s.writeToSpool(page[c.Offset%PageSize:][:n], c.Offset); err != nil {
+			if err := s.writeToSpool(part[:n], c.Offset); err != nil {
 				return err
 			}
 			c = c.From(c.Offset + int64(n))
@@ -114,7 +117,7 @@ func (b *Buffer) sendBatch() error {
 	write.Request.If, write.Request.Late = b.condition(), b.lateConditions()
 	options := b.uploadOptions()
 	options.Size, options.Write = payload.size, write
-	if _, err := b.c.Uploads.Store(b.sending, b.path, payload, options, b.scratch.commits); err != nil {
+	if _, err := b.client.Uploads.Store(b.sending, b.path, payload, options, b.scratch.commits); err != nil {
 		return err
 	}
 	b.mu.Lock()
@@ -124,13 +127,13 @@ func (b *Buffer) sendBatch() error {
 	return nil
 }
 
-// shrinkRefused is Resize for a buffer whose changes were rejected, to a size no larger than the buffer's. It cuts
+// shrinkRejected is Resize for a buffer whose changes were rejected, to a size no larger than the buffer's. It cuts
 // off the committed file at once if necessary, and keeps the changes below size for a later commit.
-func (b *Buffer) shrinkRefused(size int64, attributes dfs.Attributes) error {
+func (b *Buffer) shrinkRejected(size int64, attributes dfs.Attributes) error {
 	var write *upload.Write
 	if size < b.entry.Size {
 		write = b.newWrite([]dfs.Edit{{Op: dfs.OpResize, Offset: size}}, attributes)
-		if err := b.c.Uploads.SendWrite(b.ctx, write); err != nil {
+		if err := b.client.Uploads.SendWrite(b.ctx, write); err != nil {
 			return b.public(err)
 		}
 	}
@@ -148,18 +151,22 @@ func (b *Buffer) shrinkRefused(size int64, attributes dfs.Attributes) error {
 	return nil
 }
 
-// placeAppends turns refused appends into writes at the end that the file has now. After an error nothing has changed.
+// placeAppends turns rejected appends into writes at the present end of the file. After an error nothing has changed.
 func (b *Buffer) placeAppends() error {
 	s, start := &b.store, b.entry.Size
-	other, page := newSpool(b.scratch.disk), make([]byte, PageSize)
-	defer other.Clear()
+	// The spool is addressed by offset, so its bytes are copied to a second spool, at their new offsets.
+	other := newSpool(b.scratch.disk)
+	defer other.Clear() // after the swap below, this frees the old spool
+	page := make([]byte, PageSize)
 	var placed Changes
 	for _, c := range s.changes {
 		placed.Put(Change{Offset: start + c.Offset, End: start + c.End, Kind: c.Kind, At: c.At})
 		for c.Kind == Spooled && c.Offset < c.End {
-			n, err := s.read(page[(start+c.Offset)%PageSize:], c)
+			newOffset := start + c.Offset
+			part := page[newOffset%PageSize:] // a write to the spool must lie within one page
+			n, err := s.read(part, c)
 			if err == nil {
-				err = other.Write(page[(start+c.Offset)%PageSize:][:n], start+c.Offset)
+				err = other.Write(part[:n], newOffset)
 			}
 			if err != nil {
 				return b.public(err)
@@ -170,15 +177,17 @@ func (b *Buffer) placeAppends() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s.spool, other = other, s.spool
-	s.changes, s.next = placed, start+s.next
-	b.end, b.appending = start+b.end, false
+	s.changes = placed
+	s.next += start
+	b.end += start
+	b.appending = false
 	return nil
 }
 
 // resetIfEmpty ends the rejection of a buffer that has nothing left to commit.
 func (b *Buffer) resetIfEmpty() {
 	if len(b.store.changes) == 0 && b.cut == uncut && b.Size() == b.entry.Size {
-		b.committed(b.entry, nil)
+		b.resetTo(b.entry, nil)
 	}
 }
 
@@ -186,6 +195,7 @@ func (b *Buffer) resetIfEmpty() {
 // include. The caller holds mu.
 func (b *Buffer) rebase(write *upload.Write) {
 	b.layout.Clear()
+	// The buffer's own write must not fail the condition of the remaining changes. Another writer's commit must.
 	if b.base == b.entry.Version && !write.Reply.Foreign {
 		b.base = write.Reply.Version
 	}
@@ -193,21 +203,28 @@ func (b *Buffer) rebase(write *upload.Write) {
 	if e := write.Reply.Entry; e != nil {
 		b.entry = committedOf(e)
 	}
-	b.foreign = b.foreign || write.Reply.Foreign || b.entry.Version != write.Reply.Version
+	if write.Reply.Foreign || b.entry.Version != write.Reply.Version { // another writer came before or after
+		b.foreign = true
+	}
 	b.finished = !write.Reply.AwaitsFinish
 }
 
-// readRefusedAppends is ReadAt with the appends where they would go now.
-func (b *Buffer) readRefusedAppends(p []byte, offset int64) (n int, err error) {
+// readRejectedAppends is ReadAt for a buffer whose appends could not be committed. It reads them as if they followed
+// the present end of the committed file.
+func (b *Buffer) readRejectedAppends(p []byte, offset int64) (n int, err error) {
 	for n < len(p) && offset+int64(n) < b.Size() {
 		var more int
 		at := offset + int64(n)
-		if committed := b.entry.Size - at; committed > 0 {
-			more, err = b.own.ReadAt(b.ctx, p[n:n+int(min(committed, int64(len(p)-n)))], at)
+		if at < b.entry.Size {
+			length := min(b.entry.Size-at, int64(len(p)-n))
+			more, err = b.own.ReadAt(b.ctx, p[n:n+int(length)], at)
 		} else {
-			more, err = b.store.read(p[n:], b.store.changes.Behind(-committed)[0].From(-committed))
+			inAppends := at - b.entry.Size
+			change := b.store.changes.Behind(inAppends)[0].From(inAppends)
+			more, err = b.store.read(p[n:], change)
 		}
-		if err != nil && err != ErrUseOwner { // which says that another writer has shortened the file
+		// ErrUseOwner says that another writer has shortened the file. The next round goes by the new size.
+		if err != nil && err != ErrUseOwner {
 			return 0, b.public(err)
 		}
 		n += more
@@ -218,7 +235,8 @@ func (b *Buffer) readRefusedAppends(p []byte, offset int64) (n int, err error) {
 	return n, nil
 }
 
-// MergeOrDiscard is Merge that leaves no changes after an error. It waits through no outage.
+// MergeOrDiscard is like Merge, but discards the changes if the commit fails or they were rejected before. It does
+// not retry through an outage.
 func (b *Buffer) MergeOrDiscard(attributes dfs.Attributes) error {
 	if b.failure != nil || !b.changed {
 		return b.failure
@@ -228,7 +246,7 @@ func (b *Buffer) MergeOrDiscard(attributes dfs.Attributes) error {
 		err = b.sendEdits(b.ctx, attributes, dfs.Condition{}, nil)
 	}
 	if err != nil {
-		b.committed(b.entry, nil)
+		b.resetTo(b.entry, nil)
 	}
 	return b.public(err)
 }
@@ -236,11 +254,13 @@ func (b *Buffer) MergeOrDiscard(attributes dfs.Attributes) error {
 // Range is Length bytes of a file, from Offset on.
 type Range struct{ Offset, Length int64 }
 
-// SaveChanges writes the changed bytes at their offsets, also after Err, and returns the ranges that it has
-// written, even with an error. It goes on after a chunk that was sent ahead and cannot be read back.
+// SaveChanges copies the changed bytes to their offsets in to, so that they can be recovered; it works after Err too.
+// It returns the ranges that it has written, even with an error. It skips a chunk that was sent ahead and cannot be
+// read back, and returns the first such error in the end.
 func (b *Buffer) SaveChanges(to io.WriterAt) (saved []Range, unread error) {
-	s, page := &b.store, make([]byte, PageSize)
-	var start int64
+	s := &b.store
+	page := make([]byte, PageSize)
+	var start int64 // the offset in the file from which the store's offsets count
 	if b.appending {
 		start = b.entry.Size
 	}
@@ -249,7 +269,8 @@ func (b *Buffer) SaveChanges(to io.WriterAt) (saved []Range, unread error) {
 			n, err := s.read(page, c)
 			if err != nil && !s.isLocal(c) {
 				unread = cmp.Or(unread, b.public(err))
-				c = c.From(min(c.End, c.Offset+s.staging.Behind(c.At)[0].To-c.At))
+				restOfChunk := s.staging.Behind(c.At)[0].To - c.At
+				c = c.From(min(c.End, c.Offset+restOfChunk))
 				continue
 			}
 			if err == nil {

@@ -14,8 +14,8 @@ func (b *Buffer) BeginSave() {
 	b.saving = b.shared
 }
 
-// FinishSave merges the buffer and says that the file is whole, also after a create that has marked it unfinished.
-// Later commits belong to the next save.
+// FinishSave merges the buffer, and tells the cluster that the file is complete. It does so even if nothing was
+// written, because the creation of the file may have marked it unfinished. Later commits belong to the next save.
 func (b *Buffer) FinishSave() error {
 	if err := b.Merge(""); err != nil {
 		return err
@@ -24,7 +24,8 @@ func (b *Buffer) FinishSave() error {
 	if !b.shared || b.finished {
 		return nil
 	}
-	err := b.c.Uploads.SendWrite(b.sending, &upload.Write{Request: protocol.WriteRequest{FileRef: b.ref(), Edits: []dfs.Edit{}, Finish: true}})
+	request := protocol.WriteRequest{FileRef: b.ref(), Edits: []dfs.Edit{}, Finish: true}
+	err := b.client.Uploads.SendWrite(b.sending, &upload.Write{Request: request})
 	b.finished = err == nil
 	return b.public(err)
 }

@@ -8,15 +8,15 @@ import (
 // Scratch is the local memory and disk that Buffers share. It is safe for concurrent use.
 type Scratch struct {
 	disk    *Disk
-	reads   waiting.Semaphore // to read ahead
-	writes  waiting.Semaphore // to send what is written at once
-	commits *upload.Budget    // of buffers that do not stream
+	reads   waiting.Semaphore // a slot allows a reader to read ahead
+	writes  waiting.Semaphore // a slot allows a buffer to send chunks while they are written
+	commits *upload.Budget    // memory for the commits of the other buffers
 
-	clusterChunks bool
-	copiesLeave   int64 // bytes of the disk that copies of sent chunks leave free; 0 for no copies
+	clusterChunks bool  // see WithClusterChunks
+	copiesLeave   int64 // bytes of the disk that copies of sent chunks must leave free; 0 for no copies
 }
 
-// The buffers that send their changes from the disk share a budget of memory. A large one takes four chunks of it.
+// The arguments of the budget Scratch.commits. A large commit takes the memory of four chunks.
 const (
 	commitBytes                = 64 << 20
 	fewestCommits, mostCommits = 4, 32

@@ -41,13 +41,13 @@ type Spool struct {
 // newSpool returns an empty Spool, which takes no space yet.
 func newSpool(disk *Disk) Spool { return Spool{disk: disk} }
 
-// Read fills p with bytes of one page that were written.
+// Read fills p with the bytes at offset. They must have been written, and lie within one page.
 func (s *Spool) Read(p []byte, offset int64) error {
 	_, err := s.file.ReadAt(p, s.slots[offset/PageSize]+offset%PageSize)
 	return spoolError(err)
 }
 
-// Write keeps bytes of one page.
+// Write stores p at offset. The bytes must lie within one page.
 func (s *Spool) Write(p []byte, offset int64) (err error) {
 	if s.file == nil {
 		file, err := os.CreateTemp(s.disk.dir, "dfs-spool-")
@@ -73,7 +73,8 @@ func (s *Spool) Write(p []byte, offset int64) (err error) {
 // place finds space for a page in the file.
 func (s *Spool) place() (slot int64, err error) {
 	if last := len(s.spare) - 1; last >= 0 {
-		slot, s.spare = s.spare[last], s.spare[:last]
+		slot = s.spare[last]
+		s.spare = s.spare[:last]
 		return slot, nil
 	}
 	if s.disk.free.Add(-PageSize) < 0 {

@@ -14,15 +14,16 @@ import (
 // ascending order, go into a log: its full chunks are sent to the DataNodes at once, and its tail is
 // in memory. All else goes into the spool.
 //
-// The buffer's readers look at changes, spool, sent and tail under mu, so those change only under it. write takes
-// it by itself, and not while it waits; the callers of truncate and release hold it.
+// The buffer's readers read changes, spool, sent and tail under mu, so those fields change only under mu. The method
+// write locks mu itself, but never while it waits. The callers of truncate and release hold mu.
 type changeStore struct {
-	c         *Client
+	client    *Client
 	mu        *sync.Mutex // of the buffer
 	scratch   *Scratch
 	chunkSize int64
-	begin     func() (*upload.Staging, error)
-	refuse    func(error) bool // see Buffer.refuse
+	begin     func() (*upload.Staging, error) // opens the staging
+	// recordRejection records a failure to send, and tells whether the buffer survives it. For nil it returns false.
+	recordRejection func(error) bool
 
 	changes   Changes
 	spool     Spool
@@ -31,19 +32,20 @@ type changeStore struct {
 	copies    Spool           // local copies of the first sent chunks, by position in the log; for the owner only
 	copied    int64           // bytes in copies
 	tail      []byte          // the bytes of the log that follow the sent ones
-	memory    *[]byte         // of the staging, in which tail lies
-	next      int64           // the offset behind what was logged last
+	memory    *[]byte         // the buffer of the staging in which tail lies; nil while tail is a plain slice
+	next      int64           // the offset in the file at which the last logged write has ended
 	writing   bool            // it holds a slot of Scratch.writes, which allows sending ahead
 	rejection error           // of the last try to store the changes; the log then grows by no chunk
 }
 
-// write returns how many bytes it has taken.
+// write stores p at offset, page by page, and returns how many bytes it has stored.
 func (s *changeStore) write(p []byte, offset int64) (done int, _ error) {
 	for done < len(p) {
 		at := offset + int64(done)
-		n, err := s.writeSome(p[done:][:min(int64(len(p)-done), PageSize-at%PageSize)], at)
+		inPage := min(int64(len(p)-done), PageSize-at%PageSize)
+		n, err := s.writeSome(p[done:][:inPage], at)
 		if err != nil {
-			return done, cmp.Or(s.rejection, err) // that is why it has needed the spool
+			return done, cmp.Or(s.rejection, err) // a rejection is the real cause: it has sent the bytes to the spool
 		}
 		done += n
 	}
@@ -58,41 +60,62 @@ func (s *changeStore) write(p []byte, offset int64) (done int, _ error) {
 //   - Bytes at or behind the last logged offset are added to the log, if the store may send chunks.
 //   - All other bytes go to the spool.
 func (s *changeStore) writeSome(p []byte, offset int64) (int, error) {
-	if rest := s.changes.Behind(offset); len(rest) > 0 && rest[0].Offset <= offset && rest[0].Kind == Logged {
-		if at := rest[0].From(offset).At - s.sent; at >= 0 {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			return copy(s.tail[at:at+rest[0].End-offset], p), nil
-		}
+	if n, ok := s.overwriteTail(p, offset); ok {
+		return n, nil
 	}
-	length := int64(len(s.tail) + len(p))
-	switch {
-	case s.memory == nil && length <= PageSize && length < s.chunkSize:
-	case offset >= s.next && s.rejection == nil && s.scratch.writes.Hold(&s.writing):
-		// A tail that fits a preallocated chunk needs no upload, so its commit takes only one Raft entry.
-		if s.staging != nil || length > frame.MaxReserved || length >= s.chunkSize {
-			if err := s.growTail(); s.refuse(err) {
-				return len(p), s.writeToSpool(p, offset)
-			} else if err != nil {
-				return 0, err
-			}
-		}
-		p = p[:min(int64(len(p)), s.chunkSize-int64(len(s.tail)))]
-	default:
+	newTail := int64(len(s.tail) + len(p)) // the length that the tail would have with p
+	if s.memory == nil && newTail <= PageSize && newTail < s.chunkSize {
+		return len(p), s.appendToLog(p, offset)
+	}
+	maySend := offset >= s.next && s.rejection == nil && s.scratch.writes.Hold(&s.writing)
+	if !maySend {
 		return len(p), s.writeToSpool(p, offset)
 	}
+	// A tail that fits a preallocated chunk needs no upload, so its commit takes only one Raft entry.
+	fitsPut := newTail <= frame.MaxReserved && newTail < s.chunkSize
+	if s.staging != nil || !fitsPut {
+		if err := s.growTail(); err != nil {
+			if !s.recordRejection(err) {
+				return 0, err
+			}
+			return len(p), s.writeToSpool(p, offset)
+		}
+	}
+	p = p[:min(int64(len(p)), s.chunkSize-int64(len(s.tail)))]
+	return len(p), s.appendToLog(p, offset)
+}
+
+// overwriteTail changes the tail in place if it has the byte at offset, and returns how many bytes of p it has taken.
+func (s *changeStore) overwriteTail(p []byte, offset int64) (n int, ok bool) {
+	rest := s.changes.Behind(offset)
+	if len(rest) == 0 || rest[0].Offset > offset || rest[0].Kind != Logged {
+		return 0, false
+	}
+	c := rest[0].From(offset)
+	inTail := c.At - s.sent
+	if inTail < 0 { // the byte has been sent
+		return 0, false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return copy(s.tail[inTail:inTail+c.End-offset], p), true
+}
+
+// appendToLog adds p to the tail, and sends a chunk once the tail has enough for one.
+func (s *changeStore) appendToLog(p []byte, offset int64) error {
 	s.next = offset + int64(len(p))
 	s.mu.Lock()
 	s.changes.Put(Change{Offset: offset, End: s.next, Kind: Logged, At: s.sent + int64(len(s.tail))})
 	s.tail = append(s.tail, p...)
 	s.mu.Unlock()
 	if s.staging == nil || len(s.tail) < s.staging.Enough() {
-		return len(p), nil
+		return nil
 	}
-	if err := s.sendChunk(); !s.refuse(err) {
-		return len(p), err
+	err := s.sendChunk()
+	if s.recordRejection(err) {
+		return nil // the staging keeps the bytes for the next commit
 	}
-	return len(p), nil
+	return err
 }
 
 func (s *changeStore) writeToSpool(p []byte, offset int64) error {
@@ -107,11 +130,13 @@ func (s *changeStore) writeToSpool(p []byte, offset int64) error {
 
 // sendChunk makes a chunk of the beginning of the tail, which has enough for one.
 func (s *changeStore) sendChunk() error {
-	full, end := s.memory, s.staging.Boundary(s.tail)
+	full := s.memory
+	end := s.staging.Boundary(s.tail)
 	s.keepCopy(s.tail[:end])
 	s.mu.Lock()
 	s.sent += int64(end)
-	s.tail, s.memory = bytes.Clone(s.tail[end:]), nil // it must leave the memory before that is given away
+	s.tail = bytes.Clone(s.tail[end:]) // a copy, because Send takes over the memory
+	s.memory = nil
 	s.mu.Unlock()
 	if err := s.staging.Send(full, end); err != nil {
 		return err
@@ -122,7 +147,10 @@ func (s *changeStore) sendChunk() error {
 // keepCopy also writes the next chunk to the local disk, if that has space to spare. The copy is useful because the
 // DataNodes return the chunk only while its upload lasts, and only to a caller who may still use that upload.
 func (s *changeStore) keepCopy(chunk []byte) {
-	if leave := s.scratch.copiesLeave; leave == 0 || s.copied != s.sent || s.scratch.disk.Free()-int64(len(chunk)) < leave {
+	if s.scratch.copiesLeave == 0 || s.copied != s.sent { // copies are off, or an earlier chunk has none
+		return
+	}
+	if s.scratch.disk.Free()-int64(len(chunk)) < s.scratch.copiesLeave {
 		return
 	}
 	for len(chunk) > 0 {
@@ -131,7 +159,8 @@ func (s *changeStore) keepCopy(chunk []byte) {
 			s.dropCopies()
 			return
 		}
-		chunk, s.copied = chunk[n:], s.copied+n
+		chunk = chunk[n:]
+		s.copied += n
 	}
 }
 
@@ -147,7 +176,7 @@ func (s *changeStore) stage() (err error) {
 	return err
 }
 
-// growTail moves the tail into memory that takes a whole chunk.
+// growTail opens the staging and moves the tail into memory that takes a whole chunk, unless that is done already.
 func (s *changeStore) growTail() (err error) {
 	if err := s.stage(); err != nil || s.memory != nil {
 		return err
@@ -191,17 +220,21 @@ func (s *changeStore) read(p []byte, c Change) (int, error) {
 func (s *changeStore) truncate(size int64) {
 	s.changes.Cut(size)
 	s.spool.Truncate(size)
-	if s.next = min(s.next, size); slices.ContainsFunc(s.changes, func(c Change) bool { return c.Kind == Logged }) {
+	s.next = min(s.next, size)
+	if slices.ContainsFunc(s.changes, func(c Change) bool { return c.Kind == Logged }) {
 		return
 	}
+	// No change refers to the log any more, so it starts afresh.
 	s.dropCopies()
-	if s.tail, s.sent, s.next = s.tail[:0], 0, 0; s.staging != nil {
+	s.tail = s.tail[:0]
+	s.sent, s.next = 0, 0
+	if s.staging != nil {
 		s.staging.Chunks = nil
 	}
 }
 
-// bytes returns how many the changes have, without holes.
-func (s *changeStore) bytes() (sum int64) {
+// dataBytes returns the total length of the changes, without holes.
+func (s *changeStore) dataBytes() (sum int64) {
 	for _, c := range s.changes {
 		if c.Kind != Hole {
 			sum += c.End - c.Offset
@@ -217,12 +250,13 @@ func (s *changeStore) release() {
 	s.changes, s.rejection = nil, nil
 }
 
-// releaseLog is release for a log that no change refers to any more.
+// releaseLog frees the log and the slot for sending. No change may refer to the log any more.
 func (s *changeStore) releaseLog() {
 	if s.memory != nil {
-		s.c.Buffers.Put(s.memory)
+		s.client.Buffers.Put(s.memory)
 	}
 	s.dropCopies()
 	s.scratch.writes.LetGo(&s.writing)
-	s.staging, s.tail, s.memory, s.sent, s.next = nil, nil, nil, 0, 0
+	s.staging, s.tail, s.memory = nil, nil, nil
+	s.sent, s.next = 0, 0
 }
