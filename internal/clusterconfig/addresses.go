@@ -39,15 +39,18 @@ func canonicalHosts(text string) (string, error) {
 	return strings.Join(hosts, ","), nil
 }
 
+// canonicalHost validates one host name or IP address, and returns an address in its standard form.
 func canonicalHost(text string) (string, error) {
-	ip, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(text, "["), "]"))
-	ip = ip.Unmap()
-	switch {
-	case err == nil && (ip.IsUnspecified() || ip.IsMulticast() || ip.Zone() != ""):
-		return "", dfs.Errorf(dfs.Invalid, "no client can connect to %.60s", text)
-	case err == nil:
+	unbracketed := strings.TrimSuffix(strings.TrimPrefix(text, "["), "]")
+	if ip, err := netip.ParseAddr(unbracketed); err == nil {
+		ip = ip.Unmap()
+		if ip.IsUnspecified() || ip.IsMulticast() || ip.Zone() != "" {
+			return "", dfs.Errorf(dfs.Invalid, "no client can connect to %.60s", text)
+		}
 		return ip.String(), nil
-	case !hostPattern.MatchString(text) || strings.Trim(text, "0123456789.") == "":
+	}
+	onlyDigitsAndDots := strings.Trim(text, "0123456789.") == "" // a mistyped IP address
+	if onlyDigitsAndDots || !hostPattern.MatchString(text) {
 		return "", dfs.Errorf(dfs.Invalid, "%.60q is neither a host name nor an IP address; write a list like files.example.com,10.0.0.100, without scheme, port or prefix length", text)
 	}
 	return text, nil

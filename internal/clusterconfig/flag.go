@@ -18,7 +18,7 @@ func (f *Flag) Set(text string) (err error) {
 // String returns the canonical value.
 func (f *Flag) String() string { return f.value }
 
-// Type stands for the value in the help.
+// Type returns the placeholder for the value in the help, such as "duration".
 func (f *Flag) Type() string { return string(f.Key.kind) }
 
 // IsBoolFlag tells whether the flag may stand without a value.

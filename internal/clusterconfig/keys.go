@@ -28,13 +28,14 @@ type Key struct {
 	least, most int64
 	zeroIsOff   bool // 0 is accepted, too
 
-	// safety ranks values: the highest deletes least. It is nil for a setting that is per server.
+	// safety ranks values. When the cluster and its nodes have different values, the highest applies, which is the
+	// one that deletes least. It is nil for a setting that is per server.
 	safety func(number int64) int64
-	// sticky values become the cluster's when the last node that had them drops them or leaves.
+	// sticky makes a node's value the cluster's when the last node that had it drops it or leaves; see Inherit.
 	sticky bool
-	// keeps ranks the values of a setting by which the cluster destroys something: the highest keeps most.
-	// A change to a lower one has a grace period, in which the earlier value stays in force.
-	keeps func(number int64) int64
+	// retention is set if the cluster destroys something according to the setting. It ranks values too, but to judge
+	// a change: after a change to a lower value, the earlier value stays in force for a grace period (SparePeriod).
+	retention func(number int64) int64
 	// sparesByAge puts a new value in force at once, even during the grace period. The task that deletes must then
 	// use Values.Spared, and apply the earlier value to what was stored before the change.
 	sparesByAge bool
@@ -50,6 +51,8 @@ func define(key Key) *Key {
 	Keys = append(Keys, &key)
 	return &key
 }
+
+// The rankings for Key.safety and Key.retention are named after the values that rank highest. "Never" is 0.
 
 func larger(n int64) int64  { return n }
 func smaller(n int64) int64 { return -n }
@@ -76,7 +79,7 @@ var (
 	AuditSize = define(Key{
 		Name: "audit-size", Default: "64MiB", Role: NameNode, Local: true,
 		Help: "size at which the audit log of a NameNode is rotated; eight old files are kept",
-		kind: size, least: mebibyte, safety: larger, sticky: true, keeps: larger,
+		kind: size, least: mebibyte, safety: larger, sticky: true, retention: larger,
 	})
 	BackupCompress = define(Key{
 		Name: "backup-compress", Default: "true", Role: NameNode,
@@ -86,12 +89,12 @@ var (
 	BackupInterval = define(Key{
 		Name: "backup-interval", Default: "1h", Role: NameNode, Local: true,
 		Help: "how often each NameNode writes a backup of the namespace; 0 for never",
-		kind: duration, least: second, zeroIsOff: true, keeps: largerOrNever, sparesByAge: true,
+		kind: duration, least: second, zeroIsOff: true, retention: largerOrNever, sparesByAge: true,
 	})
 	BackupKeep = define(Key{
 		Name: "backup-keep", Default: "24", Role: NameNode, Local: true,
 		Help: "how many backups each NameNode keeps",
-		kind: count, least: 1, most: maxCount, safety: larger, sticky: true, keeps: larger, sparesByAge: true,
+		kind: count, least: 1, most: maxCount, safety: larger, sticky: true, retention: larger, sparesByAge: true,
 	})
 	Balance = define(Key{
 		Name: "balance", Default: "true", Role: NameNode, Local: true,
@@ -116,12 +119,12 @@ var (
 	FinalizeAfter = define(Key{
 		Name: "finalize-after", Default: "1d", Role: NameNode, Local: true,
 		Help: "time after an upgrade at which the feature level is raised; 0 for 'dfs admin upgrade finalize' only",
-		kind: duration, least: second, zeroIsOff: true, safety: largerOrNever, keeps: largerOrNever,
+		kind: duration, least: second, zeroIsOff: true, safety: largerOrNever, retention: largerOrNever,
 	})
 	ForgetAfter = define(Key{
 		Name: "forget-after", Default: "7d", Role: NameNode, Local: true,
 		Help: "how long a DataNode must be down, with all its chunks re-replicated, before it is forgotten; 0 for never",
-		kind: duration, least: second, zeroIsOff: true, safety: largerOrNever, keeps: largerOrNever,
+		kind: duration, least: second, zeroIsOff: true, safety: largerOrNever, retention: largerOrNever,
 	})
 	GatewayAudit = define(Key{
 		Name: "gateway-audit", Default: "false", Role: Server,
@@ -136,7 +139,7 @@ var (
 	ReclaimGrace = define(Key{
 		Name: "reclaim-grace", Default: "1m", Role: NameNode, Local: true,
 		Help: "how long chunks of deleted files are kept for open readers; those that a namespace backup needs stay longer while there is space",
-		kind: duration, safety: larger, keeps: larger,
+		kind: duration, safety: larger, retention: larger,
 	})
 	RecodeAfter = define(Key{
 		Name: "recode-after", Default: "1h", Role: NameNode, Local: true,
@@ -186,7 +189,7 @@ var (
 	TrashExpiry = define(Key{
 		Name: "trash-expiry", Default: "1d", Role: NameNode, Local: true,
 		Help: "how long items in the trash can be restored",
-		kind: duration, least: second, safety: larger, sticky: true, keeps: larger, sparesByAge: true,
+		kind: duration, least: second, safety: larger, sticky: true, retention: larger, sparesByAge: true,
 	})
 	TrimDelay = define(Key{
 		Name: "trim-delay", Default: "10s", Role: NameNode, Local: true,
@@ -215,15 +218,18 @@ var (
 	})
 )
 
-// Lookup returns the setting of the cluster that has a name. Errors: dfs.Invalid.
+// Lookup returns the setting with the given name. Errors: dfs.Invalid, whose message suggests similar names.
 func Lookup(name string) (*Key, error) {
 	var similar []string
-	plain := strings.ReplaceAll(strings.ToLower(name[strings.LastIndex(name, ".")+1:]), "_", "-")
+	// For the suggestions, "namenode.Trash_Expiry" counts as "trash-expiry".
+	lastPart := name[strings.LastIndex(name, ".")+1:]
+	normalized := strings.ReplaceAll(strings.ToLower(lastPart), "_", "-")
 	for _, key := range Keys {
 		if key.Name == name {
 			return key, nil
 		}
-		if len(plain) > 2 && (strings.Contains(key.Name, plain) || strings.HasPrefix(plain, key.Name)) {
+		resembles := strings.Contains(key.Name, normalized) || strings.HasPrefix(normalized, key.Name)
+		if resembles && len(normalized) > 2 {
 			similar = append(similar, key.Name)
 		}
 	}

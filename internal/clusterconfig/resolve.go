@@ -9,7 +9,7 @@ import (
 
 func (k *Key) safer(a, b string) bool { return k.safety(k.Number(a)) > k.safety(k.Number(b)) }
 
-// Resolve returns the value of a key that applies, and where values for it come from.
+// Resolve returns the value of a key that applies, together with its source and all competing values.
 func (t Table) Resolve(key *Key) health.Setting {
 	s := health.Setting{Key: key.Name, Default: key.Default, Help: key.Help, PerServer: key.safety == nil}
 	for _, row := range t {
@@ -27,11 +27,8 @@ func (t Table) Resolve(key *Key) health.Setting {
 			s.Local = append(s.Local, local)
 		}
 	}
-	for _, row := range t {
-		hasValue := slices.ContainsFunc(s.Local, func(local health.LocalSetting) bool { return local.Node == row.Node })
-		if row.Key == "" && row.Role == key.Role && s.Cluster == "" && len(s.Local) > 0 && !hasValue {
-			s.OnDefault = append(s.OnDefault, row.Node)
-		}
+	if s.Cluster == "" && len(s.Local) > 0 { // the default of the other nodes competes with the local values
+		s.OnDefault = t.nodesWithoutValue(key.Role, s.Local)
 	}
 	s.Earlier, s.SparedUntil = t.sparing(key)
 	candidates := candidatesOf(&s)
@@ -46,6 +43,18 @@ func (t Table) Resolve(key *Key) health.Setting {
 		s.Source = health.FromDefault
 	}
 	return s
+}
+
+// nodesWithoutValue returns the nodes of a role that have reported their settings, but have none of the values.
+func (t Table) nodesWithoutValue(role string, values []health.LocalSetting) (nodes []string) {
+	for _, row := range t {
+		isReport := row.Key == "" && row.Role == role
+		hasValue := slices.ContainsFunc(values, func(local health.LocalSetting) bool { return local.Node == row.Node })
+		if isReport && !hasValue {
+			nodes = append(nodes, row.Node)
+		}
+	}
+	return nodes
 }
 
 // candidatesOf returns the values that count, one for each source.
@@ -70,14 +79,21 @@ func candidatesOf(s *health.Setting) (values []string) {
 // choose returns the safest candidate. For a setting that is per server, it returns the cluster's
 // value, or else the most common one.
 func (k *Key) choose(candidates []string, cluster string) string {
-	if k.safety == nil && cluster != "" {
+	perServer := k.safety == nil
+	if perServer && cluster != "" {
 		return cluster
 	}
 	seen := make(map[string]int)
 	best := candidates[0]
 	for _, value := range candidates {
 		seen[value]++
-		if k.safety == nil && seen[value] > seen[best] || k.safety != nil && k.safer(value, best) {
+		var better bool
+		if perServer {
+			better = seen[value] > seen[best]
+		} else {
+			better = k.safer(value, best)
+		}
+		if better {
 			best = value
 		}
 	}
@@ -93,13 +109,13 @@ func (t Table) ResolveAll() []health.Setting {
 	return all
 }
 
-// ValueOn returns the value that a node works by. All is the result of ResolveAll, and may lack the key. Local is
-// the node's own settings, which may be newer than all.
+// ValueOn returns the value that a node works by. The argument all is a result of ResolveAll, and may lack the key.
+// The argument local has the node's own settings, which the table may not reflect yet.
 func (k *Key) ValueOn(node string, local *health.LocalSettings, all []health.Setting) string {
 	s := k.settingIn(all)
 	own := localValue(local, k)
 	if slices.Contains(s.Local, health.LocalSetting{Node: node, Value: own, Overridden: true}) {
-		own = ""
+		own = "" // an admin has overridden this very value
 	}
 	if k.safety == nil {
 		return cmp.Or(own, s.Cluster, k.Default)

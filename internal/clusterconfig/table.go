@@ -22,13 +22,18 @@ func (t Table) without(drop func(dfs.ConfigValue) bool) Table {
 	return slices.DeleteFunc(slices.Clone(t), drop)
 }
 
-// Set gives the cluster a value, or with "" removes it. With override, the local values that
-// differ from it stop counting, each until it changes.
+// Set gives the cluster a value for a key, or removes it if value is "". With override, the present local values of
+// the key stop counting: each until its node changes it, or until the cluster's value is removed.
 func (t Table) Set(key *Key, value string, override bool) Table {
 	next := t.without(func(row dfs.ConfigValue) bool { return row.Node == "" && row.Key == key.Name })
-	for i := range next {
-		if row := &next[i]; row.Key == key.Name {
-			row.Overridden = value != "" && (override || row.Overridden)
+	for i, row := range next {
+		if row.Key != key.Name {
+			continue
+		}
+		if value == "" {
+			next[i].Overridden = false
+		} else if override {
+			next[i].Overridden = true
 		}
 	}
 	if value != "" {
@@ -41,11 +46,14 @@ func (t Table) Set(key *Key, value string, override bool) Table {
 	return next
 }
 
-// Update takes in what nodes have reported, and drops the nodes that have left the cluster. A node
-// that has not reported keeps its values.
+// Update replaces the rows of each node that has a report in reports, and drops the rows of the nodes that have left
+// the cluster. A node without a report keeps its rows.
 func (t Table) Update(reports map[Node]*health.LocalSettings, exists func(Node) bool) Table {
 	next := t.without(func(row dfs.ConfigValue) bool {
-		return row.Node != "" && (reports[nodeOf(row)] != nil || !exists(nodeOf(row)))
+		if row.Node == "" { // a value of the cluster
+			return false
+		}
+		return reports[nodeOf(row)] != nil || !exists(nodeOf(row))
 	})
 	for node, local := range reports {
 		if !exists(node) {
@@ -60,8 +68,11 @@ func (t Table) Update(reports map[Node]*health.LocalSettings, exists func(Node) 
 			}
 		}
 	}
-	if !slices.ContainsFunc(next, func(row dfs.ConfigValue) bool { return row.Key != "" }) {
-		next = next.without(func(row dfs.ConfigValue) bool { return row.Role != NameNode }) // only Reported needs rows then
+	// While nothing is set anywhere, it does not matter who has the defaults. Only Reported then needs rows, and only
+	// those of NameNodes.
+	anyValue := slices.ContainsFunc(next, func(row dfs.ConfigValue) bool { return row.Key != "" })
+	if !anyValue {
+		next = next.without(func(row dfs.ConfigValue) bool { return row.Role != NameNode })
 	}
 	slices.SortFunc(next, dfs.ConfigValue.Compare)
 	return next
@@ -92,9 +103,9 @@ func localValue(local *health.LocalSettings, key *Key) string {
 	return value
 }
 
-// Inherit keeps a sticky setting from falling to a value that deletes more, only because the nodes that had the
-// safer value in before have dropped it or left. It makes the safer value the cluster's. So a reinstall or a
-// restore without the config file shortens nothing.
+// Inherit makes sure that a reinstall, or a restore without the config file, deletes no more than before. It compares
+// t with the earlier table. If a sticky setting has become less safe because a node has dropped its value or left,
+// Inherit makes the safer value the cluster's.
 func (t Table) Inherit(before Table) Table {
 	for _, key := range Keys {
 		if !key.sticky {
@@ -104,12 +115,13 @@ func (t Table) Inherit(before Table) Table {
 		if now.Cluster != "" || !key.safer(was.Value, now.Value) {
 			continue
 		}
-		dropped := func(local health.LocalSetting) bool {
+		withdrawn := func(local health.LocalSetting) bool {
 			stillSet := slices.ContainsFunc(now.Local, func(other health.LocalSetting) bool { return other.Node == local.Node })
 			return local.Value == was.Value && !stillSet
 		}
-		if slices.ContainsFunc(was.Local, dropped) {
-			t = t.Set(key, was.Value, false)
+		if slices.ContainsFunc(was.Local, withdrawn) {
+			const override = false
+			t = t.Set(key, was.Value, override)
 		}
 	}
 	return t

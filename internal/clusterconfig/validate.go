@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// None is the value of a text that is empty.
+// None is the value that leaves a textual setting empty.
 const None = "none"
 
 const (
@@ -62,7 +62,7 @@ func (k *Key) Validate(text string) (string, error) {
 	}
 	problem := ""
 	switch n := k.Number(value); {
-	case n == 0 && k.zeroIsOff:
+	case n == 0 && k.zeroIsOff: // valid whatever the bounds are
 	case k == ChunkSize && !dfs.IsClusterChunkSize(n):
 		problem = "it must be whole MiB, from " + k.format(k.least) + " to " + k.format(k.most)
 	case k.most != 0 && (n < k.least || n > k.most):
@@ -82,7 +82,7 @@ func (k *Key) Validate(text string) (string, error) {
 	return value, nil
 }
 
-// areOrigins accepts a comma-separated list of what dfs.IsOriginPattern does.
+// areOrigins tells whether each item of a comma-separated list is an origin pattern.
 func areOrigins(list string) bool {
 	for origin := range strings.SplitSeq(list, ",") {
 		if !dfs.IsOriginPattern(origin) {
@@ -161,7 +161,7 @@ func (k *Key) Number(value string) int64 {
 	return 0
 }
 
-// Declare adds a value to the local settings of a node, unless the key cannot have it.
+// Declare adds a value, in canonical form, to the local settings of a node. It ignores a malformed value.
 func (k *Key) Declare(local *health.LocalSettings, text string) {
 	if value, err := k.canonical(text); err == nil {
 		local.Values = append(local.Values, health.SettingValue{Key: k.Name, Value: value})
@@ -199,7 +199,8 @@ func formatSize(bytes int64) string {
 		if bytes == 0 || bytes%1024 != 0 {
 			break
 		}
-		bytes, unit = bytes/1024, next
+		bytes /= 1024
+		unit = next
 	}
 	return strconv.FormatInt(bytes, 10) + unit
 }

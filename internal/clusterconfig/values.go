@@ -41,7 +41,9 @@ func ValuesOn(node string, local *health.LocalSettings, all []health.Setting) *V
 	for i, key := range Keys {
 		setting := key.settingIn(all)
 		text := key.ValueOn(node, local, all)
-		if setting.Earlier != "" && !key.sparesByAge && key.KeepsLess(text, setting.Earlier) {
+		// During a grace period the earlier value stays in force, unless the key's task applies it by age itself.
+		inGracePeriod := setting.Earlier != "" && key.KeepsLess(text, setting.Earlier)
+		if inGracePeriod && !key.sparesByAge {
 			text = setting.Earlier
 		}
 		values[i] = value{text: text, number: key.Number(text), earlier: setting.Earlier, sparedUntil: setting.SparedUntil}
@@ -74,7 +76,8 @@ func (v *Values) Text(key *Key) string {
 	return ""
 }
 
-// Spared returns the earlier Number of a key and the grace period of its change. Outside one, all are zero.
+// Spared returns the Number that a key had before a change that keeps less, and the start and end of the grace period
+// of that change. Outside a grace period, all results are zero.
 func (v *Values) Spared(key *Key) (earlier int64, since, until time.Time) {
 	value := v.values[key.index]
 	if value.earlier == "" {

@@ -10,7 +10,8 @@ import (
 // Meaning says in a sentence what the cluster does with a canonical value.
 func (k *Key) Meaning(value string) string {
 	n := k.Number(value)
-	period := inWords(time.Duration(n))
+	period := inWords(time.Duration(n)) // for a duration
+	on := n == 1                        // for a boolean
 	either := func(holds bool, yes, no string) string {
 		if holds {
 			return yes
@@ -21,29 +22,29 @@ func (k *Key) Meaning(value string) string {
 	case Address:
 		return either(value == None, "the servers share no address", "the certificates of all servers are also valid for "+value)
 	case Audit:
-		return either(n == 1, "every NameNode logs each request in its audit log", "the NameNodes keep no audit log")
+		return either(on, "every NameNode logs each request in its audit log", "the NameNodes keep no audit log")
 	case AuditSize:
 		return "an audit log is rotated at " + value + ", and eight old files are kept"
 	case BackupCompress:
-		return "new scheduled backups hold " + either(n == 1, "files.json.zst and nodes.json.zst", "files.json and nodes.json")
+		return "new scheduled backups hold " + either(on, "files.json.zst and nodes.json.zst", "files.json and nodes.json")
 	case BackupInterval:
 		return either(n == 0, "the namespace is never backed up", "each NameNode backs up the namespace at intervals of "+period)
 	case BackupKeep:
 		return "each NameNode keeps " + counted(n, "backup") + " of the namespace"
 	case Balance:
-		return either(n == 1, "chunks move from fuller servers to emptier ones", "chunks stay where they are, however full their servers get")
+		return either(on, "chunks move from fuller servers to emptier ones", "chunks stay where they are, however full their servers get")
 	case ChunkSize:
 		return "new large files get chunks of " + value + "; existing files keep theirs"
 	case DownAfter:
 		return "a server that is silent for " + period + " counts as down, and its chunks are re-replicated"
 	case EncryptTraffic:
-		return either(n == 1, "servers send chunks over TLS, and refuse plain HTTP", "chunks travel over plain HTTP")
+		return either(on, "servers send chunks over TLS, and refuse plain HTTP", "chunks travel over plain HTTP")
 	case FinalizeAfter:
 		return either(n == 0, "only 'dfs admin upgrade finalize' finalizes an upgrade", "an upgrade is finalized "+period+" after its last server")
 	case ForgetAfter:
 		return either(n == 0, "a server that is down is never forgotten", "a server is forgotten once it has been down for "+period+", and its chunks are re-replicated")
 	case GatewayAudit:
-		return either(n == 1, "every server logs each request to its gateway", "the gateways keep no audit log")
+		return either(on, "every server logs each request to its gateway", "the gateways keep no audit log")
 	case MaxRetention:
 		return "object lock can be asked for " + period + " at most"
 	case ReclaimGrace:
@@ -51,7 +52,7 @@ func (k *Key) Meaning(value string) string {
 	case RecodeAfter:
 		return "coded files are re-encoded once a server that they need has been down for " + period
 	case S3ACLs:
-		return either(n == 1, "the ACLs of objects count in new buckets", "new buckets do not use the ACLs of objects")
+		return either(on, "the ACLs of objects count in new buckets", "new buckets do not use the ACLs of objects")
 	case S3CORSOrigins:
 		pages := either(value == "*", "all web pages", "the web pages of "+value)
 		return either(value == None, "no web page", pages) + " may use the buckets that have no CORS rules"
@@ -62,12 +63,12 @@ func (k *Key) Meaning(value string) string {
 	case S3Root:
 		return "the buckets of S3 are the directories in " + value
 	case S3TrimLeadingSlash:
-		return either(n == 1, "S3 takes the key /a for the key a", "S3 takes /a and a for different keys")
+		return either(on, "S3 takes the key /a for the key a", "S3 takes /a and a for different keys")
 	case ShardsPerServer:
 		return either(n == 1, "each shard of a stripe has a server of its own; stripes with pairs are spread or re-encoded",
 			"with too few servers for a code, each may keep two shards of a stripe, on different disks")
 	case SnapshotSelfService:
-		return either(n == 1, "a key with write:/home/alice can read that directory in the snapshots of /home", "only a key that may read /home can read the snapshots of /home")
+		return either(on, "a key with write:/home/alice can read that directory in the snapshots of /home", "only a key that may read /home can read the snapshots of /home")
 	case TrashExpiry:
 		return "a deleted file can be restored from the trash for " + period
 	case TrimDelay:
@@ -91,31 +92,31 @@ func (k *Key) Loss(before, after string) string {
 		return ""
 	}
 	n := k.Number(after)
-	period := inWords(time.Duration(n))
-	lower := n < k.Number(before)
-	less := k.KeepsLess(after, before)
+	period := inWords(time.Duration(n))     // for a duration
+	lower := n < k.Number(before)           // for a boolean: it is switched off
+	keepsLess := k.KeepsLess(after, before) // only for a key with a grace period; 0 for "never" keeps most
 	switch {
 	case k == Address && dropped(before, after) != "":
 		return "clients that connect to " + dropped(before, after) + " are cut off, because the certificates lose that"
 	case (k == Audit || k == GatewayAudit) && lower:
 		return "requests from now on leave no record"
-	case k == AuditSize && less:
+	case k == AuditSize && keepsLess:
 		return "old audit logs are deleted sooner"
 	case k == BackupInterval && n == 0:
 		return "later changes are lost if all NameNodes are lost"
-	case k == BackupInterval && less && k.Number(before) != 0:
+	case k == BackupInterval && keepsLess && k.Number(before) != 0: // to switch backups on loses nothing
 		return "the backups reach less far back, because each new one deletes the oldest"
-	case k == BackupKeep && less:
+	case k == BackupKeep && keepsLess:
 		return "each NameNode deletes all backups but the newest " + after
 	case k == EncryptTraffic && lower:
 		return "whoever can watch the network can read and alter the contents of files"
-	case k == FinalizeAfter && less:
+	case k == FinalizeAfter && keepsLess:
 		return "an upgrade that is older than " + period + " is finalized, which rules out a downgrade"
-	case k == ForgetAfter && less:
+	case k == ForgetAfter && keepsLess:
 		return "servers that have been down for longer than " + period + " are removed from the cluster"
 	case k == MaxRetention && lower:
 		return "S3 clients that ask for a longer retention are refused; existing locks stay"
-	case k == ReclaimGrace && less:
+	case k == ReclaimGrace && keepsLess:
 		return "the chunks of deleted files are removed sooner, and clients that still read them fail"
 	case k == S3CORSOrigins && dropped(before, after) != "" && !slices.Contains(Hosts(after), "*"):
 		return "the web pages of " + dropped(before, after) + " are cut off from those buckets, unless the new value matches them"
@@ -129,7 +130,7 @@ func (k *Key) Loss(before, after string) string {
 		return "S3 clients no longer find the objects that they have stored under keys that begin with a slash"
 	case k == ShardsPerServer && !lower:
 		return "files under a code K+2 or K+3 survive the loss of only one server while there are fewer servers than shards"
-	case k == TrashExpiry && less:
+	case k == TrashExpiry && keepsLess:
 		return "what has been in the trash for longer than " + period + " is deleted for good"
 	case k == UndoInterval && n == 0:
 		return "all undo snapshots are deleted at once"
@@ -145,10 +146,11 @@ func (k *Key) Loss(before, after string) string {
 	return ""
 }
 
-// dropped returns the items of a comma-separated list that another one lacks.
+// dropped returns, as text, the items of the list before that the list after lacks. Hosts splits lists of origins too.
 func dropped(before, after string) string {
 	kept := Hosts(after)
-	return strings.Join(slices.DeleteFunc(Hosts(before), func(item string) bool { return slices.Contains(kept, item) }), ", ")
+	gone := slices.DeleteFunc(Hosts(before), func(item string) bool { return slices.Contains(kept, item) })
+	return strings.Join(gone, ", ")
 }
 
 func counted(n int64, noun string) string {
