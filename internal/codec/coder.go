@@ -12,12 +12,14 @@ import (
 // integers as varints, strings and lists with their length before them. Fields are
 // validated only when they are read, so fsm.Check decodes a command before it is proposed.
 //
+// Each method or function that is named after a type writes *v if the Coder is a writer, and sets *v if it is a reader.
+//
 // After the first fault a reader returns zero values, and Bad says so. A length is
 // believed only as far as bytes are left, so a damaged entry cannot ask for much memory.
 type Coder struct {
 	buf   []byte // what was written, or is still to be read
 	reads bool
-	bad   bool // what was read
+	bad   bool // something malformed was read
 }
 
 // Writer returns a Coder that appends to buf.
@@ -29,7 +31,7 @@ func Reader(data []byte) *Coder { return &Coder{buf: data, reads: true} }
 // Bytes returns what was written.
 func (x *Coder) Bytes() []byte { return x.buf }
 
-// Reads tells which way the Coder goes.
+// Reads tells whether the Coder is a reader.
 func (x *Coder) Reads() bool { return x.reads }
 
 // Bad tells whether something was read that is malformed.
@@ -77,7 +79,8 @@ func (x *Coder) Int(v *int64) {
 // Small is an integer that fits an int on every machine.
 func (x *Coder) Small(v *int) {
 	wide := int64(*v)
-	if x.Int(&wide); !x.reads {
+	x.Int(&wide)
+	if !x.reads {
 		return
 	}
 	if wide != int64(int32(wide)) {
@@ -90,7 +93,8 @@ func (x *Coder) Small(v *int) {
 // UpTo is an integer from 0 to limit.
 func UpTo[T ~int | ~uint8 | ~uint32](x *Coder, v *T, limit uint64) {
 	wide := uint64(*v)
-	if x.Uint(&wide); !x.reads {
+	x.Uint(&wide)
+	if !x.reads {
 		return
 	}
 	if wide > limit {
@@ -125,7 +129,7 @@ func (x *Coder) Bool(v *bool) {
 	}
 }
 
-// Uint32 has a fixed length: most of its values are large.
+// Uint32 is four bytes, little-endian. It is for values that are mostly large, for which a varint would be longer.
 func (x *Coder) Uint32(v *uint32) {
 	switch {
 	case !x.reads:
@@ -204,7 +208,8 @@ func (x *Coder) Path(v *dfs.Path) {
 	}
 }
 
-// Length is that of a list whose elements take at least one byte each.
+// Length codes and returns the length of a list. A writer writes the argument, and a reader ignores it. Each element
+// must take at least one byte, because a reader rejects a length beyond the bytes that are left.
 func (x *Coder) Length(written int) int {
 	n := uint64(written)
 	x.Uint(&n)
@@ -231,12 +236,17 @@ func (x *Coder) SHA256(v *dfs.SHA256) {
 	if !v.IsZero() {
 		raw = v[:]
 	}
-	if x.Raw(&raw); x.reads && len(raw) > 0 && (copy(v[:], raw) < len(raw) || len(raw) < len(v) || v.IsZero()) {
+	x.Raw(&raw)
+	if !x.reads || len(raw) == 0 {
+		return
+	}
+	copy(v[:], raw)
+	if len(raw) != len(v) || v.IsZero() { // a writer never spells the zero digest out
 		x.Fail()
 	}
 }
 
-// List is a list of what element writes and reads.
+// List is a list whose elements the function element codes. A reader appends to *v, which must be empty.
 func List[T any](x *Coder, v *[]T, element func(*T, *Coder)) {
 	n := x.Length(len(*v))
 	if !x.reads {
@@ -268,8 +278,9 @@ func ListUpTo[T any](x *Coder, v *[]T, limit int, element func(*T, *Coder)) {
 
 // Optional is a value that may be nil.
 func Optional[T any](x *Coder, v **T, code func(*Coder, *T)) {
-	there := *v != nil
-	if x.Bool(&there); !there {
+	present := *v != nil
+	x.Bool(&present)
+	if !present {
 		return
 	}
 	if x.reads {
@@ -278,7 +289,7 @@ func Optional[T any](x *Coder, v **T, code func(*Coder, *T)) {
 	code(x, *v)
 }
 
-// Nodes is a list of DataNodes.
+// Nodes is a list of the numbers of DataNodes. It is encoded like a List, but a reader allocates a usual list at once.
 func Nodes[T ~uint32](x *Coder, v *[]T) {
 	n := x.Length(len(*v))
 	if x.reads && n > 0 {
@@ -295,7 +306,7 @@ func Nodes[T ~uint32](x *Coder, v *[]T) {
 	}
 }
 
-// Targets is a list of DataNodes for each of several chunks.
+// Targets is a list of Nodes, one for each of several chunks.
 func Targets[T ~uint32](x *Coder, v *[][]T) {
 	n := x.Length(len(*v))
 	if x.reads && n > 0 {
@@ -311,7 +322,7 @@ func Targets[T ~uint32](x *Coder, v *[][]T) {
 	}
 }
 
-// ChunkIDs are IDs as differences, which are small when the list is sorted.
+// ChunkIDs is a list of IDs, each as its difference from the previous one. That is short when the list is sorted.
 func (x *Coder) ChunkIDs(v *[]dfs.ChunkID) {
 	n := x.Length(len(*v))
 	previous := dfs.ChunkID(0)
@@ -328,7 +339,8 @@ func (x *Coder) ChunkIDs(v *[]dfs.ChunkID) {
 	var step int64
 	for range n {
 		x.Int(&step)
-		if previous += dfs.ChunkID(step); previous == 0 { // not an ID
+		previous += dfs.ChunkID(step)
+		if previous == 0 { // no chunk has the ID 0
 			x.Fail()
 			*v = nil
 			return
@@ -348,7 +360,11 @@ func (x *Coder) Grants(v *[]dfs.Grant) {
 	List(x, v, func(g *dfs.Grant, x *Coder) {
 		UpTo(x, &g.Right, uint64(dfs.LastRight))
 		x.Path(&g.Path)
-		if x.reads && (g.Right == 0 || !g.Right.OnPaths() && !g.Path.IsRoot()) {
+		if !x.reads {
+			return
+		}
+		pathFits := g.Right.OnPaths() || g.Path.IsRoot() // a right that is not about paths is granted on the root
+		if g.Right == 0 || !pathFits {
 			x.Fail()
 		}
 	})

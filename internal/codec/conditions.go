@@ -15,31 +15,35 @@ func Tail[T any](x *Coder, level uint64, v **T, code func(*Coder, *T)) {
 	if *v == nil {
 		return
 	}
-	said := level
-	if x.Uint(&said); said != level {
+	codedLevel := level // a reader overwrites it
+	x.Uint(&codedLevel)
+	if codedLevel != level {
 		x.Fail()
 	}
 	code(x, *v)
 }
 
-// Attributes are valid ones.
+// Attributes is a valid dfs.Attributes.
 func (x *Coder) Attributes(v *dfs.Attributes) {
-	if Text(x, v, dfs.MaxAttributeBytes); x.reads && !v.Valid() {
+	Text(x, v, dfs.MaxAttributeBytes)
+	if x.reads && !v.Valid() {
 		x.Fail()
 	}
 }
 
-// Names is a list of at most limit strings that are no longer than a name.
+// Names is a list of at most limit strings that are no longer than a name. An empty list is read as nil.
 func (x *Coder) Names(v *[]string, limit int) {
-	if ListUpTo(x, v, limit, func(name *string, x *Coder) { Text(x, name, dfs.MaxNameLength) }); x.reads && len(*v) == 0 {
+	ListUpTo(x, v, limit, func(name *string, x *Coder) { Text(x, name, dfs.MaxNameLength) })
+	if x.reads && len(*v) == 0 {
 		*v = nil
 	}
 }
 
 // SomePath is a valid path, or the zero Path.
 func (x *Coder) SomePath(v *dfs.Path) {
-	there := !v.IsZero()
-	if x.Bool(&there); there {
+	present := !v.IsZero()
+	x.Bool(&present)
+	if present {
 		x.Path(v)
 	}
 }
@@ -47,52 +51,59 @@ func (x *Coder) SomePath(v *dfs.Path) {
 // Condition is a dfs.Condition.
 func (x *Coder) Condition(v *dfs.Condition) {
 	x.Uint(&v.Version)
-	if ListUpTo(x, &v.Tokens, dfs.MaxTokens, func(token *uint64, x *Coder) { x.Uint(token) }); x.reads && len(v.Tokens) == 0 {
+	ListUpTo(x, &v.Tokens, dfs.MaxTokens, func(token *uint64, x *Coder) { x.Uint(token) })
+	if x.reads && len(v.Tokens) == 0 {
 		v.Tokens = nil
 	}
 	x.Bool(&v.Unlocked)
 }
 
-// Conditions are dfs.Conditions.
+// One integer packs these parts of a dfs.Conditions. With only implicitBit, it is encoded like the Bool that feature
+// level 4 has in its place.
+const (
+	implicitBit = 1 << 0  // Implicit
+	anchorShift = 1       // Anchor takes the bits 1 to 8
+	objectBit   = 1 << 9  // the encoding ends with Object
+	sourceBit   = 1 << 10 // Object is followed by its Source, which is not 0
+	maxFlags    = implicitBit | math.MaxUint8<<anchorShift | objectBit | sourceBit
+)
+
+// Conditions is a dfs.Conditions.
 func (x *Coder) Conditions(v *dfs.Conditions) {
 	x.Condition(&v.If)
 	x.Uint(&v.Inode)
 	x.Bool(&v.Append)
-	// One integer packs Implicit (bit 0), Anchor (bits 1 to 8), byKey and withSource. With only Implicit, it is the
-	// Bool that feature level 4 has here.
-	parents := 2 * int(v.Anchor)
+	flags := int(v.Anchor) << anchorShift
 	if v.Implicit {
-		parents++
+		flags |= implicitBit
 	}
 	if v.Object != nil {
-		parents |= byKey
+		flags |= objectBit
 		if v.Object.Source != 0 {
-			parents |= withSource
+			flags |= sourceBit
 		}
 	}
-	if UpTo(x, &parents, withSource+byKey+2*math.MaxUint8+1); x.reads {
-		v.Anchor, v.Implicit = uint8(parents/2), parents%2 == 1
+	UpTo(x, &flags, maxFlags)
+	if x.reads {
+		v.Anchor = uint8(flags >> anchorShift)
+		v.Implicit = flags&implicitBit != 0
 	}
+	hasObject, hasSource := flags&objectBit != 0, flags&sourceBit != 0
 	x.Attributes(&v.Attributes)
-	if x.SomePath(&v.Consume); parents&byKey != 0 {
+	x.SomePath(&v.Consume)
+	if hasObject {
 		if x.reads {
 			v.Object = new(dfs.ObjectConditions)
 		}
 		x.objectConditions(v.Object)
-		if parents&withSource != 0 {
+		if hasSource {
 			x.VersionID(&v.Object.Source)
 		}
 	}
-	if parents&withSource != 0 && (v.Object == nil || v.Object.Source == 0) {
+	if hasSource && (v.Object == nil || v.Object.Source == 0) { // no writer produces that
 		x.Fail()
 	}
 }
-
-// byKey is the bit, above anchor and implicit, by which Conditions say that they end in dfs.ObjectConditions.
-const byKey = 1 << 9
-
-// withSource says that those end in their Source.
-const withSource = 1 << 10
 
 // Placing is a dfs.Placing.
 func (x *Coder) Placing(v *dfs.Placing) {

@@ -1,5 +1,5 @@
 // Package codec writes and reads the fields of commands in the log, and of the items of a
-// batch. Each names a field once, in one method that goes both ways:
+// batch. Each such type lists its fields once, in one method that both writes and reads:
 //
 //	func (c *Mkdir) code(x *codec.Coder) {
 //		x.Path(&c.Path)

@@ -7,7 +7,8 @@ const maxWord = 16
 
 // Key is a valid key of an object.
 func (x *Coder) Key(v *string) {
-	if Text(x, v, dfs.MaxKeyLength); x.reads && *v == "" {
+	Text(x, v, dfs.MaxKeyLength)
+	if x.reads && *v == "" {
 		x.Fail()
 	}
 }
@@ -18,7 +19,8 @@ func (x *Coder) VersionID(v *dfs.VersionID) { x.Uint((*uint64)(v)) }
 // Retention is a valid dfs.Retention.
 func (x *Coder) Retention(v *dfs.Retention) {
 	Text(x, &v.Mode, maxWord)
-	if x.Int(&v.Until); x.reads && v.Check() != nil {
+	x.Int(&v.Until)
+	if x.reads && v.Check() != nil {
 		x.Fail()
 	}
 }
@@ -43,7 +45,8 @@ func (x *Coder) BucketConfig(v *dfs.BucketConfig) {
 	x.Bool(&v.ObjectLock)
 	Text(x, &v.Default.Mode, maxWord)
 	x.Small(&v.Default.Days)
-	if x.Small(&v.Default.Years); x.reads && v.Check() != nil {
+	x.Small(&v.Default.Years)
+	if x.reads && v.Check() != nil {
 		x.Fail()
 	}
 }
