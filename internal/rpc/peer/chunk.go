@@ -32,7 +32,7 @@ type ChunkDownload struct {
 	id       dfs.ChunkID
 	from     dfs.NodeID
 	received int64
-	waited   time.Duration // for the source; the time between two calls of Fill is the caller's
+	waited   time.Duration // spent waiting for the DataNode; the time between two calls of Fill does not count
 }
 
 // RangeHeader returns the header that asks for stored bytes of a chunk, and for its block checksums.
@@ -46,7 +46,8 @@ func RangeHeader(offset int64, length int) http.Header {
 
 // Get requests a chunk. The caller closes the download.
 func (c ChunkClient) Get(ctx context.Context, from protocol.Target, id dfs.ChunkID, header http.Header) (*ChunkDownload, error) {
-	x, err := c.Peers.Begin(ctx, Request{Route: protocol.GetChunk, To: from, Target: protocol.GetChunk.Path(id.String()), Timeout: c.Timeout})
+	path := protocol.GetChunk.Path(id.String())
+	x, err := c.Peers.Begin(ctx, Request{Route: protocol.GetChunk, To: from, Target: path, Timeout: c.Timeout})
 	if err != nil {
 		return nil, err
 	}
@@ -84,6 +85,8 @@ func (d *ChunkDownload) Fill(data []byte) error {
 	return nil
 }
 
+// failure returns a Timeout error if the download has stalled. Otherwise it returns an Unavailable error, in which
+// the phrase what describes how the DataNode failed.
 func (d *ChunkDownload) failure(what string, err error) error {
 	if d.exchange.Stalled() {
 		return dfs.Errorf(dfs.Timeout, "chunk %s comes too slowly from DataNode %s: the next %d bytes took longer than %s", d.id, d.from, PieceSize, d.client.Timeout)

@@ -14,23 +14,23 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/transport"
 )
 
-// idleTimeout is how long a connection is kept that nobody uses. It is less than
-// that of the servers, so that they never hang up first.
+// idleTimeout is how long an unused connection is kept. It is shorter than the idle timeout of the servers, so that
+// they never hang up first.
 const idleTimeout = 30 * time.Second
 
 // Config says how a Client calls.
 type Config struct {
 	Network     network.Network // nil is TCP
-	DialTimeout time.Duration   // 0: no other end than that of the context
+	DialTimeout time.Duration   // 0 means that only the context limits a dial
 	IdlePerHost int             // connections kept for each daemon; 0 means 64
-	MaxHead     int             // bytes of the head of a response; 0 means 64 KiB
+	MaxHead     int             // limit on the header of a response, in bytes; 0 means 64 KiB
 	// ClusterID returns the cluster that the called daemons must belong to, or "" while that is unknown. It may be
 	// nil.
 	ClusterID func() dfs.ClusterID
 	// TLSIdentity returns the caller's credentials, and which certificates it trusts. nil is a caller without
 	// credentials.
 	TLSIdentity func() *credential.TLSIdentity
-	// Mint, of a NameNode, makes the access tokens for its own calls to DataNodes.
+	// Mint is set by a NameNode. It makes the access tokens for the NameNode's own calls to DataNodes.
 	Mint func() *accesstoken.Mint
 	// RefuseLinkLocal never dials the addresses at which clouds hand out credentials.
 	RefuseLinkLocal bool
@@ -41,13 +41,13 @@ type Config struct {
 // Client calls daemons. It is safe for concurrent use.
 type Client struct {
 	config Config
-	plain  *way // the connection pool without TLS; see way.go
-	own    *way // to the daemon in this process; nil without one
-	parsed addresses
+	plain  *connPool // without TLS
+	own    *connPool // to the daemon in this process; nil if there is none
+	parsed urlCache
 
 	mu          sync.Mutex
-	tlsIdentity *credential.TLSIdentity      // that the ways with TLS were made for; guarded by mu
-	secured     map[credential.Identity]*way // by the identity that the server must prove; guarded by mu
+	tlsIdentity *credential.TLSIdentity           // the credentials that the pools in secured use; guarded by mu
+	secured     map[credential.Identity]*connPool // with TLS, by the identity that the server must prove; guarded by mu
 }
 
 // New makes a Client. It connects to nobody yet.
@@ -60,23 +60,23 @@ func New(config Config) *Client {
 		config.TLSIdentity = func() *credential.TLSIdentity { return nobody }
 	}
 	c := &Client{config: config}
-	overTCP := c.newCarrier(nil)
-	c.plain = c.newWay(overTCP, overTCP)
+	plain := transport.New(c.transportConfig(nil)) // no TLS handshake
+	c.plain = c.newPool(plain, plain)
 	return c
 }
 
-// ConnectInProcess sets how calls with InProcess connect. It must come before any call.
+// ConnectInProcess sets how requests with Request.InProcess connect. It must be called before any request is sent.
 func (c *Client) ConnectInProcess(connect func(context.Context) (net.Conn, error)) {
-	carrier := transport.New(transport.Config{Network: inProcess{connect: connect}, MaxHead: c.config.MaxHead})
-	c.own = c.newWay(carrier, carrier)
+	own := transport.New(transport.Config{Network: inProcess{connect: connect}, MaxHead: c.config.MaxHead})
+	c.own = c.newPool(own, own)
 }
 
 // Close closes idle connections. Calls under way are not touched.
 func (c *Client) Close() {
-	c.plain.carrier.CloseIdleConnections()
+	c.plain.transport.CloseIdleConnections()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.hangUpSecured()
+	c.closeIdleTLS()
 }
 
 // ParseURL is dfs.ParseBaseURL with a cache.
@@ -92,26 +92,27 @@ func (c *Client) ParseURL(text string) (string, error) {
 	return baseURL, nil
 }
 
-// maxParsed is more than a cluster has daemons.
-const maxParsed = 1024
+// maxCached bounds the cache of URLs and the number of TLS pools. It exceeds the number of daemons in a cluster.
+const maxCached = 1024
 
-// addresses caches the results of ParseURL, since the same few addresses are called again and again.
-type addresses struct {
+// urlCache caches the results of ParseURL, since the same few addresses are called again and again. It is emptied
+// when it is full.
+type urlCache struct {
 	mu    sync.RWMutex
 	known map[string]string // base URLs by what they were parsed from; guarded by mu
 }
 
-func (a *addresses) get(text string) (baseURL string, known bool) {
+func (a *urlCache) get(text string) (baseURL string, known bool) {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
 	baseURL, known = a.known[text]
 	return baseURL, known
 }
 
-func (a *addresses) put(text, baseURL string) {
+func (a *urlCache) put(text, baseURL string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.known == nil || len(a.known) >= maxParsed {
+	if a.known == nil || len(a.known) >= maxCached {
 		a.known = make(map[string]string)
 	}
 	a.known[text] = baseURL

@@ -25,18 +25,17 @@ type Request struct {
 	Target string
 	// Timeout is how long the transfer may make no progress; 0 leaves that to the context.
 	Timeout time.Duration
-	// MaxResponse is how many bytes the response has at most, when the caller knows
-	// better than the route.
+	// MaxResponse, if set, replaces the route's limit on the bytes of the response.
 	MaxResponse int64
 	// Anybody is for probes, which ask whichever daemon is at the URL for its identity. The request names no node or
 	// cluster ID. It uses a new connection, because a pooled one would not show that others can connect.
 	Anybody bool
-	// InProcess says that the daemon is on this machine. After ConnectInProcess, a long body
-	// is handed to it without a socket.
+	// InProcess says that the daemon is on this machine. If Client.ConnectInProcess has been called, a long body is
+	// handed to the daemon without a socket.
 	InProcess bool
-	// Role is that of the daemon that is meant, for a route that every daemon serves.
+	// Role is the role of the called daemon. It is needed only for a route that every daemon serves.
 	Role dfs.Role
-	// Behind are the DataNodes that the request is passed on to, with their access tokens.
+	// Behind are the later DataNodes of a write pipeline, with their access tokens.
 	Behind []protocol.Target
 }
 
@@ -48,9 +47,9 @@ type Exchange struct {
 	// Guard.Moved. Guard is nil if there is no Timeout.
 	Guard *StallGuard
 
-	client  *Client
-	req     Request
-	request *http.Request
+	client      *Client
+	request     Request
+	httpRequest *http.Request
 }
 
 // Begin makes a request. The caller must call End when the response has been read.
@@ -62,20 +61,22 @@ func (c *Client) Begin(ctx context.Context, request Request) (*Exchange, error) 
 	}
 	request.Role = cmp.Or(request.Route.Server, request.Role)
 	if c.config.Mint != nil && request.Role == dfs.RoleDataNode {
-		// Ticket is the access token.
-		request.To.Ticket = c.config.Mint().AccessToken(request.To.ID, accesstoken.Scope{Operation: accesstoken.OperationOf(&request.Route)})
+		scope := accesstoken.Scope{Operation: accesstoken.OperationOf(&request.Route)}
+		request.To.Ticket = c.config.Mint().AccessToken(request.To.ID, scope)
 	}
-	x := &Exchange{client: c, req: request}
+	x := &Exchange{client: c, request: request}
 	if request.Timeout > 0 {
 		ctx, x.Guard = WatchStall(ctx, request.Timeout)
 	}
-	x.request, err = http.NewRequestWithContext(ctx, request.Route.Method, "/", nil)
+	x.httpRequest, err = http.NewRequestWithContext(ctx, request.Route.Method, "/", nil)
 	if err != nil {
 		x.End()
 		return nil, dfs.Errorf(dfs.Internal, "the request cannot be made: %w", err)
 	}
-	*x.request.URL, x.request.Host, x.request.Close = address, address.Host, request.Anybody
-	x.Header = x.request.Header
+	*x.httpRequest.URL = address // replaces the placeholder "/"
+	x.httpRequest.Host = address.Host
+	x.httpRequest.Close = request.Anybody // makes the transport use a new connection
+	x.Header = x.httpRequest.Header
 	x.identify()
 	if trace := dfs.TraceIn(ctx); trace != nil {
 		x.Header[protocol.HeaderTrace] = trace
@@ -83,7 +84,7 @@ func (c *Client) Begin(ctx context.Context, request Request) (*Exchange, error) 
 	return x, nil
 }
 
-// address puts together where a call goes.
+// address builds the URL of a request.
 func (c *Client) address(request *Request) (u url.URL, err error) {
 	baseURL, err := c.ParseURL(request.To.URL)
 	if err != nil {
@@ -106,10 +107,10 @@ func (c *Client) address(request *Request) (u url.URL, err error) {
 
 // identify sets the headers that name the node and the cluster for which the request is meant.
 func (x *Exchange) identify() {
-	if x.req.Anybody {
+	if x.request.Anybody {
 		return
 	}
-	if id := x.req.To.ID; id != "" {
+	if id := x.request.To.ID; id != "" {
 		x.Header.Set(protocol.HeaderNodeID, string(id))
 	}
 	if cluster := x.client.config.ClusterID(); cluster != "" {
@@ -117,24 +118,25 @@ func (x *Exchange) identify() {
 	}
 }
 
-// SetBody gives the request a body of a length, which must end, or fail, with the
-// context of Begin. Nobody touches it any more when Send has returned.
+// SetBody gives the request a body of the given length. A Read of the body must not go on blocking after the context
+// of Begin has ended. The body is not used any more once Send has returned.
 func (x *Exchange) SetBody(body io.ReadCloser, length int64) {
-	x.request.Body, x.request.ContentLength = body, length
+	x.httpRequest.Body, x.httpRequest.ContentLength = body, length
 }
 
 // SetBodies is SetBody for an idempotent request whose body can be produced again. The request is then resent if the
 // daemon has just closed the pooled connection.
 func (x *Exchange) SetBodies(body func() io.ReadCloser, length int64) {
 	x.SetBody(body(), length)
-	x.request.GetBody = func() (io.ReadCloser, error) { return body(), nil }
-	x.Header["Idempotency-Key"] = nil // a key without a value is not sent
+	x.httpRequest.GetBody = func() (io.ReadCloser, error) { return body(), nil }
+	x.Header["Idempotency-Key"] = nil // lets the transport resend; a header without a value is not sent
 }
 
-// SetJSON gives the request a body of JSON.
+// SetJSON gives the request a body of JSON. If the request will be signed, SetJSON adds a digest of the body, which
+// the signature then covers.
 func (x *Exchange) SetJSON(text []byte) {
 	x.SetBytes("application/json", text)
-	if x.req.To.Ticket != "" {
+	if x.request.To.Ticket != "" {
 		x.Header.Set(protocol.HeaderDigest, accesstoken.Digest(text))
 	}
 }
@@ -142,37 +144,46 @@ func (x *Exchange) SetJSON(text []byte) {
 // SetBytes gives the request a body that lies in memory.
 func (x *Exchange) SetBytes(contentType string, text []byte) {
 	body := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(text)), nil }
-	x.request.Body, _ = body()
-	x.request.GetBody, x.request.ContentLength = body, int64(len(text))
+	x.httpRequest.Body, _ = body()
+	x.httpRequest.GetBody = body
+	x.httpRequest.ContentLength = int64(len(text))
 	x.Header.Set("Content-Type", contentType)
 }
 
-// Send signs the request, sends it and returns the response when its head is there; its body
-// must be closed. Errors are those of transport.Transport (see NotSent, TimedOut and
-// Failure), and dfs.Unauthenticated when somebody else has answered.
+// Send signs the request, sends it, and returns the response once its header has arrived. The caller must close the
+// response's body. Errors are those of transport.Transport (see NotSent, TimedOut and Failure), and
+// dfs.Unauthenticated when a response lacks the signature of the called DataNode.
 func (x *Exchange) Send() (*http.Response, error) {
-	request := &x.req
-	signature := accesstoken.Sign(x.request, request.To.Ticket, request.Behind)
-	response, err := x.way().single.RoundTrip(x.request)
-	// No signed response is expected.
-	if err != nil || signature.IsZero() || !request.Route.Is(protocol.Proven) || response.StatusCode/100 != 2 {
+	request := &x.request
+	signature := accesstoken.Sign(x.httpRequest, request.To.Ticket, request.Behind)
+	response, err := x.choosePool().sender.RoundTrip(x.httpRequest)
+	if err != nil {
 		return response, err
 	}
-	return proven(response, signature, cmp.Or(request.MaxResponse, request.Route.ResponseLimit.Bytes))
+	mustBeSigned := !signature.IsZero() && request.Route.Is(protocol.Proven) && response.StatusCode/100 == 2
+	if !mustBeSigned {
+		return response, nil
+	}
+	return verifyResponse(response, signature, cmp.Or(request.MaxResponse, request.Route.ResponseLimit.Bytes))
 }
 
-// way chooses the connection pool. An in-process connection has no buffer, so it is used only for a body above
-// transport.PromptBody, for which the response is read while the body is sent. It carries one request.
-func (x *Exchange) way() *way {
-	if x.req.InProcess && x.client.own != nil && x.request.ContentLength > transport.PromptBody {
-		x.request.URL.Scheme, x.request.Close = "http", true
+// choosePool returns the connection pool for the request. If that is the in-process pool, it also adapts the request.
+//
+// An in-process connection has no buffer, so a daemon that responds before it has read the body would block. Such a
+// connection is therefore used only for a body above transport.PromptBody, for which the transport reads the response
+// while it sends.
+func (x *Exchange) choosePool() *connPool {
+	local := x.request.InProcess && x.client.own != nil
+	if local && x.httpRequest.ContentLength > transport.PromptBody {
+		x.httpRequest.URL.Scheme = "http"
+		x.httpRequest.Close = true // an in-process connection carries one request
 		return x.client.own
 	}
-	return x.client.wayTo(x.request.URL.Scheme, credential.Identity{Role: x.req.Role, ID: x.req.To.ID})
+	return x.client.poolFor(x.httpRequest.URL.Scheme, credential.Identity{Role: x.request.Role, ID: x.request.To.ID})
 }
 
-// proven reads a response of at most limit bytes, and returns it if the DataNode has signed it.
-func proven(response *http.Response, signature accesstoken.Signature, limit int64) (*http.Response, error) {
+// verifyResponse reads a response of at most limit bytes into memory, and returns it if the DataNode has signed it.
+func verifyResponse(response *http.Response, signature accesstoken.Signature, limit int64) (*http.Response, error) {
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, limit))
 	if err == nil {
@@ -185,23 +196,24 @@ func proven(response *http.Response, signature accesstoken.Signature, limit int6
 	return response, nil
 }
 
-// Context ends with the exchange.
-func (x *Exchange) Context() context.Context { return x.request.Context() }
+// Context returns the context of the request. If there is a Guard, a stall or a call of End cancels it.
+func (x *Exchange) Context() context.Context { return x.httpRequest.Context() }
 
 // Stalled tells whether it was the Guard that ended the exchange.
 func (x *Exchange) Stalled() bool { return x.Guard != nil && x.Guard.Stalled() }
 
-// End ends the exchange, wherever it is.
+// End stops the Guard, if there is one, and so cancels whatever is left of the transfer.
 func (x *Exchange) End() {
 	if x.Guard != nil {
 		x.Guard.Stop()
 	}
 }
 
-// Failure says in a few words why there was no response, or not all of one.
+// Failure turns an error of Send, or of reading the response, into one with a short message: dfs.Timeout after a
+// stall, and otherwise dfs.Unavailable.
 func (x *Exchange) Failure(err error) error {
 	if x.Stalled() {
-		return dfs.Errorf(dfs.Timeout, "no progress for %s", x.req.Timeout)
+		return dfs.Errorf(dfs.Timeout, "no progress for %s", x.request.Timeout)
 	}
 	if ended := x.Context().Err(); ended != nil {
 		return dfs.Errorf(dfs.Unavailable, "the transfer was canceled: %w", ended)

@@ -36,6 +36,7 @@ func Reason(err error) string {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.EPIPE), errors.Is(err, syscall.ECONNRESET):
 		return "the connection was closed before the response"
 	}
+	// Strip the operation and the address from the message.
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		err = op.Err
 	} else if request, ok := errors.AsType[*url.Error](err); ok {

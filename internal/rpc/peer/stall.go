@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// ErrStalled is the cause of a context that a Guard ended.
+// ErrStalled is the cause of a context that a StallGuard ended.
 var ErrStalled = errors.New("the transfer stalled")
 
 // StallGuard ends its context when Moved has not been called for its limit.
@@ -26,10 +26,10 @@ func WatchStall(ctx context.Context, limit time.Duration) (context.Context, *Sta
 	return ctx, &StallGuard{ctx: ctx, cancel: cancel, timer: timer, limit: limit}
 }
 
-// Moved starts the limit anew. It does not revive a context that has ended.
+// Moved reports progress, and so restarts the timer. It does not revive a context that has ended.
 func (g *StallGuard) Moved() { g.timer.Reset(g.limit) }
 
-// Stalled tells whether it was the Guard that ended the context.
+// Stalled tells whether the context ended because nothing moved.
 func (g *StallGuard) Stalled() bool { return errors.Is(context.Cause(g.ctx), ErrStalled) }
 
 // Abort ends the context with a cause, unless it has ended.
@@ -50,8 +50,8 @@ func (g *StallGuard) Paced(r io.Reader, bytes int) io.Reader {
 type pacedReader struct {
 	r    io.Reader
 	g    *StallGuard
-	pace int
-	got  int // since the last movement
+	pace int // bytes that count as progress
+	got  int // bytes read since the last call of Moved
 }
 
 func (r *pacedReader) Read(p []byte) (int, error) {

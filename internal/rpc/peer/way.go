@@ -16,20 +16,17 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/transport"
 )
 
-// way is a pool of connections that share their security: plain, in-process, or TLS with one expected identity.
-type way struct {
-	carrier *transport.Transport // owns the connections
-	single  http.RoundTripper    // sends one request over them, and follows no redirects
+// connPool is a pool of connections that share their security: plain, in-process, or TLS with one expected identity.
+type connPool struct {
+	transport *transport.Transport // owns the connections
+	sender    http.RoundTripper    // sends requests: transport, perhaps inside a tlsSender and Config.Wrap
 }
 
-func (c *Client) newCarrier(handshake func(context.Context, net.Conn) (net.Conn, error)) *transport.Transport {
-	return transport.New(c.carrierConfig(handshake))
-}
-
-func (c *Client) carrierConfig(handshake func(context.Context, net.Conn) (net.Conn, error)) transport.Config {
+// transportConfig returns the configuration of a pool's transport. handshake begins TLS, and is nil for plain HTTP.
+func (c *Client) transportConfig(handshake func(context.Context, net.Conn) (net.Conn, error)) transport.Config {
 	config := transport.Config{
-		DialTimeout: c.config.DialTimeout, IdleTimeout: idleTimeout, IdlePerHost: c.config.IdlePerHost, MaxHead: c.config.MaxHead,
-		Handshake: handshake, Network: c.config.Network,
+		DialTimeout: c.config.DialTimeout, IdleTimeout: idleTimeout, IdlePerHost: c.config.IdlePerHost,
+		MaxHead: c.config.MaxHead, Handshake: handshake, Network: c.config.Network,
 	}
 	if c.config.RefuseLinkLocal {
 		config.Control = RefuseLinkLocal
@@ -37,36 +34,42 @@ func (c *Client) carrierConfig(handshake func(context.Context, net.Conn) (net.Co
 	return config
 }
 
-func (c *Client) newWay(under *transport.Transport, single http.RoundTripper) *way {
+func (c *Client) newPool(t *transport.Transport, sender http.RoundTripper) *connPool {
 	if c.config.Wrap != nil {
-		single = c.config.Wrap(single)
+		sender = c.config.Wrap(sender)
 	}
-	return &way{carrier: under, single: single}
+	return &connPool{transport: t, sender: sender}
 }
 
-// wayTo returns the pool for a daemon. The scheme decides between plain HTTP and TLS, except that a caller with
-// credentials always tries TLS with a NameNode: a cluster that was secured while it ran still knows its NameNodes by
-// http://.
-func (c *Client) wayTo(scheme string, want credential.Identity) *way {
+// alwaysTriesTLS tells whether a caller tries TLS even for an http:// URL. A caller with credentials does so with a
+// NameNode, because a cluster that was secured while it ran still knows its NameNodes by http://.
+func alwaysTriesTLS(caller *credential.TLSIdentity, server dfs.Role) bool {
+	return server == dfs.RoleNameNode && !caller.Anonymous()
+}
+
+// poolFor returns the plain pool, or the TLS pool whose servers must prove the identity want.
+func (c *Client) poolFor(scheme string, want credential.Identity) *connPool {
 	tlsIdentity := c.config.TLSIdentity()
-	if scheme == "http" && (want.Role != dfs.RoleNameNode || tlsIdentity.Anonymous()) {
+	if scheme == "http" && !alwaysTriesTLS(tlsIdentity, want.Role) {
 		return c.plain
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if tlsIdentity != c.tlsIdentity || len(c.secured) >= maxParsed { // new credentials, or too many pools: start again
-		c.hangUpSecured()
-		c.tlsIdentity, c.secured = tlsIdentity, make(map[credential.Identity]*way)
+	if tlsIdentity != c.tlsIdentity || len(c.secured) >= maxCached { // new credentials, or too many pools: start again
+		c.closeIdleTLS()
+		c.tlsIdentity = tlsIdentity
+		c.secured = make(map[credential.Identity]*connPool)
 	}
 	if c.secured[want] == nil {
-		s := &secured{tlsIdentity: tlsIdentity, plain: c.plain.carrier}
-		s.tls = c.newCarrier(func(ctx context.Context, conn net.Conn) (net.Conn, error) {
+		handshake := func(ctx context.Context, conn net.Conn) (net.Conn, error) {
 			return tlsIdentity.Connect(ctx, conn, want)
-		})
+		}
+		s := &tlsSender{tlsIdentity: tlsIdentity, plain: c.plain.transport}
+		s.tls = transport.New(c.transportConfig(handshake))
 		if want.Role == dfs.RoleNameNode && len(tlsIdentity.Bearer) > 0 {
 			s.authorization = []string{"Bearer " + tlsIdentity.Bearer}
 		}
-		c.secured[want] = c.newWay(s.tls, s)
+		c.secured[want] = c.newPool(s.tls, s)
 	}
 	return c.secured[want]
 }
@@ -82,47 +85,55 @@ func (n inProcess) Dial(ctx context.Context, _ *net.Dialer, _ string) (net.Conn,
 	return n.connect(ctx)
 }
 
-// Verifies tells whether a NameNode on another machine has to prove that it is one before
-// it is sent anything.
+// Verifies tells whether this client makes a NameNode on another machine prove its identity by TLS before it sends
+// that NameNode anything.
 func (c *Client) Verifies() bool {
 	tlsIdentity := c.config.TLSIdentity()
 	return !tlsIdentity.Anonymous() && tlsIdentity.Mode != dfs.ModeMixed
 }
 
-// hangUpSecured closes the idle TLS connections. The caller holds mu.
-func (c *Client) hangUpSecured() {
-	for _, w := range c.secured {
-		w.carrier.CloseIdleConnections()
+// closeIdleTLS closes the idle TLS connections. The caller holds mu.
+func (c *Client) closeIdleTLS() {
+	for _, pool := range c.secured {
+		pool.transport.CloseIdleConnections()
 	}
 }
 
-// secured carries requests over TLS. It is the only place where the key of a user gets
-// into a request, so the key goes to nobody who has not proved to be a NameNode.
-type secured struct {
+// tlsSender sends requests over TLS. It is the only place where a user's key is put into a request, so the key goes
+// only to servers that have proved to be NameNodes.
+type tlsSender struct {
 	tlsIdentity   *credential.TLSIdentity
-	authorization []string // nil for none
+	authorization []string // the Authorization header; nil for none
 	tls, plain    *transport.Transport
 }
 
-// RoundTrip implements http.RoundTripper.
-func (s *secured) RoundTrip(request *http.Request) (*http.Response, error) {
+// RoundTrip implements http.RoundTripper. If the server has no TLS and mayGoPlain allows it, the request is sent in
+// plain HTTP, without the key.
+func (s *tlsSender) RoundTrip(request *http.Request) (*http.Response, error) {
 	request.Header[protocol.HeaderAuthorization] = s.authorization
 	response, err := s.tls.RoundTrip(request)
 	delete(request.Header, protocol.HeaderAuthorization)
 	if errors.Is(err, credential.ErrNoTLS) && s.mayGoPlain(request.URL) {
-		return s.plain.RoundTrip(request) // bodies for NameNodes lie in memory, and this one was not read
+		// The body is still usable: the failed handshake did not read it, and bodies for NameNodes lie in memory.
+		return s.plain.RoundTrip(request)
 	}
 	return response, err
 }
 
-// mayGoPlain tells whether a NameNode without TLS is called all the same, without credentials: by a daemon while the
-// cluster is being secured (ModeMixed), and by a user, whose Mode is "", on loopback.
-func (s *secured) mayGoPlain(to *url.URL) bool {
-	return to.Scheme == "http" && (s.tlsIdentity.Mode == dfs.ModeMixed || s.tlsIdentity.Mode == "" && dfs.IsLoopback(to.Host))
+// mayGoPlain tells whether a NameNode without TLS may be called in plain HTTP. A daemon may do so while the cluster
+// is being secured (ModeMixed), and a user may do so on loopback.
+func (s *tlsSender) mayGoPlain(to *url.URL) bool {
+	if to.Scheme != "http" {
+		return false
+	}
+	if isUser := s.tlsIdentity.Mode == ""; isUser {
+		return dfs.IsLoopback(to.Host)
+	}
+	return s.tlsIdentity.Mode == dfs.ModeMixed
 }
 
-// RefuseLinkLocal is a Control of a net.Dialer. It checks an address after its name was resolved,
-// so that no name can hide it.
+// RefuseLinkLocal is a net.Dialer.Control that refuses link-local addresses and those of cloud metadata services. It
+// sees an address after name resolution, so a host name cannot hide one.
 func RefuseLinkLocal(_, address string, _ syscall.RawConn) error {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil {
