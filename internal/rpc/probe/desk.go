@@ -7,27 +7,28 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// atATime bounds what one daemon dials for others.
-const atATime = 16
+// maxConcurrent bounds the probes that one daemon runs for others at a time.
+const maxConcurrent = 16
 
 // Desk serves requests to probe another daemon's address. Its reply says only whether the wanted daemon was reached,
 // and nothing of what else responded, so that nobody can use it to scan a network.
 type Desk struct {
 	dialer  *Dialer
 	cluster func() dfs.ClusterID
-	// raft dials a Raft address besides; nil for a DataNode, which cannot.
+	// raft probes a Raft address. It is nil for a DataNode, which cannot do that.
 	raft  func(ctx context.Context, addr string, want Want) Problem
 	slots chan struct{}
 }
 
-// NewDesk makes the Desk of a daemon. Cluster says which one it belongs to.
+// NewDesk makes the Desk of a daemon. cluster returns the ID of the daemon's cluster. raft probes a Raft address,
+// and is nil for a DataNode.
 func NewDesk(dialer *Dialer, cluster func() dfs.ClusterID, raft func(ctx context.Context, addr string, want Want) Problem) *Desk {
-	return &Desk{dialer: dialer, cluster: cluster, raft: raft, slots: make(chan struct{}, atATime)}
+	return &Desk{dialer: dialer, cluster: cluster, raft: raft, slots: make(chan struct{}, maxConcurrent)}
 }
 
-// Reach answers a request. Errors: dfs.Invalid for one that cannot be
-// answered, dfs.OverLimit when too many are being answered, dfs.Unavailable when
-// this daemon cannot tell.
+// Reach probes the URL and the Raft address that the request names. Errors: dfs.Invalid for a malformed request,
+// dfs.OverLimit when too many probes are running, dfs.Unavailable when the probed DataNode rejects this daemon's
+// access token.
 func (d *Desk) Reach(ctx context.Context, request protocol.ReachRequest) (protocol.ReachReply, error) {
 	want := Want{ClusterID: d.cluster(), Role: request.Role, Instance: request.Instance, Nonce: request.Nonce}
 	var err error
@@ -56,13 +57,14 @@ func (d *Desk) Reach(ctx context.Context, request protocol.ReachRequest) (protoc
 	case d.slots <- struct{}{}:
 		defer func() { <-d.slots }()
 	default:
-		return protocol.ReachReply{}, dfs.Errorf(dfs.OverLimit, "%d addresses are already being probed; try again", atATime)
+		return protocol.ReachReply{}, dfs.Errorf(dfs.OverLimit, "%d addresses are already being probed; try again", maxConcurrent)
 	}
 	problem := Problem("")
 	if request.URL != "" {
 		var response Response
 		if response, problem = d.dialer.Dial(ctx, request.URL, want); response.Refuses {
-			// A follower learns of an enrolment, or of a new secret, after the leader that asks.
+			// The fault may be this NameNode's: as a follower it learns of a DataNode's key, or of a new secret,
+			// later than the leader that asks for the probe.
 			return protocol.ReachReply{}, dfs.Errorf(dfs.Unavailable, "this NameNode may not know the key of %s yet; try again", want.ID)
 		}
 	}
