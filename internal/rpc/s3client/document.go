@@ -18,8 +18,8 @@ const (
 	documentAttempts = 3
 )
 
-// Document returns the start of a bucket's subresource, such as "website", as the store has sent it. The
-// SDK's own operations drop the elements that other stores than Amazon add.
+// Document returns the first MiB of a bucket's subresource, such as "website", as the store has sent it. The SDK's
+// own operations would drop the elements that stores other than Amazon add.
 func Document(ctx context.Context, c *s3.Client, bucket, subresource string) (string, error) {
 	return getText(ctx, c, bucket, "", url.Values{subresource: {""}})
 }
@@ -30,9 +30,11 @@ func MinIOQuota(ctx context.Context, c *s3.Client, bucket string) (string, error
 	return getText(ctx, c, "minio", "/admin/v3/get-bucket-quota", url.Values{"bucket": {bucket}})
 }
 
-// getText borrows GetBucketPolicy, the one operation that returns its response as text.
+// getText sends a signed GET for a bucket, with path appended and with the given query, and returns up to maxDocument
+// bytes of the response. The SDK has no such operation. So getText calls GetBucketPolicy, the one operation that
+// returns its response as text, and rewrites the URL before the request is signed.
 func getText(ctx context.Context, c *s3.Client, bucket, path string, query url.Values) (string, error) {
-	redirect := finalizer("Redirect", func(_ context.Context, request *smithyhttp.Request) {
+	rewriteURL := finalizer("Redirect", func(_ context.Context, request *smithyhttp.Request) {
 		target := request.URL
 		target.RawQuery = query.Encode()
 		if path != "" {
@@ -49,7 +51,7 @@ func getText(ctx context.Context, c *s3.Client, bucket, path string, query url.V
 	found, err := c.GetBucketPolicy(ctx, &s3.GetBucketPolicyInput{Bucket: &bucket}, func(o *s3.Options) {
 		o.RetryMaxAttempts = documentAttempts
 		o.APIOptions = append(o.APIOptions, func(stack *middleware.Stack) error {
-			if err := stack.Finalize.Insert(redirect, "Signing", middleware.Before); err != nil {
+			if err := stack.Finalize.Insert(rewriteURL, "Signing", middleware.Before); err != nil {
 				return err
 			}
 			return stack.Deserialize.Add(limit, middleware.After)

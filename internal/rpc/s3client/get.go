@@ -18,9 +18,9 @@ import (
 // ErrChanged says that an object was replaced between two parts of a download.
 var ErrChanged = errors.New("the object was replaced while it was read")
 
-// Get is GetObject whose Body resumes a transfer that breaks off, for as long as attempts bring
-// bytes. The Body ends with io.EOF only after all bytes; its other errors are ErrChanged and those
-// of a request. A Range has the form bytes=FIRST-LAST, and lies within the object.
+// Get is GetObject with a Body that resumes a broken transfer, and gives up only after several attempts in a row have
+// brought no byte. The Body returns io.EOF only after all bytes; its other errors are ErrChanged and those of a
+// request. request.Range, if set, must have the form bytes=FIRST-LAST and lie within the object.
 func Get(ctx context.Context, c *s3.Client, request *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
 	body := &download{ctx: ctx, client: c, request: *request}
 	if request.Range != nil {
@@ -34,7 +34,10 @@ func Get(ctx context.Context, c *s3.Client, request *s3.GetObjectInput) (*s3.Get
 		return nil, err
 	}
 	if request.Range == nil {
-		body.end = aws.ToInt64(cmp.Or(response.ContentLength, new(int64(unknownEnd))))
+		body.end = unknownEnd
+		if response.ContentLength != nil {
+			body.end = *response.ContentLength
+		}
 	}
 	body.etag = aws.ToString(response.ETag)
 	response.Body = body
@@ -44,17 +47,18 @@ func Get(ctx context.Context, c *s3.Client, request *s3.GetObjectInput) (*s3.Get
 // unknownEnd is download.end for a response without Content-Length.
 const unknownEnd = math.MaxInt64
 
-// download reads the bytes of one version from next up to end.
+// download is the Body that Get returns. It reads one version of an object from the offset next up to the offset end.
 type download struct {
 	ctx       context.Context
 	client    *s3.Client
 	request   s3.GetObjectInput
 	etag      string // of the first response
 	next, end int64
-	stream    io.ReadCloser
+	stream    io.ReadCloser // the body of the latest response
 }
 
-// open sends the request, and makes sure that the response begins at next.
+// open sends the request and sets d.stream. It fails if the object has changed, or the response does not begin at
+// d.next.
 func (d *download) open() (*s3.GetObjectOutput, error) {
 	response, err := d.client.GetObject(d.ctx, &d.request)
 	if err != nil {
@@ -78,26 +82,29 @@ func (d *download) Read(p []byte) (int, error) {
 	for failures := 0; d.next < d.end; failures++ {
 		n, err := d.stream.Read(p[:min(int64(len(p)), d.end-d.next)])
 		d.next += int64(n)
-		if err == io.EOF && d.end == unknownEnd {
-			d.end = d.next
-		} else if n == 0 && err != nil {
-			if err := d.resume(failures, err); err != nil {
-				return 0, err
-			}
-			continue
+		switch {
+		case err == io.EOF && d.end == unknownEnd:
+			d.end = d.next // now the length is known
+			return n, nil
+		case n > 0 || err == nil:
+			return n, nil // if an error came with the bytes, the stream repeats it in the next Read
 		}
-		return n, nil // a failure comes again with the next call
+		if err := d.resume(failures, err); err != nil {
+			return 0, err
+		}
 	}
 	return 0, io.EOF
 }
 
-// resume asks for the rest. It waits only after attempts that brought nothing.
+// resume replaces the broken stream by a request for the remaining bytes. failures counts the resumptions in a row
+// that brought no byte: with none, resume does not back off, and with failureAttempts it gives up.
 func (d *download) resume(failures int, cause error) error {
 	_ = d.stream.Close() // only read from
 	if failures > 0 {
 		delay, err := d.client.Options().Retryer.RetryDelay(failures, cause)
 		if err != nil || failures >= failureAttempts {
-			return fmt.Errorf("the response keeps breaking off at byte %d: %s", d.next, cause) // not wrapped: it must not pass for an EOF
+			// cause is not wrapped, so that callers cannot mistake this error for io.EOF.
+			return fmt.Errorf("the response keeps breaking off at byte %d: %s", d.next, cause)
 		}
 		select {
 		case <-time.After(delay):

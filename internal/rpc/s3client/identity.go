@@ -19,8 +19,8 @@ type Identity struct {
 	MinIO   bool
 }
 
-// Identify asks the endpoint of a bucket, which may be "". It needs no permission: a gateway also
-// identifies itself in a rejection.
+// Identify finds out what kind of store c talks to. It sends HeadBucket, or ListBuckets if bucket is "". It needs no
+// permission: a gateway also identifies itself in a rejection.
 func Identify(ctx context.Context, c *s3.Client, bucket string) (Identity, error) {
 	ask := s3.WithAPIOptions(smithyhttp.SetHeaderValue(dfs.HeaderIdentity, "?"))
 	if bucket == "" {
@@ -29,8 +29,9 @@ func Identify(ctx context.Context, c *s3.Client, bucket string) (Identity, error
 			return identifyRejection(err)
 		}
 		identity := identityIn(middleware.GetRawResponse(output.ResultMetadata).(*smithyhttp.Response).Header)
-		if owner := output.Owner; identity.Cluster == "" && owner != nil && owner.DisplayName != nil && *owner.DisplayName == "minio" {
-			identity.MinIO = true // behind a proxy, which names itself as the server
+		ownedByMinIO := output.Owner != nil && output.Owner.DisplayName != nil && *output.Owner.DisplayName == "minio"
+		if identity.Cluster == "" && ownedByMinIO {
+			identity.MinIO = true // even if a proxy has replaced the Server header
 		}
 		return identity, nil
 	}
@@ -41,6 +42,7 @@ func Identify(ctx context.Context, c *s3.Client, bucket string) (Identity, error
 	return identityIn(middleware.GetRawResponse(output.ResultMetadata).(*smithyhttp.Response).Header), nil
 }
 
+// identifyRejection reads the identity from a rejection. It returns err if there was no response, or the store is busy.
 func identifyRejection(err error) (Identity, error) {
 	if Status(err) == 0 || isBusy(err) {
 		return Identity{}, err

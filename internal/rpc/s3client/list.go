@@ -1,7 +1,6 @@
 package s3client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -15,7 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
-// maxEmptyPages in a row end a listing. Amazon sends some while it steps over delete markers.
+// maxEmptyPages is how many empty pages in a row a listing may have. Amazon sends some while it skips delete markers.
 const maxEmptyPages = 10_000
 
 var errEndless = errors.New("the store's listing is truncated, and does not advance")
@@ -28,13 +27,23 @@ type Version struct {
 	Modified     time.Time
 	Latest       bool
 	DeleteMarker bool
-	Class        string // of storage
+	Class        string // the storage class
 }
 
-// current converts a page of current objects.
-func current(objects []types.Object) (found []Version) {
+// listPage is one page of a listing, in the same form for all three list operations.
+type listPage struct {
+	entries   []Version
+	next      string // the position of the next page, only for detecting a listing that does not advance
+	truncated bool   // more pages follow
+}
+
+// fromObjects converts a page of current objects.
+func fromObjects(objects []types.Object) (found []Version) {
 	for _, o := range objects {
-		found = append(found, Version{Key: aws.ToString(o.Key), ETag: aws.ToString(o.ETag), Size: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified), Latest: true, Class: string(o.StorageClass)})
+		found = append(found, Version{
+			Key: aws.ToString(o.Key), ETag: aws.ToString(o.ETag), Size: aws.ToInt64(o.Size),
+			Modified: aws.ToTime(o.LastModified), Latest: true, Class: string(o.StorageClass),
+		})
 	}
 	return found
 }
@@ -44,14 +53,18 @@ func current(objects []types.Object) (found []Version) {
 func Objects(ctx context.Context, c *s3.Client, bucket, prefix string) iter.Seq2[Version, error] {
 	return func(yield func(Version, error) bool) {
 		request := &s3.ListObjectsV2Input{Bucket: &bucket, Prefix: &prefix, EncodingType: types.EncodingTypeUrl}
-		pages(yield, func() (found []Version, next string, more bool, err error) {
+		yieldPages(yield, func() (listPage, error) {
 			page, err := c.ListObjectsV2(ctx, request)
 			if err != nil {
-				return nil, "", false, err
+				return listPage{}, err
 			}
-			found = current(page.Contents)
+			found := fromObjects(page.Contents)
+			if err := normalize(found, prefix, page.EncodingType, page.IsTruncated); err != nil {
+				return listPage{}, err
+			}
 			request.ContinuationToken = page.NextContinuationToken
-			return found, aws.ToString(page.NextContinuationToken), aws.ToBool(page.IsTruncated), tidy(found, prefix, page.EncodingType, page.IsTruncated)
+			next := aws.ToString(page.NextContinuationToken)
+			return listPage{entries: found, next: next, truncated: aws.ToBool(page.IsTruncated)}, nil
 		})
 	}
 }
@@ -60,87 +73,101 @@ func Objects(ctx context.Context, c *s3.Client, bucket, prefix string) iter.Seq2
 // listing, which reveals objects that a store loses at a page boundary.
 const otherPageSize = 997
 
-// ObjectsByMarker is Objects by the older operation, and continues after the last key of each page. So it
-// depends on none of the store's tokens and markers, and shows what another listing has skipped.
+// ObjectsByMarker is like Objects, but uses ListObjects (version 1) and continues after the last key of each page. So
+// it depends on the store's own marker only after an empty page, and shows objects that another listing has skipped.
 func ObjectsByMarker(ctx context.Context, c *s3.Client, bucket, prefix string) iter.Seq2[Version, error] {
 	return func(yield func(Version, error) bool) {
 		request := &s3.ListObjectsInput{Bucket: &bucket, Prefix: &prefix, EncodingType: types.EncodingTypeUrl, MaxKeys: new(int32(otherPageSize))}
-		pages(yield, func() (found []Version, next string, more bool, err error) {
+		yieldPages(yield, func() (listPage, error) {
 			page, err := c.ListObjects(ctx, request)
 			if err != nil {
-				return nil, "", false, err
+				return listPage{}, err
 			}
-			found = current(page.Contents)
-			if err := tidy(found, prefix, page.EncodingType, page.IsTruncated); err != nil {
-				return nil, "", false, err
+			found := fromObjects(page.Contents)
+			if err := normalize(found, prefix, page.EncodingType, page.IsTruncated); err != nil {
+				return listPage{}, err
 			}
+			var next string
 			if len(found) > 0 {
 				next = found[len(found)-1].Key
 			} else {
 				next, err = decode(aws.ToString(page.NextMarker), page.EncodingType)
 			}
 			request.Marker = &next
-			return found, next, aws.ToBool(page.IsTruncated), err
+			return listPage{entries: found, next: next, truncated: aws.ToBool(page.IsTruncated)}, err
 		})
 	}
 }
 
-// Versions yields the versions and delete markers of one key after the other, the oldest first.
+// Versions yields one slice for each key with a prefix: the key's versions and delete markers, the oldest first.
 // Errors are as with Objects.
 func Versions(ctx context.Context, c *s3.Client, bucket, prefix string) iter.Seq2[[]Version, error] {
-	return byKey(versions(ctx, c, bucket, prefix, nil))
+	return byKey(listVersions(ctx, c, bucket, prefix, nil))
 }
 
 // VersionsInOtherPages is Versions with otherPageSize, to reveal versions that a store loses between two pages.
 func VersionsInOtherPages(ctx context.Context, c *s3.Client, bucket, prefix string) iter.Seq2[[]Version, error] {
-	return byKey(versions(ctx, c, bucket, prefix, new(int32(otherPageSize))))
+	return byKey(listVersions(ctx, c, bucket, prefix, new(int32(otherPageSize))))
 }
 
 // byKey groups a listing by key, and reverses each group so that its oldest version comes first.
 func byKey(listing iter.Seq2[Version, error]) iter.Seq2[[]Version, error] {
 	return func(yield func([]Version, error) bool) {
-		var key []Version
+		var group []Version
 		for v, err := range listing {
 			if err != nil {
 				yield(nil, err)
 				return
 			}
-			if len(key) > 0 && key[0].Key != v.Key {
-				if slices.Reverse(key); !yield(key, nil) {
+			if len(group) > 0 && group[0].Key != v.Key {
+				slices.Reverse(group)
+				if !yield(group, nil) {
 					return
 				}
-				key = nil
+				group = nil
 			}
-			key = append(key, v)
+			group = append(group, v)
 		}
-		if slices.Reverse(key); len(key) > 0 {
-			yield(key, nil)
+		if len(group) > 0 {
+			slices.Reverse(group)
+			yield(group, nil)
 		}
 	}
 }
 
-func versions(ctx context.Context, c *s3.Client, bucket, prefix string, pageSize *int32) iter.Seq2[Version, error] {
+// listVersions yields versions and delete markers by key, the newest first. A nil pageSize is the store's default.
+func listVersions(ctx context.Context, c *s3.Client, bucket, prefix string, pageSize *int32) iter.Seq2[Version, error] {
 	return func(yield func(Version, error) bool) {
 		request := &s3.ListObjectVersionsInput{Bucket: &bucket, Prefix: &prefix, EncodingType: types.EncodingTypeUrl, MaxKeys: pageSize}
-		pages(yield, func() (found []Version, next string, more bool, err error) {
+		yieldPages(yield, func() (listPage, error) {
 			page, err := c.ListObjectVersions(ctx, request)
 			if err != nil {
-				return nil, "", false, err
+				return listPage{}, err
 			}
-			var markers []Version
+			var versions, deleteMarkers []Version
 			for _, o := range page.Versions {
-				found = append(found, Version{aws.ToString(o.Key), aws.ToString(o.VersionId), aws.ToString(o.ETag), aws.ToInt64(o.Size), aws.ToTime(o.LastModified), aws.ToBool(o.IsLatest), false, string(o.StorageClass)})
+				versions = append(versions, Version{
+					Key: aws.ToString(o.Key), ID: aws.ToString(o.VersionId), ETag: aws.ToString(o.ETag),
+					Size: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified), Latest: aws.ToBool(o.IsLatest),
+					Class: string(o.StorageClass),
+				})
 			}
 			for _, o := range page.DeleteMarkers {
-				markers = append(markers, Version{Key: aws.ToString(o.Key), ID: aws.ToString(o.VersionId), Modified: aws.ToTime(o.LastModified), Latest: aws.ToBool(o.IsLatest), DeleteMarker: true})
+				deleteMarkers = append(deleteMarkers, Version{
+					Key: aws.ToString(o.Key), ID: aws.ToString(o.VersionId), Modified: aws.ToTime(o.LastModified),
+					Latest: aws.ToBool(o.IsLatest), DeleteMarker: true,
+				})
 			}
-			if err := cmp.Or(tidy(found, prefix, page.EncodingType, page.IsTruncated), tidy(markers, prefix, page.EncodingType, page.IsTruncated)); err != nil {
-				return nil, "", false, err
+			if err := normalize(versions, prefix, page.EncodingType, page.IsTruncated); err != nil {
+				return listPage{}, err
 			}
-			found = merge(found, markers)
+			if err := normalize(deleteMarkers, prefix, page.EncodingType, page.IsTruncated); err != nil {
+				return listPage{}, err
+			}
+			found := merge(versions, deleteMarkers)
 			key, id, err := continuation(page, found)
 			request.KeyMarker, request.VersionIdMarker = &key, id
-			return found, key + aws.ToString(id), aws.ToBool(page.IsTruncated), err
+			return listPage{entries: found, next: key + aws.ToString(id), truncated: aws.ToBool(page.IsTruncated)}, err
 		})
 	}
 }
@@ -151,11 +178,12 @@ func versions(ctx context.Context, c *s3.Client, bucket, prefix string, pageSize
 func continuation(page *s3.ListObjectVersionsOutput, found []Version) (key string, id *string, _ error) {
 	sent := aws.ToString(page.NextKeyMarker)
 	decoded, err := decode(sent, page.EncodingType)
-	if len(found) == 0 || err == nil && decoded == sent {
+	unambiguous := err == nil && decoded == sent
+	if unambiguous || len(found) == 0 {
 		return decoded, page.NextVersionIdMarker, err
 	}
 	switch last := found[len(found)-1]; {
-	case err == nil && strings.HasPrefix(decoded, last.Key): // MinIO adds the name of a cached listing
+	case err == nil && strings.HasPrefix(decoded, last.Key): // Amazon, or MinIO, which appends a cache ID to the key
 		return decoded, page.NextVersionIdMarker, nil
 	case sent == last.Key: // Ceph
 		return sent, page.NextVersionIdMarker, nil
@@ -164,51 +192,71 @@ func continuation(page *s3.ListObjectVersionsOutput, found []Version) (key strin
 	}
 }
 
-// merge restores the order of a page, which the SDK has split: by key, then the newest first. It
-// keeps the order within each list, which is exact where times are equal.
-func merge(versions, markers []Version) (all []Version) {
-	for len(versions) > 0 && len(markers) > 0 {
-		v, m := versions[0], markers[0]
-		// Within a key the latest entry comes first, and otherwise the newer one.
-		if m.Key < v.Key || m.Key == v.Key && !v.Latest && (m.Latest || m.Modified.After(v.Modified)) {
-			all, markers = append(all, m), markers[1:]
+// merge restores the order of a page, which the SDK has split into two lists: by key, then the newest first. Each
+// list keeps its own order, because the store orders entries exactly even where their times are equal.
+func merge(versions, deleteMarkers []Version) (all []Version) {
+	for len(versions) > 0 && len(deleteMarkers) > 0 {
+		if markerComesFirst(deleteMarkers[0], versions[0]) {
+			all = append(all, deleteMarkers[0])
+			deleteMarkers = deleteMarkers[1:]
 		} else {
-			all, versions = append(all, v), versions[1:]
+			all = append(all, versions[0])
+			versions = versions[1:]
 		}
 	}
-	return slices.Concat(all, versions, markers)
+	return slices.Concat(all, versions, deleteMarkers)
 }
 
-// pages calls fetch for page after page, and yields the entries. It fails with errEndless if the listing does not
-// advance: the next marker is empty or repeats, or too many pages in a row are empty.
-func pages(yield func(Version, error) bool, fetch func() (found []Version, next string, more bool, err error)) {
+// markerComesFirst tells whether a delete marker precedes a version in a listing.
+func markerComesFirst(marker, version Version) bool {
+	switch {
+	case marker.Key != version.Key:
+		return marker.Key < version.Key
+	case version.Latest:
+		return false
+	case marker.Latest:
+		return true
+	}
+	return marker.Modified.After(version.Modified)
+}
+
+// yieldPages calls fetch for page after page, and yields the entries. It fails with errEndless if the listing does
+// not advance: the next position is empty or repeats, or too many pages in a row are empty.
+func yieldPages(yield func(Version, error) bool, fetch func() (listPage, error)) {
 	seen := make(map[string]bool)
-	for empty := 0; ; {
-		found, next, more, err := fetch()
-		if empty++; len(found) > 0 {
-			empty = 0
-		}
-		if err == nil && more && (next == "" || seen[next] || empty > maxEmptyPages) {
-			err = errEndless
-		}
-		if seen[next] = true; err != nil {
+	emptyPages := 0 // in a row
+	for {
+		page, err := fetch()
+		if err != nil {
 			yield(Version{}, err)
 			return
 		}
-		for _, v := range found {
+		if len(page.entries) == 0 {
+			emptyPages++
+		} else {
+			emptyPages = 0
+		}
+		stuck := page.next == "" || seen[page.next] || emptyPages > maxEmptyPages
+		if page.truncated && stuck {
+			yield(Version{}, errEndless)
+			return
+		}
+		seen[page.next] = true
+		for _, v := range page.entries {
 			if !yield(v, nil) {
 				return
 			}
 		}
-		if !more {
+		if !page.truncated {
 			return
 		}
 	}
 }
 
-// tidy decodes the keys of a page and unquotes its ETags, in place. It refuses a response that is not a listing of
-// the prefix. A nil truncated reveals other XML, such as a proxy's page, which the SDK takes for an empty listing.
-func tidy(page []Version, prefix string, encoding types.EncodingType, truncated *bool) (err error) {
+// normalize decodes the keys of a page and unquotes its ETags, in place. It refuses a response that is not a listing
+// of the prefix. Every listing has IsTruncated, so a nil truncated means other XML, such as a proxy's page, which the
+// SDK takes for an empty listing.
+func normalize(page []Version, prefix string, encoding types.EncodingType, truncated *bool) (err error) {
 	if truncated == nil {
 		return errors.New("the response is not a listing")
 	}
@@ -217,7 +265,8 @@ func tidy(page []Version, prefix string, encoding types.EncodingType, truncated 
 		if v.Key, err = decode(v.Key, encoding); err != nil {
 			return err
 		}
-		if v.ETag = strings.Trim(v.ETag, `"`); !strings.HasPrefix(v.Key, prefix) || v.Key == "" || v.Size < 0 {
+		v.ETag = strings.Trim(v.ETag, `"`)
+		if !strings.HasPrefix(v.Key, prefix) || v.Key == "" || v.Size < 0 {
 			return errors.New("the store lists an object that was not asked for, or is not possible")
 		}
 	}

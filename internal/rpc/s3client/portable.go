@@ -15,8 +15,9 @@ func AcceptGzip(ctx context.Context) context.Context {
 	return context.WithValue(ctx, acceptsGzip{}, true)
 }
 
-// portable leaves out what only the SDK sends, and other stores than Amazon refuse: the parameter x-id,
-// and a signature over Accept-Encoding, which the front ends of Google and Cloudflare rewrite.
+// portable adapts the SDK's requests to stores other than Amazon. It removes the query parameter x-id, which such
+// stores refuse. It also keeps Accept-Encoding out of the signature, because the front ends of Google and Cloudflare
+// rewrite that header.
 func portable(stack *middleware.Stack) error {
 	before := finalizer("BeforeSigning", func(_ context.Context, request *smithyhttp.Request) {
 		request.Header.Del("Accept-Encoding")
@@ -45,8 +46,8 @@ func finalizer(id string, change func(context.Context, *smithyhttp.Request)) mid
 	})
 }
 
-// WithMD5 gives a request the checksum that every store knows, and none of the newer ones. A bucket with
-// object lock demands one, and for some operations the SDK would add a CRC32, which some stores refuse.
+// WithMD5 gives a request a Content-MD5, which every store knows, in place of the SDK's newer checksums. A bucket with
+// object lock demands a checksum, and the CRC32 that the SDK adds to some operations is refused by some stores.
 func WithMD5(stack *middleware.Stack) error {
 	_, _ = stack.Initialize.Remove("AWSChecksum:SetupInputContext") // operations without a body lack it
 	return smithyhttp.AddContentChecksumMiddleware(stack)

@@ -23,16 +23,16 @@ const (
 	maxDelayRatio = 80 // of the longest delay to the first: 20 seconds
 	maxRetryAfter = 5 * time.Minute
 
-	failureAttempts = 8  // about half a minute
-	busyAttempts    = 16 // about three minutes
-	// A request that the store is too busy for goes on beyond busyAttempts while others succeed.
+	failureAttempts = 8  // for an ordinary failure; about half a minute
+	busyAttempts    = 16 // when the store is busy; about three minutes
+	// If the store is busy, but another request has succeeded within progressWindow, the limit is maxBusyAttempts.
 	progressWindow  = 3 * time.Minute
 	maxBusyAttempts = 240
 )
 
-// retryer adds to the SDK's standard rules, which retry neither status 429 nor conflicts nor
-// responses that break off, and ignore Retry-After. It has no budget: with one, a few seconds of
-// SlowDown would fail a run of hours.
+// retryer extends the SDK's standard retryer: it also retries status 429, conflicts and truncated transfers, and it
+// honours Retry-After. It has no retry quota, because a few seconds of SlowDown would use that up and fail a run of
+// hours.
 type retryer struct {
 	*retry.Standard
 	firstDelay  time.Duration
@@ -41,10 +41,10 @@ type retryer struct {
 
 func newRetryer(delay time.Duration) *retryer {
 	standard := retry.NewStandard(func(o *retry.StandardOptions) {
-		o.MaxAttempts = maxBusyAttempts
+		o.MaxAttempts = maxBusyAttempts // RetryDelay applies the lower limits
 		o.RateLimiter = ratelimit.None
 		o.Retryables = append(o.Retryables, retry.IsErrorRetryableFunc(func(err error) aws.Ternary {
-			return aws.BoolTernary(isBusy(err) || isCut(err))
+			return aws.BoolTernary(isBusy(err) || isDamaged(err))
 		}))
 	})
 	return &retryer{Standard: standard, firstDelay: cmp.Or(delay, firstDelay)}
@@ -55,19 +55,22 @@ func isBusy(err error) bool {
 	code := Code(err)
 	_, throttled := retry.DefaultThrottleErrorCodes[code]
 	conflict := code == "ConditionalRequestConflict" || code == "OperationAborted"
-	return throttled || conflict || Status(err) == http.StatusTooManyRequests || Status(err) == http.StatusServiceUnavailable
+	overloaded := Status(err) == http.StatusTooManyRequests || Status(err) == http.StatusServiceUnavailable
+	return throttled || conflict || overloaded
 }
 
-// isCut tells whether the request or the response was truncated or changed on its way.
-func isCut(err error) bool {
+// isDamaged tells whether the request or the response was truncated or changed on its way.
+func isDamaged(err error) bool {
 	if syntax, ok := errors.AsType[*xml.SyntaxError](err); ok {
 		return syntax.Msg == "unexpected EOF"
 	}
 	code := Code(err)
-	return errors.Is(err, io.ErrUnexpectedEOF) || code == "IncompleteBody" || code == "BadDigest" || Status(err) == http.StatusRequestTimeout
+	requestDamaged := code == "IncompleteBody" || code == "BadDigest" || Status(err) == http.StatusRequestTimeout
+	return requestDamaged || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// GetAttemptToken is part of aws.RetryerV2. The SDK calls the result with an attempt's result.
+// GetAttemptToken is part of aws.RetryerV2. It returns a function that the SDK calls with the outcome of an attempt,
+// and that records the time of a success.
 func (r *retryer) GetAttemptToken(context.Context) (func(error) error, error) {
 	return func(err error) error {
 		if err == nil {
@@ -77,7 +80,8 @@ func (r *retryer) GetAttemptToken(context.Context) (func(error) error, error) {
 	}, nil
 }
 
-// RetryDelay is part of aws.Retryer. It gives up by returning the failure.
+// RetryDelay is part of aws.Retryer. It returns the exponential backoff before the next attempt, or the failure
+// itself when the attempts are used up.
 func (r *retryer) RetryDelay(attempt int, failure error) (time.Duration, error) {
 	limit := failureAttempts
 	if isBusy(failure) {
@@ -91,7 +95,8 @@ func (r *retryer) RetryDelay(attempt int, failure error) (time.Duration, error) 
 	}
 	doublings := min(max(attempt-1, 0), 16) // the 16 only bounds the shift
 	delay := r.firstDelay * time.Duration(min(1<<doublings, maxDelayRatio))
-	return max(delay-rand.N(delay/2+1), retryAfter(failure)), nil // jitter takes off up to half
+	jitter := rand.N(delay/2 + 1)
+	return max(delay-jitter, retryAfter(failure)), nil
 }
 
 // retryAfter returns the delay that a response asks for, in seconds or as a date.

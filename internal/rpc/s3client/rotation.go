@@ -17,8 +17,8 @@ const rereadAfter = time.Second
 // needs no lock, because an aws.CredentialsCache calls it one call at a time.
 type rotating struct {
 	settings []func(*config.LoadOptions) error
-	first    aws.CredentialsProvider // nil once it has been asked
-	last     aws.Credentials
+	first    aws.CredentialsProvider // from the settings as New loaded them; used for the first read, then nil
+	last     aws.Credentials         // the result of the last successful read
 }
 
 func fromFile(c aws.Credentials) bool { return strings.HasPrefix(c.Source, "SharedConfigCredentials") }
@@ -26,11 +26,12 @@ func fromFile(c aws.Credentials) bool { return strings.HasPrefix(c.Source, "Shar
 // Retrieve is aws.CredentialsProvider.
 func (r *rotating) Retrieve(ctx context.Context) (aws.Credentials, error) {
 	found, err := r.read(ctx)
-	if err != nil && !fromFile(r.last) { // a file may be half written, so its last key stays in use
-		return aws.Credentials{}, err
-	}
-	if err == nil {
+	switch {
+	case err == nil:
 		r.last = found
+	case fromFile(r.last): // the file may be half written, so its last key stays in use
+	default:
+		return aws.Credentials{}, err
 	}
 	if fromFile(r.last) {
 		r.last.CanExpire, r.last.Expires = true, time.Now().Add(rereadAfter)

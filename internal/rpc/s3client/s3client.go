@@ -30,7 +30,7 @@ import (
 const (
 	responseTimeout = time.Minute     // for the first byte
 	stallTimeout    = 2 * time.Minute // without a byte in either direction
-	bulkConnections = 128             // idle ones that are kept with Options.Bulk
+	bulkConnections = 128             // idle connections that are kept with Options.Bulk
 	throttleStep    = 16 << 10        // bytes sent for each call of Options.Throttle
 )
 
@@ -39,10 +39,10 @@ type Options struct {
 	// AllowLinkLocal lets the client ask the instance metadata service for the role of the
 	// machine, and dial other link-local addresses.
 	AllowLinkLocal bool
-	// Bulk is for many requests: connections are kept, one that stalls fails, and a store that
-	// throttles gets more attempts.
+	// Bulk suits a long run of requests: connections are reused, a stalled connection fails, and failed requests get
+	// more attempts.
 	Bulk bool
-	// Throttle, with Bulk, may block before so many bytes are sent.
+	// Throttle, with Bulk, is called before bytes are sent, and blocks to limit the rate. It may be nil.
 	Throttle func(ctx context.Context, bytes int64) error
 	// RetryDelay, with Bulk, is the first delay between two attempts; 0 for the usual one.
 	RetryDelay time.Duration
@@ -52,86 +52,104 @@ type Options struct {
 // the settings. Errors: dfs.Invalid.
 func (o Options) New(ctx context.Context, settings ...func(*config.LoadOptions) error) (*s3.Client, error) {
 	settings = slices.Concat(settings, o.settings(ctx))
-	found, err := config.LoadDefaultConfig(ctx, settings...)
+	loaded, err := config.LoadDefaultConfig(ctx, settings...)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "the settings of AWS cannot be read: %w", err)
 	}
 	// Wrap the credentials so that a rotated key is picked up. Anonymous ones stay, because the SDK knows them by
 	// their type.
-	if !aws.IsCredentialsProvider(found.Credentials, aws.AnonymousCredentials{}) {
-		found.Credentials = aws.NewCredentialsCache(&rotating{settings: settings, first: found.Credentials})
+	if !aws.IsCredentialsProvider(loaded.Credentials, aws.AnonymousCredentials{}) {
+		loaded.Credentials = aws.NewCredentialsCache(&rotating{settings: settings, first: loaded.Credentials})
 	}
-	return s3.NewFromConfig(found, func(o *s3.Options) {
-		o.UsePathStyle = o.BaseEndpoint != nil // other stores seldom have a host name for each bucket
-		o.APIOptions = append(o.APIOptions, portable)
+	return s3.NewFromConfig(loaded, func(sdk *s3.Options) {
+		sdk.UsePathStyle = sdk.BaseEndpoint != nil // other stores seldom have a host name for each bucket
+		sdk.APIOptions = append(sdk.APIOptions, portable)
 		// Not all stores know the checksums of AWS, and a backup has its own.
-		o.RequestChecksumCalculation, o.ResponseChecksumValidation = aws.RequestChecksumCalculationWhenRequired, aws.ResponseChecksumValidationWhenRequired
+		sdk.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
+		sdk.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 	}), nil
 }
 
+// settings translates the Options into settings of the SDK.
 func (o Options) settings(ctx context.Context) []func(*config.LoadOptions) error {
-	calls := awshttp.NewBuildableClient()
+	httpClient := o.httpClient(ctx)
 	all := []func(*config.LoadOptions) error{config.WithDefaultRegion("us-east-1"), config.WithLogger(logging.Nop{})}
 	// With any other mode the SDK replaces DialContext, and with it the throttle and the stall timeout.
 	all = append(all, config.WithDefaultsMode(aws.DefaultsModeLegacy))
-	if !o.AllowLinkLocal {
-		calls = calls.WithDialerOptions(func(d *net.Dialer) { d.Control = peer.RefuseLinkLocal })
-	}
-	dialer := calls.GetDialer() // with RefuseLinkLocal, if that was set
-	calls = calls.WithTransportOptions(func(t *http.Transport) {
-		t.DialContext = network.DialFunc(network.FromContext(ctx), dialer)
-		if t.ResponseHeaderTimeout, t.DisableKeepAlives = responseTimeout, !o.Bulk; !o.Bulk {
-			return
-		}
-		t.MaxIdleConns, t.MaxIdleConnsPerHost = bulkConnections, bulkConnections
-		dial := t.DialContext
-		t.DialContext = func(dialing context.Context, kind, address string) (net.Conn, error) {
-			conn, err := dial(dialing, kind, address)
-			if err != nil {
-				return nil, err
-			}
-			return &watched{conn, ctx, o.Throttle}, nil
-		}
-	})
 	if o.Bulk {
 		all = append(all, config.WithRetryer(func() aws.Retryer { return newRetryer(o.RetryDelay) }))
 	}
 	if !o.AllowLinkLocal {
+		// The SDK fetches the credentials of a machine or a container with clients of its own, so restrict those too.
 		all = append(all, config.WithEC2IMDSClientEnableState(imds.ClientDisabled),
 			config.WithEC2RoleCredentialOptions(func(role *ec2rolecreds.Options) { role.Client = noMetadata{} }),
-			config.WithEndpointCredentialOptions(func(container *endpointcreds.Options) { container.HTTPClient = calls }))
+			config.WithEndpointCredentialOptions(func(e *endpointcreds.Options) { e.HTTPClient = httpClient }))
 	}
-	return append(all, config.WithHTTPClient(calls))
+	return append(all, config.WithHTTPClient(httpClient))
 }
 
-// watched is a connection that fails when it stalls. Both deadlines move together, since the
-// transport is already reading while it sends a body.
-type watched struct {
+// httpClient returns the HTTP client for the SDK. ctx selects the network, and is passed to Options.Throttle.
+func (o Options) httpClient(ctx context.Context) *awshttp.BuildableClient {
+	client := awshttp.NewBuildableClient()
+	if !o.AllowLinkLocal {
+		client = client.WithDialerOptions(func(d *net.Dialer) { d.Control = peer.RefuseLinkLocal })
+	}
+	dialer := client.GetDialer() // with RefuseLinkLocal, if that was set
+	return client.WithTransportOptions(func(t *http.Transport) {
+		t.DialContext = network.DialFunc(network.FromContext(ctx), dialer)
+		t.ResponseHeaderTimeout = responseTimeout
+		t.DisableKeepAlives = !o.Bulk
+		if !o.Bulk {
+			return
+		}
+		t.MaxIdleConns, t.MaxIdleConnsPerHost = bulkConnections, bulkConnections
+		dial := t.DialContext
+		t.DialContext = func(dialCtx context.Context, kind, address string) (net.Conn, error) {
+			conn, err := dial(dialCtx, kind, address)
+			if err != nil {
+				return nil, err
+			}
+			return &bulkConn{Conn: conn, ctx: ctx, throttle: o.Throttle}, nil
+		}
+	})
+}
+
+// bulkConn is a connection that throttles its writes, and fails after stallTimeout without progress. A read or a
+// write extends the deadlines of both directions, because the transport is already blocked in a read while it sends.
+type bulkConn struct {
 	net.Conn
 	ctx      context.Context
-	throttle func(context.Context, int64) error
+	throttle func(context.Context, int64) error // nil for none
 }
 
-func (c *watched) Read(p []byte) (int, error) {
+func (c *bulkConn) Read(p []byte) (int, error) {
 	if err := c.SetDeadline(time.Now().Add(stallTimeout)); err != nil {
 		return 0, err
 	}
 	return c.Conn.Read(p)
 }
 
-func (c *watched) Write(p []byte) (written int, err error) {
+func (c *bulkConn) Write(p []byte) (written int, err error) {
 	for written < len(p) && err == nil {
-		step, n := p[written:], 0
-		if c.throttle != nil {
-			step = step[:min(len(step), throttleStep)]
-			err = c.throttle(c.ctx, int64(len(step)))
-		}
-		if err = cmp.Or(err, c.SetDeadline(time.Now().Add(stallTimeout))); err == nil {
-			n, err = c.Conn.Write(step)
-		}
+		var n int
+		n, err = c.writeStep(p[written:])
 		written += n
 	}
 	return written, err
+}
+
+// writeStep writes p, or with a throttle at most throttleStep bytes of p.
+func (c *bulkConn) writeStep(p []byte) (int, error) {
+	var throttleErr error
+	if c.throttle != nil {
+		p = p[:min(len(p), throttleStep)]
+		throttleErr = c.throttle(c.ctx, int64(len(p)))
+	}
+	deadlineErr := c.SetDeadline(time.Now().Add(stallTimeout))
+	if err := cmp.Or(throttleErr, deadlineErr); err != nil {
+		return 0, err
+	}
+	return c.Conn.Write(p)
 }
 
 var errNoKey = errors.New("no key was found; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give --allow-link-local to use the role of the machine")
@@ -151,11 +169,12 @@ func Code(err error) string {
 	return ""
 }
 
-// Reason says what went wrong without the IDs of requests, so that the same fault is logged once.
+// Reason returns a short, printable description of err. It leaves out the request ID of a rejection, so that the same
+// fault always gives the same text and is logged only once.
 func Reason(err error) string {
 	why := err.Error()
 	if _, ok := errors.AsType[*processcreds.ProviderError](err); ok {
-		why = "the credential_process has failed; run it by hand" // the error quotes what it printed
+		why = "the credential_process has failed; run it by hand" // err would quote the process's output
 	}
 	if errors.Is(err, errNoKey) {
 		why = errNoKey.Error()
@@ -169,7 +188,7 @@ func Reason(err error) string {
 	return dfs.Printable(why[:min(len(why), 500)])
 }
 
-// otherRegion returns the region that a rejection names, unless the request was signed for it.
+// otherRegion returns the bucket's region as a rejection names it, or "" if the request was signed for that region.
 func otherRegion(err error) string {
 	response := responseOf(err)
 	if response == nil || response.Request == nil {
