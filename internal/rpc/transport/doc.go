@@ -8,10 +8,9 @@
 // buffers of a socket has a goroutine beside it, which reads the response: a server
 // may refuse long before it has the whole body.
 //
-// It speaks HTTP/1.1 to servers of our own, inside TLS if Config.Handshake begins
-// that: no proxy, no redirects, no
-// cookies, no compression, no upgrade, and request bodies of known length only.
-// What it does not understand, it refuses.
+// It speaks HTTP/1.1 to this project's own servers, inside TLS if Config.Handshake is set. It has no proxy, redirects,
+// cookies, compression or upgrade, and sends only request bodies of known length. It refuses whatever it does not
+// understand. The "head" of a message is its request or status line together with its header fields.
 //
 // Where to start: Transport.RoundTrip in transport.go; exchange.go is one request
 // and its response on one connection, pool.go what happens to connections in between.

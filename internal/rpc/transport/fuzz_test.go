@@ -59,10 +59,10 @@ func FuzzAnswer(f *testing.F) {
 		}
 		transport := New(Config{MaxHead: 1 << 10})
 		source := bytes.NewReader(input)
-		x := &exchange{t: transport, c: c, request: request, reader: bufio.NewReaderSize(source, bufferFor(input)), whole: true}
+		x := &exchange{t: transport, c: c, request: request, reader: bufio.NewReaderSize(source, bufferFor(input)), sentAll: true}
 		head, err := x.readHead()
 		if err == nil {
-			err = x.begin(head)
+			err = x.buildResponse(head)
 		}
 		if err != nil {
 			return

@@ -22,7 +22,7 @@ func (t *Transport) secure(ctx context.Context, dialed net.Conn) (net.Conn, erro
 	}
 	under := &network.Gatherer{TCPConn: tcp}
 	secured, err := t.handshake(ctx, under)
-	return gathering{secured, under}, err
+	return gathering{Conn: secured, under: under}, err
 }
 
 // gathering is a TLS connection that sends all TLS records of one Write to the socket together.
@@ -31,7 +31,8 @@ type gathering struct {
 	under *network.Gatherer
 }
 
-// Write implements net.Conn. A connection on which it fails is closed, with what was kept back.
+// Write implements net.Conn. It tells the Gatherer how many bytes are coming. After a failure the Gatherer may still
+// hold records; they are dropped when the exchange closes the connection.
 func (g gathering) Write(p []byte) (int, error) {
 	g.under.Due.Store(int64(len(p)))
 	return g.Conn.Write(p)
@@ -41,5 +42,5 @@ func (g gathering) Write(p []byte) (int, error) {
 func (g gathering) ReadFrom(source io.Reader) (int64, error) {
 	buffer := fileBuffers.Get().(*[filePiece]byte)
 	defer fileBuffers.Put(buffer)
-	return io.CopyBuffer(struct{ io.Writer }{g}, source, buffer[:])
+	return io.CopyBuffer(struct{ io.Writer }{g}, source, buffer[:]) // the struct hides ReadFrom from CopyBuffer
 }

@@ -13,7 +13,7 @@ import (
 
 var errLongHead = errors.New("the response header is too long")
 
-// unexpected turns the plain end of something into one that came too early.
+// unexpected turns io.EOF into io.ErrUnexpectedEOF.
 func unexpected(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -26,27 +26,30 @@ func unexpected(err error) error {
 func readBlock(r *bufio.Reader, budget *int) (string, error) {
 	var scratch [1024]byte
 	block := scratch[:0]
-	for line := 0; ; { // where the current line begins in block
+	lineStart := 0 // in block
+	for {
 		part, err := r.ReadSlice('\n')
-		if *budget -= len(part); *budget < 0 {
+		*budget -= len(part)
+		if *budget < 0 {
 			return "", errLongHead
 		}
 		block = append(block, part...)
+		line := block[lineStart:]
 		switch {
 		case errors.Is(err, bufio.ErrBufferFull): // the rest of the line comes next
 			continue
 		case err != nil:
 			return "", unexpected(err)
-		case len(block)-line < 2 || block[len(block)-2] != '\r':
+		case len(line) < 2 || line[len(line)-2] != '\r':
 			return "", errors.New("the response has a line that does not end in CR LF")
-		case len(block)-line == 2: // only CR LF: the empty line
-			return string(block[:line]), nil
+		case len(line) == 2: // only CR LF: the empty line
+			return string(block[:lineStart]), nil
 		}
-		line = len(block)
+		lineStart = len(block)
 	}
 }
 
-// head is the head of a response.
+// head is the status line and the header fields of a response.
 type head struct {
 	status int
 	text   string // of the status, like "200 OK"
@@ -54,7 +57,8 @@ type head struct {
 	fields http.Header
 }
 
-// parseHead is strict: our own servers need no leniency, and a header that can be read in two ways invites attacks.
+// parseHead parses the result of readBlock. It is strict: our own servers need no leniency, and a header that can be
+// read in two ways invites attacks.
 func parseHead(block string) (*head, error) {
 	line, rest := cutLine(block)
 	h, err := parseStatus(line)
@@ -78,12 +82,13 @@ func parseFields(block string) (http.Header, error) {
 			return nil, fmt.Errorf("the response has a header that is not valid: %.80q", line)
 		}
 		key = textproto.CanonicalMIMEHeaderKey(key)
-		if before, again := fields[key]; again {
-			fields[key] = append(before, value)
+		if earlier, repeated := fields[key]; repeated {
+			fields[key] = append(earlier, value)
 			continue
 		}
 		values = append(values, value)
-		fields[key] = values[len(values)-1 : len(values) : len(values)] // capacity 1, so that an append cannot overwrite the next field
+		n := len(values)
+		fields[key] = values[n-1 : n : n] // capacity 1, so that an append cannot overwrite the next field
 	}
 	return fields, nil
 }
@@ -112,25 +117,30 @@ func parseStatus(line string) (*head, error) {
 	return h, nil
 }
 
+// unknownLength is the length of a body that is chunked, or that ends with the connection.
+const unknownLength = -1
+
 // frame says where the body of a response ends.
 type frame struct {
-	announced int64 // what the response tells its reader; -1: not known
-	left      int64 // bytes to come; -1: not known
-	chunked   bool
-	last      bool // the connection is of no use afterwards
+	announced  int64 // the value for http.Response.ContentLength, or unknownLength
+	left       int64 // bytes of the body that have yet to be read, or unknownLength
+	chunked    bool
+	closeAfter bool // the connection cannot be reused after this response
 }
 
-// framing finds out where the body ends. More than one way to tell is refused.
+// framing works out where the body ends, and refuses a head that is ambiguous about that. It removes
+// Transfer-Encoding from h.fields, because the caller gets the body decoded.
 func (h *head) framing(method string) (frame, error) {
-	f := frame{announced: -1, left: -1, last: h.last()}
+	f := frame{announced: unknownLength, left: unknownLength, closeAfter: h.serverCloses()}
 	lengths, codings := h.fields["Content-Length"], h.fields["Transfer-Encoding"]
 	switch {
 	case len(codings) > 0:
-		if h.minor == 0 || len(codings) != 1 || !strings.EqualFold(codings[0], "chunked") || len(lengths) > 0 {
+		onlyChunked := len(codings) == 1 && strings.EqualFold(codings[0], "chunked")
+		if !onlyChunked || h.minor == 0 || len(lengths) > 0 { // HTTP/1.0 has no chunks
 			return f, errors.New("the response has a transfer encoding that is not possible here")
 		}
 		f.chunked = true
-		delete(h.fields, "Transfer-Encoding") // done with, as far as the reader is concerned
+		delete(h.fields, "Transfer-Encoding")
 	case len(lengths) > 0:
 		n, err := strconv.ParseUint(lengths[0], 10, 63)
 		if err != nil || len(lengths) != 1 {
@@ -138,12 +148,16 @@ func (h *head) framing(method string) (frame, error) {
 		}
 		f.announced, f.left = int64(n), int64(n)
 	default:
-		f.last = true // it ends with the connection
+		f.closeAfter = true // the body ends with the connection
 	}
-	if method == http.MethodHead || h.status == http.StatusNoContent || h.status == http.StatusNotModified {
-		// These have no body. If a 204 announces one, it may come all the same, so the connection is not reused.
-		f.last = h.last() || h.status == http.StatusNoContent && (f.chunked || f.left > 0)
-		f.left, f.chunked = 0, false
+	bodiless := method == http.MethodHead || h.status == http.StatusNoContent || h.status == http.StatusNotModified
+	if bodiless {
+		// If a 204 announces a body, the server may really send one, so the connection is not reused.
+		announcesBody := f.chunked || f.left > 0
+		strayBody := h.status == http.StatusNoContent && announcesBody
+		f.closeAfter = h.serverCloses() || strayBody // also undoes the default case above
+		f.left = 0
+		f.chunked = false
 		if method != http.MethodHead {
 			f.announced = 0
 		}
@@ -151,20 +165,25 @@ func (h *head) framing(method string) (frame, error) {
 	return f, nil
 }
 
-// last tells whether the server is going to close the connection.
-func (h *head) last() bool {
-	if closes(h.fields) {
+// serverCloses tells whether the server is going to close the connection after the response.
+func (h *head) serverCloses() bool {
+	if hasConnectionOption(h.fields, "close") {
 		return true
 	}
-	for _, value := range h.fields["Connection"] {
-		if h.minor == 0 && hasItem(value, "keep-alive") {
-			return false
-		}
-	}
-	return h.minor == 0
+	return h.minor == 0 && !hasConnectionOption(h.fields, "keep-alive") // HTTP/1.0 closes by default
 }
 
-// hasItem looks for an item in a list with commas.
+// hasConnectionOption tells whether a Connection field of the header lists the option.
+func hasConnectionOption(header http.Header, option string) bool {
+	for _, value := range header["Connection"] {
+		if hasItem(value, option) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasItem tells whether a comma-separated list has an item, in any case.
 func hasItem(list, item string) bool {
 	for part := range strings.SplitSeq(list, ",") {
 		if strings.EqualFold(strings.Trim(part, " \t"), item) {
@@ -178,11 +197,12 @@ func hasItem(list, item string) bool {
 func isToken(s string) bool {
 	for i := range len(s) {
 		c := s[i]
-		// c|0x20 turns an ASCII letter into lower case.
-		if c|0x20 >= 'a' && c|0x20 <= 'z' || c >= '0' && c <= '9' || strings.IndexByte("!#$%&'*+-.^_`|~", c) >= 0 {
-			continue
+		lower := c | 0x20 // turns an ASCII letter into lower case
+		isLetter := lower >= 'a' && lower <= 'z'
+		isDigit := c >= '0' && c <= '9'
+		if !isLetter && !isDigit && strings.IndexByte("!#$%&'*+-.^_`|~", c) < 0 {
+			return false
 		}
-		return false
 	}
 	return s != ""
 }
@@ -190,7 +210,9 @@ func isToken(s string) bool {
 // isValue tells whether s may be the value of a header.
 func isValue(s string) bool {
 	for i := range len(s) {
-		if c := s[i]; c < ' ' && c != '\t' || c == 0x7f {
+		c := s[i]
+		isControl := c < ' ' || c == 0x7f
+		if isControl && c != '\t' {
 			return false
 		}
 	}

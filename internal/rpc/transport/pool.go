@@ -12,12 +12,12 @@ type pool struct {
 	perHost int
 
 	mu     sync.Mutex
-	byHost map[string][]*conn // the one used last at the end; guarded by mu
-	timer  *time.Timer        // nil while there is no connection; guarded by mu
+	byHost map[string][]*conn // each slice in the order of conn.since, oldest first; guarded by mu
+	timer  *time.Timer        // runs sweep; nil only while byHost is empty; guarded by mu
 }
 
-// take returns the connection that was used last, nil when there is none. It may
-// be closed already.
+// take removes and returns the most recently used connection to an address, or nil if there is none. The server may
+// have closed the connection meanwhile.
 func (p *pool) take(address string) *conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -32,7 +32,7 @@ func (p *pool) take(address string) *conn {
 	return c
 }
 
-// put keeps a connection that is in order, or closes it when there are enough.
+// put adds a reusable connection to the pool, or closes it if the pool is full for its address.
 func (p *pool) put(c *conn) {
 	if !p.keep(c) {
 		c.close()
@@ -56,8 +56,7 @@ func (p *pool) keep(c *conn) bool {
 	return true
 }
 
-// sweep closes what has not been used for long, and comes again as long as
-// something is kept.
+// sweep closes the connections that have been idle for too long.
 func (p *pool) sweep() {
 	for _, c := range p.expired(time.Now()) {
 		c.close()
@@ -70,26 +69,25 @@ func (p *pool) expired(now time.Time) (old []*conn) {
 	defer p.mu.Unlock()
 	next := p.timeout
 	for address, kept := range p.byHost {
-		fresh := 0
-		for fresh < len(kept) && now.Sub(kept[fresh].since) >= p.timeout {
-			fresh++
+		stale := 0 // how many connections at the start of kept have expired
+		for stale < len(kept) && now.Sub(kept[stale].since) >= p.timeout {
+			stale++
 		}
-		old = append(old, kept[:fresh]...)
-		if fresh == len(kept) {
+		old = append(old, kept[:stale]...)
+		if stale == len(kept) {
 			delete(p.byHost, address)
 			continue
 		}
-		// Copied, so that the array does not go on holding what is closed.
-		p.byHost[address] = append([]*conn(nil), kept[fresh:]...)
-		next = min(next, p.timeout-now.Sub(kept[fresh].since))
+		// Copy the rest, so that the old array does not keep the closed connections in memory.
+		p.byHost[address] = append([]*conn(nil), kept[stale:]...)
+		longestIdle := now.Sub(kept[stale].since)
+		next = min(next, p.timeout-longestIdle)
 	}
 	if len(p.byHost) == 0 {
 		p.timer = nil
 		return old
 	}
-	if p.timer != nil {
-		p.timer.Reset(next)
-	}
+	p.timer.Reset(next)
 	return old
 }
 

@@ -19,17 +19,16 @@ type bodyError struct{ err error }
 
 func (e *bodyError) Error() string { return e.err.Error() }
 
-// reveal turns a bodyError into an error that wraps its cause, and returns any other error unchanged.
-func reveal(err error) error {
+// exposeBodyError turns a bodyError into an error that wraps its cause, and returns any other error unchanged.
+func exposeBodyError(err error) error {
 	if b, ok := err.(*bodyError); ok {
 		return fmt.Errorf("the body of the request: %w", b.err)
 	}
 	return err
 }
 
-// send writes the request. An error is a *bodyError, or one of the connection. The
-// body comes in whatever way copies it least: what can write itself does, and a
-// file is sent by the kernel.
+// send writes the request. An error is a *bodyError, or an error of the connection. The body is sent with as few
+// copies as possible: the kernel sends a file, and an io.WriterTo writes its own buffers.
 func (x *exchange) send(body io.Reader) error {
 	buffer := x.t.buffers.Get().(*[writeBuffer]byte)
 	defer x.t.buffers.Put(buffer)
@@ -51,32 +50,31 @@ func (x *exchange) send(body io.Reader) error {
 		err = out.flush()
 	}
 	switch {
-	case out.err != nil: // a failure of the connection goes before one of the body
-		return out.err
+	case out.connErr != nil: // checked first, because it makes the copy of the body fail too
+		return out.connErr
 	case err != nil:
 		return &bodyError{err}
 	}
-	x.whole = true
+	x.sentAll = true
 	return nil
 }
 
 var errTooLong = errors.New("it is longer than was announced")
 
-// atEnd makes sure that the body has no more than was announced.
-func atEnd(body io.Reader) error {
-	if n, _ := io.ReadFull(body, make([]byte, 1)); n > 0 { // all that was announced has come
+// expectEOF returns errTooLong if body still has a byte. It is called when the announced length has been read.
+func expectEOF(body io.Reader) error {
+	if n, _ := io.ReadFull(body, make([]byte, 1)); n > 0 {
 		return errTooLong
 	}
 	return nil
 }
 
-// outgoing writes a request to its connection. What is pending goes out together
-// with what comes next.
+// outgoing writes a request to its connection. It buffers the head and small pieces of the body, to save writes.
 type outgoing struct {
 	x       *exchange
-	pending []byte
-	left    int64 // bytes of the body to come
-	err     error // of the connection
+	pending []byte // buffered, and not yet written to the connection
+	left    int64  // bytes that the body has yet to supply
+	connErr error  // the first error of the connection
 }
 
 // Write implements io.Writer for bodies that are an io.WriterTo. A last piece that fits is appended to pending. Any
@@ -86,7 +84,8 @@ func (o *outgoing) Write(p []byte) (int, error) {
 		return 0, errTooLong
 	}
 	o.left -= int64(len(p))
-	if len(o.pending)+len(p) <= cap(o.pending) && o.left == 0 {
+	fits := len(o.pending)+len(p) <= cap(o.pending)
+	if o.left == 0 && fits {
 		o.pending = append(o.pending, p...)
 		return len(p), nil
 	}
@@ -103,63 +102,79 @@ func (o *outgoing) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// ReadFrom implements io.ReaderFrom, so that the kernel sends a file, or a piece of one in an io.LimitedReader. Of a
-// whole file the last byte goes through copy, which checks that the file ends there. So the server never gets a
-// complete request from a file that is longer than announced.
+// ReadFrom implements io.ReaderFrom, so that the kernel can send files. The source is either the whole body, or one
+// piece of the body in an io.LimitedReader. A source that is no file goes through copy.
+//
+// The server must never get a complete request from a file that is longer than announced. So if the source is a whole
+// file, its last byte is held back from the kernel and goes through copy, which checks that the file ends there.
 func (o *outgoing) ReadFrom(source io.Reader) (int64, error) {
-	piece, ok := source.(*io.LimitedReader)
-	if !ok { // keep the last byte back until this is known to be all
-		piece = &io.LimitedReader{R: source, N: max(o.left-1, 0)}
+	forKernel, isPiece := source.(*io.LimitedReader)
+	if !isPiece {
+		forKernel = &io.LimitedReader{R: source, N: max(o.left-1, 0)}
 	}
-	if _, isFile := piece.R.(syscall.Conn); !isFile {
-		before := o.left
-		err := o.copy(source)
-		return before - o.left, err
+	if _, isFile := forKernel.R.(syscall.Conn); !isFile {
+		return o.copyAndCount(source)
 	}
-	if piece.N > o.left {
+	if forKernel.N > o.left {
 		return 0, errTooLong
 	}
 	if err := o.flush(); err != nil {
 		return 0, err
 	}
-	n, err := io.Copy(o.x.c.stream, piece) // by the kernel, unless it is TLS
+	n, err := io.Copy(o.x.c.stream, forKernel) // with TLS, this copies through a buffer instead
 	o.left -= n
-	if err != nil && !hungUp(err) && !errors.Is(err, os.ErrDeadlineExceeded) {
+	// io.Copy does not say which side failed. Any error but a hang-up or an interruption is taken for the file's.
+	fileFailed := err != nil && !hungUp(err) && !errors.Is(err, os.ErrDeadlineExceeded)
+	if fileFailed {
 		o.x.sent += n
-		return n, err // of the file, as far as one can tell
-	}
-	// Go on only for a whole file whose last byte was kept back.
-	if err := o.wrote(n, err); err != nil || ok || o.left > 1 {
 		return n, err
 	}
+	if err := o.wrote(n, err); err != nil {
+		return n, err
+	}
+	if isPiece {
+		return n, nil
+	}
+	if o.left > 1 { // the file is shorter than announced, which send reports
+		return n, nil
+	}
+	heldBack, err := o.copyAndCount(source)
+	return n + heldBack, err
+}
+
+// copyAndCount is copy that also returns the number of bytes read.
+func (o *outgoing) copyAndCount(source io.Reader) (int64, error) {
 	before := o.left
-	err = o.copy(source)
-	return n + before - o.left, err
+	err := o.copy(source)
+	return before - o.left, err
 }
 
 // copy reads the body to its end through the pending buffer. A short body is collected into as few writes as
 // possible. A long body may still be being produced, so each piece is sent as soon as it is read.
 func (o *outgoing) copy(body io.Reader) error {
-	gather := o.left <= PromptBody
+	short := o.left <= PromptBody
 	for o.left > 0 {
 		used := len(o.pending)
-		end := int(min(int64(cap(o.pending)-used), o.left))
-		n, err := body.Read(o.pending[used : used+end])
+		room := int(min(int64(cap(o.pending)-used), o.left))
+		n, err := body.Read(o.pending[used : used+room])
 		o.pending = o.pending[:used+n]
 		o.left -= int64(n)
 		if errors.Is(err, io.EOF) {
-			return nil // of this source; a body may have several
+			return nil // an io.WriterTo may go on with another source; send checks the total length
 		}
 		if err != nil {
 			return err
 		}
-		if o.left > 0 && (!gather || len(o.pending) == cap(o.pending)) {
+		if o.left == 0 {
+			break // the last piece stays pending until the body is known to end here
+		}
+		if !short || len(o.pending) == cap(o.pending) {
 			if err := o.flush(); err != nil {
 				return err
 			}
 		}
 	}
-	return atEnd(body)
+	return expectEOF(body)
 }
 
 // flush writes what is pending.
@@ -175,8 +190,8 @@ func (o *outgoing) flush() error {
 // wrote counts bytes that went into the connection, and keeps its first error. It returns err.
 func (o *outgoing) wrote(n int64, err error) error {
 	o.x.sent += n
-	if err != nil && o.err == nil {
-		o.err = err
+	if err != nil && o.connErr == nil {
+		o.connErr = err
 	}
 	return err
 }
@@ -206,7 +221,8 @@ func appendHead(b []byte, r *http.Request) []byte {
 	if wantsClose(r) {
 		b = append(b, "Connection: close\r\n"...)
 	}
-	if r.ContentLength > 0 || method == http.MethodPost || method == http.MethodPut || method == http.MethodPatch {
+	expectsBody := method == http.MethodPost || method == http.MethodPut || method == http.MethodPatch
+	if r.ContentLength > 0 || expectsBody {
 		b = append(b, "Content-Length: "...)
 		b = strconv.AppendInt(b, r.ContentLength, 10)
 		b = append(b, "\r\n"...)
@@ -234,8 +250,8 @@ func hostOf(r *http.Request) string {
 
 // checkHead refuses characters that would change the meaning of the request on the wire, such as a line break.
 func checkHead(r *http.Request) error {
-	// The rest of the path is escaped when it is sent.
-	if strings.ContainsFunc(hostOf(r), notPrintable) || strings.ContainsFunc(r.URL.RawQuery, notPrintable) || strings.ContainsFunc(r.URL.Opaque, notPrintable) {
+	// URL.Path needs no check, because it is escaped when it is sent.
+	if hasUnprintable(hostOf(r)) || hasUnprintable(r.URL.RawQuery) || hasUnprintable(r.URL.Opaque) {
 		return errors.New("host and query of a request must not contain control characters or spaces")
 	}
 	for key, values := range r.Header {
@@ -251,16 +267,10 @@ func checkHead(r *http.Request) error {
 	return nil
 }
 
-func notPrintable(r rune) bool { return r <= ' ' || r == 0x7f }
+// hasUnprintable tells whether s has a space or an ASCII control character.
+func hasUnprintable(s string) bool {
+	return strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r == 0x7f })
+}
 
 // wantsClose tells whether the connection is to be closed after the response.
-func wantsClose(r *http.Request) bool { return r.Close || closes(r.Header) }
-
-func closes(header http.Header) bool {
-	for _, value := range header["Connection"] {
-		if hasItem(value, "close") {
-			return true
-		}
-	}
-	return false
-}
+func wantsClose(r *http.Request) bool { return r.Close || hasConnectionOption(r.Header, "close") }

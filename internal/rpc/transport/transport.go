@@ -22,18 +22,20 @@ const (
 	defaultIdleTimeout = 30 * time.Second
 	defaultIdlePerHost = 64
 	defaultMaxHead     = 64 << 10
-	readBuffer         = 16 << 10 // bytes; what a caller wants beyond goes straight to its own
+	readBuffer         = 16 << 10 // bytes; a larger read goes straight into the caller's buffer
 	writeBuffer        = 32 << 10 // bytes
-	minLow             = 64 << 10 // bounds of conn.wakeAt; to wait for fewer bytes costs more than it saves
-	maxLow             = 256 << 10
+
+	// Bounds of a socket's low-water mark; see conn.wakeAt. A mark below minLow costs more than it saves.
+	minLow = 64 << 10
+	maxLow = 256 << 10
 )
 
 // Config says how a Transport connects. The zero Config is a good one.
 type Config struct {
 	Network     network.Network // nil is TCP
-	DialTimeout time.Duration   // 0: no other end than that of the request's context
-	// IdleTimeout is how long a connection is kept that nobody uses; 0 means
-	// 30 s. It should be less than that of the servers.
+	DialTimeout time.Duration   // 0 means that only the request's context limits a dial
+	// IdleTimeout is how long an unused connection is kept; 0 means 30 s. It should be shorter than the idle timeout
+	// of the servers.
 	IdleTimeout time.Duration
 	IdlePerHost int // connections kept for each host; 0 means 64
 	MaxHead     int // bytes of the head of a response; 0 means 64 KiB
@@ -83,8 +85,8 @@ func New(config Config) *Transport {
 // way are not touched.
 func (t *Transport) CloseIdleConnections() { t.idle.closeAll() }
 
-// NotSentError is the failure of a request of which nothing has left: it was not
-// a valid one, or there was no connection.
+// NotSentError is the failure of a request of which no byte was sent: the request was invalid, or no connection could
+// be made.
 type NotSentError struct{ Err error }
 
 // Error implements error.
@@ -93,42 +95,43 @@ func (e *NotSentError) Error() string { return e.Err.Error() }
 // Unwrap gives the cause.
 func (e *NotSentError) Unwrap() error { return e.Err }
 
-// RoundTrip implements http.RoundTripper. When it returns, the body of the
-// request is closed and not touched any more. That body must end, or fail, with
-// the context of the request. The body of the response must be closed, and not
-// while it is read; reading it to its end lets the connection be used again.
+// RoundTrip implements http.RoundTripper. When it returns, the request's body has been closed and is not used any
+// more. A Read of that body must not go on blocking after the request's context has ended. The caller must close the
+// response's body, but not concurrently with a Read. Reading it to its end lets the connection be reused.
 //
-// The context ends the exchange at any point, and is then the error. Other
-// errors: a *NotSentError; io.EOF, io.ErrUnexpectedEOF or one of the network
-// when the connection ended before the response; a sentence when something else
-// than HTTP answered.
+// The context can end the exchange at any point, and its cause is then the error. Other errors: a *NotSentError;
+// io.EOF, io.ErrUnexpectedEOF or a network error when the connection ended before the response; a plain error when
+// the response is not valid HTTP.
 //
-// A request is sent once more on a new connection only when a kept one turns out
-// to be closed before the first byte of a response, its body is none or can be
-// had again by GetBody, and nothing of it was sent or it may be repeated: GET,
-// HEAD, OPTIONS, TRACE, and what has an Idempotency-Key in its Header (with no
-// value, it is not sent).
+// A request is resent once, on a new connection, if all of the following hold:
+//   - A pooled connection turned out to be closed before the first byte of a response.
+//   - The request has no body, or GetBody can produce the body again.
+//   - No byte of the request was sent, or the request is idempotent: GET, HEAD, OPTIONS, TRACE, or any request with
+//     an Idempotency-Key in its Header. A key without a value counts too, and is not sent.
 func (t *Transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	address, err := t.check(request)
 	if err != nil {
 		closeBody(request.Body)
 		return nil, &NotSentError{err}
 	}
-	c, err := t.connect(request.Context(), address, !request.Close) // a probe must show that new connections get through
+	reuse := !request.Close // a probe sets Close, because it must show that a new connection gets through
+	c, err := t.connect(request.Context(), address, reuse)
 	if err != nil {
 		closeBody(request.Body)
 		return nil, &NotSentError{err}
 	}
 	x := exchange{t: t, c: c, request: request}
 	response, err := x.run(request.Body)
-	if err == nil || !c.reused || !x.mayRepeat(err) {
+	resend := err != nil && c.reused && x.mayRepeat(err)
+	if !resend {
 		return response, err
 	}
 	body, err := bodyAgain(request)
 	if err != nil {
 		return nil, err
 	}
-	if c, err = t.connect(request.Context(), address, false); err != nil {
+	reuse = false
+	if c, err = t.connect(request.Context(), address, reuse); err != nil {
 		closeBody(body)
 		if x.sent == 0 {
 			err = &NotSentError{err}
@@ -141,7 +144,7 @@ func (t *Transport) RoundTrip(request *http.Request) (*http.Response, error) {
 
 func closeBody(body io.Closer) {
 	if body != nil {
-		_ = body.Close() // by contract; it has been read, or never will be
+		_ = body.Close() // a RoundTripper must close it; nothing more is read from it
 	}
 }
 
@@ -156,22 +159,20 @@ func bodyAgain(request *http.Request) (io.ReadCloser, error) {
 	return body, nil
 }
 
-// connect takes a kept connection, if reuse says so and there is one that is
-// still open, and otherwise makes one.
+// connect returns a pooled connection, if reuse is set and one is still open. Otherwise it dials a new connection,
+// and runs the handshake if there is one.
 func (t *Transport) connect(ctx context.Context, address string, reuse bool) (*conn, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	for reuse {
-		c := t.idle.take(address)
-		if c == nil {
-			break
+	if reuse {
+		for c := t.idle.take(address); c != nil; c = t.idle.take(address) {
+			if c.quiet() {
+				c.reused = true
+				return c, nil
+			}
+			c.close()
 		}
-		if c.quiet() {
-			c.reused = true
-			return c, nil
-		}
-		c.close()
 	}
 	dialed, err := network.Dial(ctx, t.network, &t.dialer, address)
 	if err != nil {
@@ -206,19 +207,19 @@ type conn struct {
 	stream    net.Conn // what is read and written: tcp, or TLS on it
 	address   string
 	reused    bool      // it was taken from the pool
-	since     time.Time // when it was put away; guarded by the pool
+	since     time.Time // when it was put into the pool; guarded by pool.mu
 	interrupt func()    // ends a blocked read or write
 
 	low int // the socket's SO_RCVLOWAT, see wakeAt; 0 for the kernel's default
 
-	raw  syscall.RawConn       // nil for a network.Conn
-	peek func(fd uintptr) bool // sets open
-	open bool                  // the result of peek: neither bytes nor the end have arrived
+	raw         syscall.RawConn       // nil for a network.Conn
+	peek        func(fd uintptr) bool // for raw.Read: looks at the socket without blocking, and sets peekedEmpty
+	peekedEmpty bool                  // the last peek found neither bytes nor the end of the stream
 }
 
 func newConn(tcp net.Conn, address string) (*conn, error) {
 	c := &conn{tcp: tcp, stream: tcp, address: address}
-	// This and peek are made once, because a request is to cost no allocation for them.
+	// The closures interrupt and peek are made once for each connection, so that a request does not allocate them.
 	c.interrupt = func() { _ = tcp.SetDeadline(past) } // fails only when it is closed
 	socket, ok := tcp.(syscall.Conn)
 	if !ok {
@@ -233,13 +234,13 @@ func newConn(tcp net.Conn, address string) (*conn, error) {
 	c.peek = func(fd uintptr) bool {
 		var one [1]byte
 		_, _, err := syscall.Recvfrom(int(fd), one[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
-		c.open = errors.Is(err, syscall.EAGAIN)
+		c.peekedEmpty = errors.Is(err, syscall.EAGAIN)
 		return true // do not wait
 	}
 	return c, nil
 }
 
-// past is a deadline that ends what is under way.
+// past is an expired deadline. Setting it interrupts a blocked read or write.
 var past = time.Unix(1, 0)
 
 // quiet tells whether an idle connection can be reused: it is still open, and has no unread bytes.
@@ -248,8 +249,9 @@ func (c *conn) quiet() bool {
 		other, ok := c.tcp.(network.Conn)
 		return ok && other.Quiet()
 	}
-	c.open = false
-	return c.raw.Read(c.peek) == nil && c.open
+	c.peekedEmpty = false
+	err := c.raw.Read(c.peek)
+	return err == nil && c.peekedEmpty
 }
 
 // wakeAt sets the socket's low-water mark (SO_RCVLOWAT), so that the kernel wakes a blocked reader only when want
@@ -260,24 +262,25 @@ func (c *conn) quiet() bool {
 // if setting the mark has failed, so that its value is unknown.
 func (c *conn) wakeAt(want int) bool {
 	want = min(want, maxLow)
-	if want < minLow || runtime.GOOS != "linux" || !c.plain() || c.raw == nil {
+	supported := runtime.GOOS == "linux" && c.plain() && c.raw != nil
+	if want < minLow || !supported {
 		want = 0
 	}
 	if want == c.low {
 		return true
 	}
-	var err error
-	set := func(fd uintptr) {
-		err = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVLOWAT, max(1, want))
-	}
-	if c.raw.Control(set) != nil || err != nil {
-		return false // it is closed, or the kernel cannot: to read is right all the same
+	var setErr error
+	controlErr := c.raw.Control(func(fd uintptr) {
+		setErr = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVLOWAT, max(1, want))
+	})
+	if controlErr != nil || setErr != nil {
+		return false // the socket is closed, or the kernel lacks the option; reads are correct without the mark
 	}
 	c.low = want
 	return true
 }
 
-// plain tells whether the bytes go over the socket as they are.
+// plain tells whether the connection is without TLS.
 func (c *conn) plain() bool { return c.stream == c.tcp }
 
 // discardUnsent makes close reset the connection. After a plain close the kernel would go on retransmitting a request
@@ -294,9 +297,9 @@ func (c *conn) close() { _ = c.tcp.Close() } // what mattered has been sent, or 
 func (t *Transport) check(request *http.Request) (address string, err error) {
 	hasBody := request.Body != nil && request.Body != http.NoBody
 	switch {
-	case request.URL == nil || request.URL.Scheme != "http" && t.handshake == nil || request.URL.Host == "":
+	case !t.canReach(request.URL):
 		return "", fmt.Errorf("the request needs a URL like http://host:port/")
-	case request.Method == http.MethodConnect || !isToken(request.Method) && request.Method != "":
+	case request.Method == http.MethodConnect, request.Method != "" && !isToken(request.Method): // "" means GET
 		return "", fmt.Errorf("the method %.20q cannot be sent", request.Method)
 	case request.ContentLength < 0, hasBody && request.ContentLength == 0:
 		return "", fmt.Errorf("the request needs the length of its body")
@@ -308,9 +311,18 @@ func (t *Transport) check(request *http.Request) (address string, err error) {
 	return addressOf(request.URL), checkHead(request)
 }
 
+// canReach tells whether u names a host, and a scheme that t speaks.
+func (t *Transport) canReach(u *url.URL) bool {
+	if u == nil || u.Host == "" {
+		return false
+	}
+	return u.Scheme == "http" || t.handshake != nil
+}
+
 // addressOf returns host:port, with port 80 if the URL has none. A colon inside the brackets of IPv6 is no port.
 func addressOf(u *url.URL) string {
-	if strings.LastIndexByte(u.Host, ':') > strings.LastIndexByte(u.Host, ']') && !strings.HasSuffix(u.Host, ":") {
+	hasPortColon := strings.LastIndexByte(u.Host, ':') > strings.LastIndexByte(u.Host, ']')
+	if hasPortColon && !strings.HasSuffix(u.Host, ":") {
 		return u.Host
 	}
 	return net.JoinHostPort(u.Hostname(), "80")
