@@ -10,11 +10,11 @@ import (
 //
 // Compare its readings only with each other: they fall behind time.Now with each stall.
 type Clock struct {
-	maxGap time.Duration
+	maxGap time.Duration // the time between two ticks beyond this counts as a stall
 
 	mu      sync.Mutex
 	ticked  time.Time     // ordinary time of the last tick
-	stalled time.Duration // in all, before that tick
+	stalled time.Duration // the sum of all stalls up to that tick
 }
 
 // New returns a Clock whose owner calls Tick once in each interval.

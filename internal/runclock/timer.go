@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// timerTicks is how often a Timer ticks its clock. A stall counts as two ticks at most.
+// timerTicks is the number of ticks into which a Timer divides its duration. A stall counts as two ticks at most, so
+// it uses up at most a tenth of the duration.
 const timerTicks = 20
 
 // Timer calls a function when the process has run for some time.
