@@ -11,15 +11,15 @@ import (
 
 // Bounds of a bucket's CORS rules.
 const (
-	MaxCORS      = 60 << 10 // bytes; they must fit into its attributes
+	MaxCORS      = 60 << 10 // bytes of all rules together, which must fit into the bucket's attributes
 	maxCORSRules = 100
 )
 
 // CORSMethods are those that a rule can allow.
 var CORSMethods = []string{"GET", "HEAD", "PUT", "POST", "DELETE"}
 
-// AllowOrigins returns a rule that lets web pages use some methods with any headers. Browsers ignore
-// the exposed * in a request with cookies, so the usual headers are named too.
+// AllowOrigins returns a rule that lets web pages of the origins use the methods, with any headers. It exposes all
+// response headers by "*". Browsers ignore that wildcard in a request with cookies, so the usual ones are named too.
 func AllowOrigins(origins, methods []string) s3meta.CORSRule {
 	return s3meta.CORSRule{
 		Origins: origins, Methods: methods, Headers: []string{"*"},

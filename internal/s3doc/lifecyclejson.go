@@ -14,7 +14,7 @@ import (
 type LifecycleJSON struct {
 	Rules []jsonRule `dfs:"required"`
 
-	// These come with what aws and boto3 print, and change nothing.
+	// These are accepted and ignored, because the output of aws and boto3 contains them.
 	TransitionDefaultMinimumObjectSize string          `json:",omitempty"`
 	ResponseMetadata                   json.RawMessage `json:",omitempty"`
 }
@@ -33,7 +33,7 @@ type jsonRule struct {
 	NoncurrentVersionTransitions []json.RawMessage `json:",omitempty"`
 }
 
-// conditions are those that a filter and its And write alike.
+// conditions are the fields that a Filter and its And have in common.
 type conditions struct {
 	Prefix *string `json:",omitempty"`
 	Above  *int64  `json:"ObjectSizeGreaterThan,omitempty"`
@@ -51,11 +51,12 @@ type jsonAnd struct {
 	Tags []s3meta.Tag `json:",omitempty"`
 }
 
-// ParseLifecycleJSON refuses unknown, repeated and null fields: a filter that is overlooked would
-// delete too much. Errors: dfs.Invalid.
+// ParseLifecycleJSON reads and checks a LifecycleJSON, and returns its rules. It refuses unknown, repeated and null
+// fields: a rule with an overlooked filter would delete too much. Errors: dfs.Invalid.
 func ParseLifecycleJSON(text string) ([]dfs.LifecycleRule, error) {
+	const strict = true
 	var written LifecycleJSON
-	if err := protocol.Decode([]byte(text), true, &written); err != nil {
+	if err := protocol.Decode([]byte(text), strict, &written); err != nil {
 		return nil, err
 	}
 	var document Lifecycle
@@ -64,28 +65,30 @@ func ParseLifecycleJSON(text string) ([]dfs.LifecycleRule, error) {
 			return nil, fmt.Errorf("rule %d: %w", i+1, errTransition)
 		}
 		document.Rules = append(document.Rules, lifecycleRule{
-			ID: r.ID, Status: r.Status, Prefix: r.Prefix, Filter: r.Filter.filter(), Expiration: r.Expiration, Noncurrent: r.Noncurrent, Abort: r.Abort,
+			ID: r.ID, Status: r.Status, Prefix: r.Prefix, Filter: r.Filter.toXML(),
+			Expiration: r.Expiration, Noncurrent: r.Noncurrent, Abort: r.Abort,
 		})
 	}
 	return document.Parse()
 }
 
-func (f *jsonFilter) filter() *lifecycleFilter {
+// toXML converts a filter into the form of the XML document.
+func (f *jsonFilter) toXML() *lifecycleFilter {
 	if f == nil {
 		return nil
 	}
-	outer := f.conditions.filter()
+	outer := f.conditions.toXML()
 	if f.Tag != nil {
 		outer.Tags = []s3meta.Tag{*f.Tag}
 	}
 	if f.And != nil {
-		outer.And = f.And.filter()
+		outer.And = f.And.conditions.toXML()
 		outer.And.Tags = f.And.Tags
 	}
 	return outer
 }
 
-func (c conditions) filter() *lifecycleFilter {
+func (c conditions) toXML() *lifecycleFilter {
 	f := &lifecycleFilter{Above: c.Above, Below: c.Below}
 	if c.Prefix != nil {
 		f.Prefix = []string{*c.Prefix}
@@ -98,13 +101,14 @@ func FormatLifecycleJSON(rules []dfs.LifecycleRule) LifecycleJSON {
 	written := LifecycleJSON{Rules: []jsonRule{}}
 	for _, r := range FormatLifecycle(rules).Rules {
 		written.Rules = append(written.Rules, jsonRule{
-			ID: r.ID, Status: r.Status, Prefix: r.Prefix, Filter: jsonFilterOf(r.Filter), Expiration: r.Expiration, Noncurrent: r.Noncurrent, Abort: r.Abort,
+			ID: r.ID, Status: r.Status, Prefix: r.Prefix, Filter: jsonFilterOf(r.Filter),
+			Expiration: r.Expiration, Noncurrent: r.Noncurrent, Abort: r.Abort,
 		})
 	}
 	return written
 }
 
-// jsonFilterOf takes a filter of formatFilter, which has several conditions only in its And.
+// jsonFilterOf converts a result of formatFilter. Such a filter has either an And or exactly one condition.
 func jsonFilterOf(f *lifecycleFilter) *jsonFilter {
 	switch {
 	case f == nil:
@@ -125,7 +129,8 @@ func conditionsOf(f *lifecycleFilter) conditions {
 	return c
 }
 
-// UnmarshalJSON also takes a day, and a time without a zone, which the aws command sends as UTC.
+// UnmarshalJSON accepts RFC 3339, a time without a zone, and a date alone. Like the aws command, it takes the last
+// two for UTC.
 func (d *date) UnmarshalJSON(quoted []byte) error {
 	var text string
 	if json.Unmarshal(quoted, &text) == nil {

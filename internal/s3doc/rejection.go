@@ -9,7 +9,7 @@ type Rejection struct {
 	Details [][2]string // further elements of S3's error document: name and value
 }
 
-// The codes that the gateway words in its own way.
+// The codes that the gateway turns into errors with its own wording.
 const (
 	Malformed      = "MalformedXML"
 	NotImplemented = "NotImplemented"

@@ -19,7 +19,8 @@ const (
 
 var tagText = regexp.MustCompile(`^[\p{L}\p{Z}\p{N}_.:/=+\-@]*$`)
 
-// EncodeTags checks tags, and returns the value of dfs.AttrTags. Errors: *Rejection.
+// EncodeTags checks tags, and returns the value of dfs.AttrTags. limit is MaxObjectTags or MaxBucketTags, and also
+// selects the error that S3 gives for too many tags. Errors: *Rejection.
 func EncodeTags(tags []s3meta.Tag, limit int) (string, error) {
 	if len(tags) > limit {
 		code, what := "InvalidTag", "Object tags"
