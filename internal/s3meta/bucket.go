@@ -11,10 +11,10 @@ import (
 
 // Attributes of buckets and multipart uploads, besides dfs.AttrCORS and dfs.AttrLifecycle.
 const (
-	AttrCreated           = "s3-created"            // of both; see dfs.FormatTime
+	AttrCreated           = "s3-created"            // of a bucket or an upload; see dfs.FormatTime
 	AttrRegion            = "s3-region"             // the location constraint that a bucket was created with
 	AttrEncryption        = dfs.AttrEncryption      // of a bucket
-	AttrTransitionMinimum = "s3-transition-minimum" // of a bucket: a header of its lifecycle, unless that has the default
+	AttrTransitionMinimum = "s3-transition-minimum" // of a bucket: a non-default TransitionDefaultMinimumObjectSize
 	AttrChecksumAlgorithm = "s3-checksum-algorithm" // of an upload
 	AttrChecksumType      = "s3-checksum-type"      // of an upload
 )
@@ -22,7 +22,12 @@ const (
 // IsBucketName tells whether a directory with this name is served as a bucket. As at Amazon, the name has 3 to 63
 // lower-case letters, digits, dots and hyphens, begins and ends with a letter or a digit, and is no IPv4 address.
 func IsBucketName(name string) bool {
-	if len(name) < 3 || len(name) > 63 || strings.Trim(name, ".-") != name || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789.-") != "" {
+	if len(name) < 3 || len(name) > 63 {
+		return false
+	}
+	validEnds := strings.Trim(name, ".-") == name
+	validCharacters := strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789.-") == ""
+	if !validEnds || !validCharacters {
 		return false
 	}
 	if strings.Count(name, ".") == 3 {
@@ -32,7 +37,8 @@ func IsBucketName(name string) bool {
 	return true
 }
 
-// IsNewBucketName is stricter than IsBucketName: the name must also be valid in a host name.
+// IsNewBucketName tells whether a bucket may be created with this name. Besides passing IsBucketName, the name must
+// be valid in a host name.
 func IsNewBucketName(name string) bool {
 	return IsBucketName(name) && !strings.Contains(name, "..") && !strings.Contains(name, ".-") && !strings.Contains(name, "-.")
 }
@@ -45,7 +51,9 @@ const (
 
 // HasAction tells whether a lifecycle rule expires anything.
 func HasAction(r dfs.LifecycleRule) bool {
-	return max(r.Days, r.UploadDays, r.NoncurrentDays, r.NewerNoncurrentVersions) > 0 || r.Date > 0 || r.ExpiredObjectDeleteMarker
+	expiresCurrent := r.Days > 0 || r.Date > 0
+	expiresNoncurrent := r.NoncurrentDays > 0 || r.NewerNoncurrentVersions > 0
+	return expiresCurrent || expiresNoncurrent || r.UploadDays > 0 || r.ExpiredObjectDeleteMarker
 }
 
 // EncodeLifecycle returns the value of dfs.AttrLifecycle for the directory with this inode, or ""
@@ -78,7 +86,8 @@ type CORSRule struct {
 
 // IsToken tells whether text can be the name of a header.
 func IsToken(text string) bool {
-	return text != "" && !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) })
+	forbidden := func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) }
+	return text != "" && !strings.ContainsFunc(text, forbidden)
 }
 
 // EncodeCORS returns the value of dfs.AttrCORS.

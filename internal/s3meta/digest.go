@@ -41,15 +41,15 @@ var algorithms = map[Algorithm]struct {
 	"SHA512":    {"sha512", sha512.Size, sha512.New, 0},
 	"XXHASH64":  {"xxhash64", 8, func() hash.Hash { return xxhash.New() }, 0},
 	"XXHASH3":   {"xxhash3", 8, func() hash.Hash { return xxh3.New() }, 0},
-	"XXHASH128": {"xxhash128", 16, func() hash.Hash { return wide{xxh3.New()} }, 0},
+	"XXHASH128": {"xxhash128", 16, func() hash.Hash { return xxh3Wide{xxh3.New()} }, 0},
 }
 
-// wide is XXH3 with 128 bits.
-type wide struct{ *xxh3.Hasher }
+// xxh3Wide is XXH3 with 128 bits.
+type xxh3Wide struct{ *xxh3.Hasher }
 
-func (wide) Size() int { return 16 }
+func (xxh3Wide) Size() int { return 16 }
 
-func (w wide) Sum(b []byte) []byte {
+func (w xxh3Wide) Sum(b []byte) []byte {
 	sum := w.Sum128().Bytes()
 	return append(b, sum[:]...)
 }
@@ -61,15 +61,17 @@ func ParseAlgorithm(name string) (Algorithm, bool) {
 		return "", false
 	}
 	for i, b := range []byte(name) {
-		if upper[i] = b; 'a' <= b && b <= 'z' {
-			upper[i] -= 'a' - 'A'
+		if 'a' <= b && b <= 'z' {
+			b -= 'a' - 'A'
 		}
+		upper[i] = b
 	}
 	a, ok := byName[string(upper[:len(name)])]
 	return a, ok
 }
 
-// byName spares ParseAlgorithm an allocation for each entry of a listing.
+// byName maps each name to itself. ParseAlgorithm runs for each entry of a listing, and returns the string from this
+// map so that it need not allocate one.
 var byName = func() map[string]Algorithm {
 	names := make(map[string]Algorithm)
 	for a := range algorithms {
@@ -84,10 +86,10 @@ func (a Algorithm) Lower() string { return algorithms[a].lower }
 // New returns a hash. The algorithm must come from ParseAlgorithm.
 func (a Algorithm) New() hash.Hash { return algorithms[a].new() }
 
-// IsCRC tells whether Concat works.
+// IsCRC tells whether the algorithm is a CRC, which Concat requires.
 func (a Algorithm) IsCRC() bool { return algorithms[a].polynomial != 0 }
 
-// EncodeDigest returns the value of a hash.
+// EncodeDigest returns the sum of a hash in base64.
 func EncodeDigest(h hash.Hash) string { return base64.StdEncoding.EncodeToString(h.Sum(nil)) }
 
 func (a Algorithm) decode(value string) ([]byte, bool) {
@@ -95,13 +97,14 @@ func (a Algorithm) decode(value string) ([]byte, bool) {
 	return raw, err == nil && len(raw) > 0 && len(raw) == algorithms[a].size
 }
 
-// Valid tells whether the algorithm can have made a value.
+// Valid tells whether value is base64 for a digest of the algorithm's size.
 func (a Algorithm) Valid(value string) bool {
 	_, ok := a.decode(value)
 	return ok
 }
 
-// Composite returns the checksum of the checksums of parts, which ends in their number.
+// Composite returns the checksum of the parts' checksums, followed by "-N" for N parts. It returns false if a value
+// is not Valid.
 func (a Algorithm) Composite(values []string) (string, bool) {
 	h := a.New()
 	for _, value := range values {
@@ -114,38 +117,50 @@ func (a Algorithm) Composite(values []string) (string, bool) {
 	return EncodeDigest(h) + "-" + strconv.Itoa(len(values)), true
 }
 
-// Concat returns the CRC of two pieces in a row, from their CRCs and the length of the second.
+// Concat returns the CRC of two pieces in a row, from their CRCs and the length of the second. It returns false if
+// the algorithm is no CRC, or a value is not Valid.
 //
-// A CRC is a remainder of polynomials over GF(2). Appending n bytes multiplies the first remainder
-// by x^(8n), and the inversions at both ends cancel.
+// As in zlib's crc32_combine, the result is the first CRC, shifted over the bytes of the second piece, XOR the second
+// CRC. The inversions with which a CRC begins and ends cancel out.
 func (a Algorithm) Concat(first, second string, length int64) (string, bool) {
-	head, ok := a.decode(first)
-	tail, fine := a.decode(second)
-	if !ok || !fine || !a.IsCRC() {
+	head, headOK := a.decode(first)
+	tail, tailOK := a.decode(second)
+	if !headOK || !tailOK || !a.IsCRC() {
 		return "", false
 	}
-	polynomial, one := algorithms[a].polynomial, uint64(1)<<(8*len(head)-1) // reflected: the top bit is x^0
-	multiply := func(p, q uint64) (product uint64) {                        // modulo the polynomial
-		for bit := one; bit != 0; bit >>= 1 {
+	var crc uint64
+	for _, b := range head { // big-endian, of 4 or 8 bytes
+		crc = crc<<8 | uint64(b)
+	}
+	crc = a.shift(crc, length)
+	for i := len(tail) - 1; i >= 0; i-- { // XOR crc into tail, which becomes the result
+		tail[i] ^= byte(crc)
+		crc >>= 8
+	}
+	return base64.StdEncoding.EncodeToString(tail), true
+}
+
+// shift returns what a CRC's remainder becomes when length zero bytes are appended: the remainder times x^(8*length),
+// modulo the CRC's polynomial over GF(2). Polynomials are reflected: the top bit stands for x^0, and a shift to the
+// right multiplies by x.
+func (a Algorithm) shift(crc uint64, length int64) uint64 {
+	polynomial := algorithms[a].polynomial
+	topBit := uint64(1) << (8*algorithms[a].size - 1)
+	multiply := func(p, q uint64) (product uint64) {
+		for bit := topBit; bit != 0; bit >>= 1 {
 			if p&bit != 0 {
 				product ^= q
 			}
-			q = q>>1 ^ (q&1)*polynomial
+			q = q>>1 ^ (q&1)*polynomial // q times x, modulo the polynomial
 		}
 		return product
 	}
-	var crc uint64
-	for _, b := range head {
-		crc = crc<<8 | uint64(b)
-	}
-	// Multiply by x^(8*length) through repeated squaring. one>>8 is x^8.
-	for power := one >> 8; length > 0; length, power = length>>1, multiply(power, power) {
+	power := topBit >> 8 // x^8, squared for each bit of length
+	for ; length > 0; length >>= 1 {
 		if length&1 != 0 {
 			crc = multiply(crc, power)
 		}
+		power = multiply(power, power)
 	}
-	for i := len(tail) - 1; i >= 0; i, crc = i-1, crc>>8 {
-		tail[i] ^= byte(crc)
-	}
-	return base64.StdEncoding.EncodeToString(tail), true
+	return crc
 }

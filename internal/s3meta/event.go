@@ -7,8 +7,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// EventMetadata returns what an event says of the attributes that ForEvent has chosen. It spells the
-// names as MinIO does: "content-type", but "X-Amz-Meta-Color".
+// EventMetadata returns the metadata for an object's event notification, from the attributes that ForEvent has kept.
+// It spells the names as MinIO does: "content-type", but "X-Amz-Meta-Color".
 func EventMetadata(key string, attributes dfs.Attributes) map[string]string {
 	all := map[string]string{AttrType: ContentType(key, attributes)}
 	for attribute, stored := range attributes.All() {

@@ -29,8 +29,10 @@ const (
 	AttrPartSums    = "content-part-checksums" // see Metadata.SetPartChecksums
 	AttrUpload      = "content-upload"         // the ID of the multipart upload that made the object
 
-	UserPrefix     = "x-amz-meta-" // followed by the name in lower case
-	longUserPrefix = "s3-meta-"    // followed by the hash of a name too long for that; the value is "name:value"
+	UserPrefix = "x-amz-meta-" // followed by the name in lower case
+	// longUserPrefix stores user metadata whose name is too long for an attribute. The hash of the name follows the
+	// prefix, and the attribute's value is "name:value".
+	longUserPrefix = "s3-meta-"
 )
 
 // DefaultType is the content type of an object that was given none. It is not stored.
@@ -72,10 +74,14 @@ func (m Metadata) SetUser(name, value string) {
 	}
 }
 
-// Stored drops DefaultType and empty values, except those of user metadata, and returns the rest.
+// Stored returns the attributes to store. It deletes from m a content type of DefaultType, and every empty value that
+// is not user metadata.
 func (m Metadata) Stored() map[string]string {
 	maps.DeleteFunc(m, func(name, value string) bool {
-		return value == "" && !IsUser(name) || name == AttrType && value == DefaultType
+		if value == "" {
+			return !IsUser(name)
+		}
+		return name == AttrType && value == DefaultType
 	})
 	return m
 }
@@ -95,18 +101,22 @@ func UserHeader(attribute, stored string) (name, value string, ok bool) {
 }
 
 // ContentType returns the content type of a file. If none is stored and the file was not written through S3, the
-// type is guessed from the extension of its name. Such a file has no ETag attribute, or only the version ETag that a
-// restore has kept.
+// type is guessed from the extension of its name.
 func ContentType(name string, attributes Attributes) string {
 	stored, _ := attributes.Get(AttrType)
-	if tag, has := attributes.Get(dfs.AttrETag); stored == "" && (!has || dfs.IsVersionETag(tag)) {
-		stored = mime.TypeByExtension(path.Ext(name))
+	if stored != "" {
+		return stored
 	}
-	return cmp.Or(stored, DefaultType)
+	// A file that was not written through S3 has no ETag attribute, or only the version ETag that a restore has kept.
+	etag, hasETag := attributes.Get(dfs.AttrETag)
+	if !hasETag || dfs.IsVersionETag(etag) {
+		return cmp.Or(mime.TypeByExtension(path.Ext(name)), DefaultType)
+	}
+	return DefaultType
 }
 
-// ForEvent returns the attributes that a notification needs. The state machine stores the result, so
-// a change needs a feature level.
+// ForEvent returns the attributes that a notification needs. The Raft state machine stores the result, and all its
+// replicas must agree, so a change to this selection needs a new feature level.
 func ForEvent(attributes dfs.Attributes) (kept dfs.Attributes) {
 	for name, value := range attributes.All() {
 		if name == dfs.AttrETag || IsUser(name) || Headers[name] != "" {

@@ -16,7 +16,8 @@ const (
 // are not stored, and the object then reads as one part.
 func (m Metadata) SetPartSizes(sizes []int64) {
 	var runs []string
-	for i, first := 1, 0; i <= len(sizes); i++ {
+	first := 0 // where the current run begins
+	for i := 1; i <= len(sizes); i++ {
 		if i == len(sizes) || sizes[i] != sizes[first] {
 			runs = append(runs, fmt.Sprintf("%dx%d", i-first, sizes[first]))
 			first = i
@@ -28,6 +29,7 @@ func (m Metadata) SetPartSizes(sizes []int64) {
 // SetPartChecksums stores one value per part, in the object's algorithm, if they fit into 16 KiB.
 func (m Metadata) SetPartChecksums(values []string) { m.setList(AttrPartSums, values) }
 
+// setList stores items with spaces between them. If they do not fit, it sets an empty value, which Stored drops.
 func (m Metadata) setList(name string, items []string) {
 	m[name] = strings.Join(items, " ")
 	if len(m[name]) > maxPartsText {
@@ -41,7 +43,13 @@ func PartSizes(attributes Attributes, total int64) (sizes []int64) {
 	for run := range strings.FieldsSeq(text) {
 		var count int
 		var size int64
-		if _, err := fmt.Sscanf(run, "%dx%d", &count, &size); err != nil || count < 1 || count > MaxParts-len(sizes) || size < 0 || size > total/int64(count) {
+		if _, err := fmt.Sscanf(run, "%dx%d", &count, &size); err != nil {
+			return nil
+		}
+		if count < 1 || count > MaxParts-len(sizes) {
+			return nil
+		}
+		if size < 0 || size > total/int64(count) { // divides, because count*size could overflow
 			return nil
 		}
 		sizes = append(sizes, slices.Repeat([]int64{size}, count)...)
@@ -53,7 +61,7 @@ func PartSizes(attributes Attributes, total int64) (sizes []int64) {
 	return sizes
 }
 
-// PartChecksums returns those of the count parts of an object, or nil if they were not stored.
+// PartChecksums returns the checksums of an object's parts, or nil unless exactly count of them are stored.
 func PartChecksums(attributes Attributes, count int) (sums []Checksum) {
 	algorithm := ChecksumOf(attributes).Algorithm
 	text, _ := attributes.Get(AttrPartSums)
