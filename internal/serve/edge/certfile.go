@@ -23,10 +23,10 @@ type CertFiles struct {
 	certFile, keyFile string
 	current           atomic.Pointer[tls.Certificate]
 
-	problem string // that was logged last; it belongs to Run
+	problem string // the error of the last reload, so that it is logged only once; used only by Run
 }
 
-// LoadCertFiles reads the files, which may be one. Errors: dfs.Invalid.
+// LoadCertFiles reads a certificate and its key, which may be in the same file. Errors: dfs.Invalid.
 func LoadCertFiles(certFile, keyFile string) (*CertFiles, error) {
 	certificate, err := credential.LoadKeyPair(certFile, keyFile)
 	if err != nil {
@@ -57,7 +57,7 @@ func (p *CertFiles) Covers(host string) bool {
 // Names returns the DNS names of the certificate, with their wildcards.
 func (p *CertFiles) Names() []string { return p.current.Load().Leaf.DNSNames }
 
-// Run follows the files until ctx ends.
+// Run rereads the files periodically until ctx ends, and takes a renewed certificate into use.
 func (p *CertFiles) Run(ctx context.Context, logger hclog.Logger) {
 	if err := checkDates(p.current.Load()); err != nil {
 		logger.Warn("clients will refuse the certificate", "file", p.certFile, "error", err)
@@ -77,6 +77,7 @@ func (p *CertFiles) Run(ctx context.Context, logger hclog.Logger) {
 	}
 }
 
+// isPipe takes every file that is not a regular one for a pipe.
 func isPipe(name string) bool {
 	info, err := os.Stat(name)
 	return err == nil && !info.Mode().IsRegular()

@@ -55,7 +55,7 @@ func (c *CorkedConn) Write(p []byte) (int, error) {
 	return max(0, int(n)-len(held)), err
 }
 
-// ReadFrom implements io.ReaderFrom, so that the kernel can send a file.
+// ReadFrom implements io.ReaderFrom, so that the kernel can send a file. It first sends what is held.
 func (c *CorkedConn) ReadFrom(source io.Reader) (int64, error) {
 	if err := c.Release(); err != nil {
 		return 0, err

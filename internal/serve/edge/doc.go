@@ -6,5 +6,6 @@
 //   - certfile.go: a certificate from files is read again, so that a renewal needs no restart
 //   - proxy.go: whose forwarded headers count
 //   - gather.go: a long answer in TLS goes out several records at a time
+//   - cork.go: a short answer in plain HTTP goes out in one write
 //   - server.go: headers of every response, and the bounds of HTTP/2
 package edge

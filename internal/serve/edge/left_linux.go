@@ -14,7 +14,7 @@ func hasLeft(conn *net.TCPConn) (left bool) {
 	}
 	_ = raw.Control(func(fd uintptr) { // it fails only for a closed connection, as the next read will
 		events := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
-		n, err := unix.Poll(events, 0)
+		n, err := unix.Poll(events, 0) // does not wait
 		left = err == nil && n > 0
 	})
 	return left

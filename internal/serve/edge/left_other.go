@@ -4,5 +4,5 @@ package edge
 
 import "net"
 
-// hasLeft cannot tell without POLLRDHUP.
+// hasLeft always returns false: to see that the other side has closed a connection takes Linux's POLLRDHUP.
 func hasLeft(*net.TCPConn) bool { return false }

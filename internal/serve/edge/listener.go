@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	handshakeRecord  = 0x16 // the first byte of TLS (RFC 8446, 5.1), and of nothing else that is spoken here
+	handshakeRecord  = 0x16 // begins TLS (RFC 8446, 5.1), and no other protocol on these ports
 	firstByteTimeout = 5 * time.Second
 	maxSilent        = 256 // connections that have sent nothing yet
 )
 
-// BeginsTLS waits for the first byte of a TCP connection, within its read deadline, and
-// leaves it there. Errors: those of reading.
+// BeginsTLS tells whether the first byte of a connection begins a TLS handshake. It waits for that byte until the
+// connection's read deadline, and does not consume it. Errors: those of reading.
 func BeginsTLS(conn net.Conn) (bool, error) {
 	if other, ok := conn.(network.Conn); ok {
 		first, err := other.PeekByte()
@@ -40,7 +40,7 @@ func BeginsTLS(conn net.Conn) (bool, error) {
 	}
 	var first [1]byte
 	err = raw.Read(func(fd uintptr) bool {
-		// Whoever reads next meets any other error again.
+		// On EAGAIN, raw.Read waits and calls again. Any other error is left for the next reader of the connection.
 		_, _, err := syscall.Recvfrom(int(fd), first[:], syscall.MSG_PEEK)
 		return !errors.Is(err, syscall.EAGAIN)
 	})
@@ -51,7 +51,10 @@ func BeginsTLS(conn net.Conn) (bool, error) {
 // client's first byte begins a handshake, and the plain connection otherwise. A client that sends nothing delays no
 // other: beyond maxSilent such connections, the oldest is closed. Close waits for the listener's goroutines.
 func Listen(inner net.Listener, config *tls.Config) net.Listener {
-	l := &listener{Listener: inner, config: config, sorted: make(chan accepted), gathering: admission.NewSlots("buffered downloads", MaxGathering)}
+	l := &listener{
+		Listener: inner, config: config, ready: make(chan accepted),
+		gathering: admission.NewSlots("buffered downloads", MaxGathering),
+	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.tasks.Go(l.run)
 	return l
@@ -60,15 +63,15 @@ func Listen(inner net.Listener, config *tls.Config) net.Listener {
 type listener struct {
 	net.Listener
 	config *tls.Config
-	sorted chan accepted   // to Accept: connections whose first byte is known
+	ready  chan accepted   // to Accept: connections whose first byte is known
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
 
 	gathering *admission.Slots // for Gathering
 
-	mu      sync.Mutex
-	waiting []net.Conn // those that have sent no byte yet, the oldest first; guarded by mu
+	mu     sync.Mutex
+	silent []net.Conn // connections that have sent no byte yet, the oldest first; guarded by mu
 }
 
 type accepted struct {
@@ -76,51 +79,54 @@ type accepted struct {
 	err  error
 }
 
+// run accepts connections until Close, and classifies each on a goroutine of its own.
 func (l *listener) run() {
 	for l.ctx.Err() == nil {
 		conn, err := l.Listener.Accept()
 		if err != nil {
-			l.closeOldest(1)            // descriptors may have run out
-			l.offer(accepted{err: err}) // the server pauses before it asks again
+			l.closeOldest(1)            // file descriptors may have run out, so free one if any connection is silent
+			l.offer(accepted{err: err}) // this loop does not spin: the server backs off before its next Accept
 			continue
 		}
 		l.closeOldest(maxSilent)
 		l.mu.Lock()
-		l.waiting = append(l.waiting, conn)
+		l.silent = append(l.silent, conn)
 		l.mu.Unlock()
 		l.tasks.Go(func() {
-			if !l.sort(conn) {
+			if !l.classify(conn) {
 				_ = conn.Close() // nobody has used it
 			}
 		})
-		runtime.Gosched() // let sort run, so that a burst does not evict a client that has sent its first byte
+		// Let classify run, so that a burst of connections does not evict a client that has sent its first byte.
+		runtime.Gosched()
 	}
 }
 
-// closeOldest closes the oldest connection that waits, when at least so many do.
+// closeOldest closes the oldest silent connection, if the number of silent connections is atLeast or more.
 func (l *listener) closeOldest(atLeast int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.waiting) >= atLeast {
-		_ = l.waiting[0].Close() // nobody has used it
-		l.waiting = slices.Delete(l.waiting, 0, 1)
+	if len(l.silent) >= atLeast {
+		_ = l.silent[0].Close() // nobody has used it
+		l.silent = slices.Delete(l.silent, 0, 1)
 	}
 }
 
-// sort waits for the first byte of a connection, adds TLS if that byte asks for it, and passes the connection to
+// classify waits for the first byte of a connection, adds TLS if that byte asks for it, and passes the connection to
 // Accept. It returns false if it could not, and the caller must then close the connection.
-func (l *listener) sort(conn net.Conn) bool {
+func (l *listener) classify(conn net.Conn) bool {
 	stop := context.AfterFunc(l.ctx, func() { _ = conn.Close() })
-	early := conn.SetReadDeadline(time.Now().Add(firstByteTimeout))
-	secure, err := BeginsTLS(conn)
+	setErr := conn.SetReadDeadline(time.Now().Add(firstByteTimeout))
+	isTLS, peekErr := BeginsTLS(conn)
 	stop()
 	l.mu.Lock()
-	l.waiting = slices.DeleteFunc(l.waiting, func(c net.Conn) bool { return c == conn })
+	l.silent = slices.DeleteFunc(l.silent, func(c net.Conn) bool { return c == conn })
 	l.mu.Unlock()
-	switch {
-	case cmp.Or(early, err, conn.SetReadDeadline(time.Time{})) != nil:
+	clearErr := conn.SetReadDeadline(time.Time{})
+	if cmp.Or(setErr, peekErr, clearErr) != nil {
 		return false
-	case secure:
+	}
+	if isTLS {
 		return l.offer(accepted{conn: l.secure(conn)})
 	}
 	return l.offer(accepted{conn: conn})
@@ -137,9 +143,10 @@ func (l *listener) secure(conn net.Conn) *tls.Conn {
 	return tls.Server(conn, l.config)
 }
 
+// offer waits until Accept takes a. It returns false if the listener is closed first.
 func (l *listener) offer(a accepted) bool {
 	select {
-	case l.sorted <- a:
+	case l.ready <- a:
 		return true
 	case <-l.ctx.Done():
 		return false
@@ -149,7 +156,7 @@ func (l *listener) offer(a accepted) bool {
 // Accept implements net.Listener.
 func (l *listener) Accept() (net.Conn, error) {
 	select {
-	case a := <-l.sorted:
+	case a := <-l.ready:
 		return a.conn, a.err
 	case <-l.ctx.Done():
 		return nil, net.ErrClosed

@@ -14,8 +14,8 @@ import (
 // RemoteAddr, TLS and Host describe the client's connection to the proxy, so no other code reads
 // forwarded headers.
 //
-// Forwarded and X-Real-IP are not read: a proxy that sets X-Forwarded-For passes them on as the
-// client has written them.
+// The headers Forwarded and X-Real-IP are not read, because a client can forge them: a proxy that sets
+// X-Forwarded-For passes those two on unchanged.
 
 // The headers that a trusted proxy sets.
 const (
@@ -79,8 +79,7 @@ func (t TrustedProxies) contains(address netip.Addr) bool {
 	return slices.ContainsFunc(t, func(network netip.Prefix) bool { return network.Contains(address) })
 }
 
-// Resolve returns a request as its client has made it, if it comes from a trusted proxy, and
-// otherwise as it is. With an error it returns r. Errors: dfs.Invalid.
+// Resolve calls Apply if r comes from a trusted proxy, and otherwise returns r. Errors: dfs.Invalid.
 func (t TrustedProxies) Resolve(w http.ResponseWriter, r *http.Request) (*http.Request, error) {
 	if !t.Has(r.RemoteAddr) {
 		return r, nil
@@ -88,14 +87,17 @@ func (t TrustedProxies) Resolve(w http.ResponseWriter, r *http.Request) (*http.R
 	return t.Apply(w, r)
 }
 
-// Apply is Resolve for a request whose sender has proved in another way that it is trusted.
-// What has no header stays as the connection has it.
+// Apply returns a copy of r whose RemoteAddr, TLS and Host come from the forwarded headers, as far as r has them. It
+// also asks the proxy, through w, not to buffer the response. The caller must know that the sender is trusted. With an
+// error, Apply returns r itself. Errors: dfs.Invalid.
 func (t TrustedProxies) Apply(w http.ResponseWriter, r *http.Request) (*http.Request, error) {
-	hops, scheme, host := headerValues(r, headerFor), lastHeaderValue(r, headerProto), lastHeaderValue(r, headerHost)
+	hops := headerValues(r, headerFor)
+	scheme := lastHeaderValue(r, headerProto)
+	host := lastHeaderValue(r, headerHost)
 	if len(hops) == 0 && scheme == "" && host == "" {
 		return r, nil // a program on the proxy's machine calls for itself
 	}
-	resolved := *r // the headers stay, so that nobody takes it for a local request
+	resolved := *r // keeps the forwarded headers, so that the request is not taken for a local one
 	// Each proxy appends the address of its client. So the real client is the last address that is not a trusted
 	// proxy. That client may have forged all addresses before its own.
 	for _, hop := range slices.Backward(hops) {
@@ -110,7 +112,8 @@ func (t TrustedProxies) Apply(w http.ResponseWriter, r *http.Request) (*http.Req
 	}
 	switch {
 	case strings.EqualFold(scheme, "https"), scheme == "" && r.TLS != nil:
-		// A certificate of the proxy is not the client's. The version is the lowest that a listener accepts.
+		// The state is made up, because r.TLS may hold the proxy's certificate, which must not pass for the client's.
+		// The client's version is unknown, so this is the lowest that a listener accepts.
 		resolved.TLS = &tls.ConnectionState{Version: tls.VersionTLS12, HandshakeComplete: true}
 	case strings.EqualFold(scheme, "http"), scheme == "":
 		resolved.TLS = nil
@@ -118,7 +121,8 @@ func (t TrustedProxies) Apply(w http.ResponseWriter, r *http.Request) (*http.Req
 		return r, dfs.Errorf(dfs.Invalid, "the proxy has sent %.80q in %s, which takes http or https", scheme, headerProto)
 	}
 	if host != "" {
-		if len(host) > maxHost || strings.Trim(strings.ToLower(host), hostCharacters) != "" {
+		validCharacters := strings.Trim(strings.ToLower(host), hostCharacters) == ""
+		if len(host) > maxHost || !validCharacters {
 			return r, dfs.Errorf(dfs.Invalid, "the proxy has sent %.80q in %s, which is no host", host, headerHost)
 		}
 		resolved.Host = host
@@ -132,7 +136,8 @@ const (
 	hostCharacters = "abcdefghijklmnopqrstuvwxyz0123456789-_.:[]"
 )
 
-// DescribeForwarding sets the headers of a request that is passed on for the client of another.
+// DescribeForwarding is for a server that acts as a proxy. It sets the forwarded headers in out, the header of the
+// outgoing request, to describe the client of the incoming request.
 func DescribeForwarding(out http.Header, in *http.Request) {
 	out.Set(headerFor, dfs.HostOf(in.RemoteAddr))
 	out.Set(headerHost, in.Host)
@@ -142,8 +147,8 @@ func DescribeForwarding(out http.Header, in *http.Request) {
 	}
 }
 
-// ClaimsTLS tells whether a request that counts as plain says that a proxy has received it over TLS.
-// That is good only for explaining a rejection.
+// ClaimsTLS tells whether a request that counts as plain HTTP has X-Forwarded-Proto: https. Anybody can send that
+// header, so use the result only to explain a rejection.
 func ClaimsTLS(r *http.Request) bool {
 	return r.TLS == nil && strings.EqualFold(lastHeaderValue(r, headerProto), "https")
 }

@@ -11,23 +11,28 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// yieldEvery is after how many requests one lets others go first. A connection that sends requests
-// without waiting for the responses never blocks, and Go would give it 10 ms at a time: some dozens
-// of those hold up Raft's heartbeats until the leader steps down.
+// yieldEvery makes every fourth request yield the processor. A connection that pipelines its requests never blocks,
+// so Go would let it run for 10 ms at a time. Some dozens of such connections would delay Raft's heartbeats until the
+// leader steps down.
 const yieldEvery = 4
 
-// Harden has every response of a server tell browsers not to run, frame or keep it, makes
-// connections take turns, and bounds the memory that one connection of HTTP/2 can take.
+// Harden protects a server in three ways: every response tells browsers not to run, frame or cache it; connections
+// take turns on the processor; and the memory of an HTTP/2 connection is bounded.
 func Harden(server *http.Server) {
 	next := server.Handler
-	nosniff, nothing, never := []string{"nosniff"}, []string{"default-src 'none'; frame-ancestors 'none'"}, []string{"no-store"}
+	// All responses share these slices, which saves allocations.
+	noSniff := []string{"nosniff"}
+	allowNothing := []string{"default-src 'none'; frame-ancestors 'none'"}
+	noStore := []string{"no-store"}
 	var requests atomic.Uint32
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if requests.Add(1)%yieldEvery == 0 {
 			runtime.Gosched()
 		}
 		h := w.Header()
-		h["X-Content-Type-Options"], h["Content-Security-Policy"], h["Cache-Control"] = nosniff, nothing, never
+		h["X-Content-Type-Options"] = noSniff
+		h["Content-Security-Policy"] = allowNothing
+		h["Cache-Control"] = noStore
 		next.ServeHTTP(w, r)
 	})
 	server.HTTP2 = &http.HTTP2Config{
@@ -36,7 +41,7 @@ func Harden(server *http.Server) {
 	}
 }
 
-// LogMode says whom a daemon answers.
+// LogMode logs which callers a daemon serves in this mode.
 func LogMode(logger hclog.Logger, mode dfs.Mode) {
 	switch mode {
 	case dfs.ModeLocal:
