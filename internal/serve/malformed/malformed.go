@@ -19,7 +19,7 @@ import (
 // Watch records whether a handler has been given the current request of a connection. The zero value says no.
 type Watch struct{ inside atomic.Bool }
 
-// Watched is a connection that has a Watch, and asks it what to write.
+// Watched is a connection that has a Watch, and passes everything that it writes through Watch.Instead.
 type Watched interface{ Watch() *Watch }
 
 // Instead returns the bytes to write in place of p. That is p itself, unless p is net/http's own error response.
@@ -30,7 +30,7 @@ func (w *Watch) Instead(p []byte) []byte {
 	return responseFor(p)
 }
 
-// Listener makes every connection of TCP a Watched one.
+// Listener wraps each TCP connection that it accepts in a Watched connection.
 type Listener struct{ net.Listener }
 
 // Accept implements net.Listener.
@@ -53,25 +53,26 @@ func (c *conn) Watch() *Watch { return &c.watch }
 // Write implements net.Conn.
 func (c *conn) Write(p []byte) (int, error) {
 	n, err := c.TCPConn.Write(c.watch.Instead(p))
-	if err == nil {
-		n = len(p) // the replacement may have another length
+	// The count must refer to p, although a replacement may have another length.
+	if err != nil {
+		return min(n, len(p)), err
 	}
-	return min(n, len(p)), err
+	return len(p), nil
 }
 
-// key is the key of the Watch of a connection in the context of its requests.
-type key struct{}
+// watchKey is the context key for the Watch of a request's connection.
+type watchKey struct{}
 
-// Context is for http.Server.ConnContext.
+// Context is for http.Server.ConnContext. It stores the connection's Watch in the context, where Handler finds it.
 func Context(ctx context.Context, c net.Conn) context.Context {
 	if watched, ok := c.(Watched); ok {
-		return context.WithValue(ctx, key{}, watched.Watch())
+		return context.WithValue(ctx, watchKey{}, watched.Watch())
 	}
 	return ctx
 }
 
-// State is for http.Server.ConnState. A response is out to its last byte before the
-// connection is idle.
+// State is for http.Server.ConnState. It resets the Watch when a connection becomes idle. By then the handler's
+// response has been written to its last byte.
 func State(c net.Conn, state http.ConnState) {
 	if watched, ok := c.(Watched); ok && state == http.StateIdle {
 		watched.Watch().inside.Store(false)
@@ -81,19 +82,20 @@ func State(c net.Conn, state http.ConnState) {
 // Handler wraps next, and tells the connection's Watch when a request has reached a handler.
 func Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if watch, ok := r.Context().Value(key{}).(*Watch); ok {
+		if watch, ok := r.Context().Value(watchKey{}).(*Watch); ok {
 			watch.inside.Store(true)
 		}
 		next.ServeHTTP(w, r)
 	})
 }
 
-// Paths passes requests with a clean absolute path to next, and all others to nothing: "*", the address of a
+// Paths passes requests with a clean absolute path to next, and all others to reject: "*", the address of a
 // CONNECT, and paths such as /a/../b. An http.ServeMux would redirect those, or respond in plain text.
-func Paths(next http.Handler, nothing http.HandlerFunc) http.Handler {
+func Paths(next http.Handler, reject http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if p := r.URL.EscapedPath(); r.Method == http.MethodConnect || !strings.HasPrefix(p, "/") || path.Clean(p) != p {
-			nothing(w, r)
+		p := r.URL.EscapedPath()
+		if r.Method == http.MethodConnect || !strings.HasPrefix(p, "/") || path.Clean(p) != p {
+			reject(w, r)
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -103,18 +105,21 @@ func Paths(next http.Handler, nothing http.HandlerFunc) http.Handler {
 // responseFor turns a plain-text error response of net/http into a JSON one. It returns other text unchanged.
 func responseFor(text []byte) []byte {
 	line, _, _ := bytes.Cut(text, []byte("\r\n"))
-	version, said, _ := strings.Cut(string(line), " ")
-	number, phrase, _ := strings.Cut(said, " ")
+	version, statusText, _ := strings.Cut(string(line), " ")
+	number, phrase, _ := strings.Cut(statusText, " ")
 	status, err := strconv.Atoi(number)
-	if err != nil || status < 400 || status > 599 || !strings.HasPrefix(version, "HTTP/") {
+	isErrorStatus := err == nil && status >= 400 && status <= 599
+	if !isErrorStatus || !strings.HasPrefix(version, "HTTP/") {
 		return text
 	}
 	_, reason, _ := strings.Cut(phrase, ": ") // net/http appends a reason to some statuses
-	body, err := json.Marshal(protocol.ErrorReply{Error: protocol.BodyOf(rejection(status, reason))})
+	reply := protocol.ErrorReply{Error: protocol.BodyOf(rejection(status, reason))}
+	body, err := json.Marshal(reply)
 	if err != nil {
 		return text
 	}
-	return fmt.Appendf(nil, "HTTP/1.1 %d %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s\n", status, http.StatusText(status), len(body)+1, body)
+	return fmt.Appendf(nil, "HTTP/1.1 %d %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s\n",
+		status, http.StatusText(status), len(body)+1, body) // +1 for the final newline
 }
 
 func rejection(status int, reason string) error {
