@@ -18,7 +18,7 @@ var (
 	lastDevice atomic.Uint64
 )
 
-// Mount makes all below an absolute path a FileSystem, until unmount is called. Mount points do not nest.
+// Mount makes the tree at point, an absolute path, a FileSystem until unmount is called. Mount points do not nest.
 func Mount(point string, space func() (capacity, available int64)) (unmount func()) {
 	table.Store(point, &FileSystem{Device: 1<<63 | lastDevice.Add(1), Space: space})
 	return func() { table.Delete(point) }

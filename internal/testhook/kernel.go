@@ -2,8 +2,8 @@ package testhook
 
 import "context"
 
-// Kernel makes the requests of the kernel to a fuse.RawFileSystem, so that a mount runs in virtual
-// time and without FUSE. The mount ends when it returns.
+// Kernel stands in for the kernel: it sends requests to fileSystem, which is a fuse.RawFileSystem. So a mount can run
+// in virtual time and without FUSE. The mount ends when the function returns.
 type Kernel func(fileSystem any)
 
 type kernelKey struct{}
