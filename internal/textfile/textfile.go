@@ -11,8 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Decode returns the text of a file in UTF-8, or in UTF-16 with a byte order mark. It drops the
-// mark, and turns CRLF into LF. It keeps other bytes that are not UTF-8: they may be file names.
+// Decode returns the content of a file as UTF-8. The file is in UTF-8, or in UTF-16 with a byte order mark. Decode
+// drops a mark, and turns CRLF into LF. It keeps bytes that are not valid UTF-8, since they may be file names.
 // Errors: dfs.Invalid, which quotes nothing of the text.
 func Decode(content []byte) (string, error) {
 	hasMark := func(littleEndian, bigEndian string) bool {
@@ -23,14 +23,15 @@ func Decode(content []byte) (string, error) {
 	}
 	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), content)
 	// The decoder does not fail on damaged UTF-16, but writes U+FFFD in its place.
-	if err != nil || hasMark("\xff\xfe", "\xfe\xff") && bytes.ContainsRune(text, utf8.RuneError) {
+	damagedUTF16 := hasMark("\xff\xfe", "\xfe\xff") && bytes.ContainsRune(text, utf8.RuneError)
+	if err != nil || damagedUTF16 {
 		return "", dfs.Errorf(dfs.Invalid, "the text starts with a UTF-16 byte order mark but is not valid UTF-16; save it as UTF-8")
 	}
 	return strings.ReplaceAll(string(text), "\r\n", "\n"), nil
 }
 
-// TrimMark drops a byte order mark from text that is UTF-8 already, and changes nothing else. It is
-// for a part of a request that a client has filled from a file, and for a line of joined files.
+// TrimMark drops a leading byte order mark from UTF-8 text, and changes nothing else. It is for text that is no whole
+// file: a field of a request that a client has filled from a file, or a line of concatenated files.
 func TrimMark[T string | []byte](text T) T {
 	return T(strings.TrimPrefix(string(text), "\ufeff"))
 }
