@@ -19,7 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/textfile"
 )
 
-// export is the files in iam-assets/ of the archive, each an object by name.
+// export holds the files in iam-assets/ of the archive. Each is a JSON object whose keys are names.
 type export struct {
 	policies map[string]json.RawMessage
 	users    map[string]struct{ SecretKey, Status string }
@@ -32,6 +32,7 @@ type export struct {
 	externalPolicies            map[string]mapping // of users of LDAP and OIDC
 }
 
+// serviceAccount is an access key: a further credential of the user Parent.
 type serviceAccount struct {
 	Parent, SecretKey, Status string
 	SessionPolicy             json.RawMessage
@@ -52,10 +53,14 @@ func (e *export) read(data []byte) error {
 			return err
 		}
 	}
-	// The others are required: without the groups, say, a deny could be missed.
+	// The other files are required: without the groups, for example, a Deny could be missed.
 	return cmp.Or(
-		readFile(archive, "users.json", &e.users), readFile(archive, "policies.json", &e.policies), readFile(archive, "groups.json", &e.groups),
-		readFile(archive, "svcaccts.json", &e.accounts), readFile(archive, "user_mappings.json", &e.userPolicies), readFile(archive, "group_mappings.json", &e.groupPolicies))
+		readFile(archive, "users.json", &e.users),
+		readFile(archive, "policies.json", &e.policies),
+		readFile(archive, "groups.json", &e.groups),
+		readFile(archive, "svcaccts.json", &e.accounts),
+		readFile(archive, "user_mappings.json", &e.userPolicies),
+		readFile(archive, "group_mappings.json", &e.groupPolicies))
 }
 
 func readFile(archive *zip.Reader, name string, into any) error {
@@ -76,10 +81,13 @@ func readFile(archive *zip.Reader, name string, into any) error {
 		return dfs.Errorf(dfs.Invalid, "%s in the archive has more than %d bytes", name, MaxInput)
 	}
 	text, err := textfile.Decode(content)
-	if err := cmp.Or(err, dfs.CheckJSON(text)); err != nil {
+	if err == nil {
+		err = dfs.CheckJSON(text)
+	}
+	if err != nil {
 		return dfs.Errorf(dfs.Invalid, "%s in the archive is not JSON: %w", name, err)
 	}
-	if json.Unmarshal([]byte(text), into) != nil { // the decoder would quote a value
+	if json.Unmarshal([]byte(text), into) != nil { // the error is dropped, because it could quote a secret
 		return dfs.Errorf(dfs.Invalid, "%s in the archive is not the JSON that MinIO writes", name)
 	}
 	return nil
@@ -102,34 +110,50 @@ func readMinIO(data []byte, root string) (users []User, skipped []Skipped, _ err
 	}
 	for _, id := range slices.Sorted(maps.Keys(e.accounts)) {
 		account := e.accounts[id]
-		parent := byName[account.Parent]
-		_, listed := e.users[account.Parent]
-		var err error
-		switch {
-		case account.Status == "off" || account.Status == "disabled" || e.users[account.Parent].Status == "disabled":
+		if e.isDisabled(account) {
 			key := rootKey
-			if listed {
+			if _, listed := e.users[account.Parent]; listed {
 				key = keyName(account.Parent)
 			}
-			skipped = append(skipped, Skipped{Name: id, Reason: "it is disabled, or its user is", Disabled: DisabledAccessKey, Key: key, Secret: account.SecretKey})
+			skipped = append(skipped, Skipped{
+				Name: id, Reason: "it is disabled, or its user is",
+				Disabled: DisabledAccessKey, Key: key, Secret: account.SecretKey,
+			})
 			continue
-		case parent != nil: // the usual case
+		}
+		var err error
+		if parent := byName[account.Parent]; parent != nil {
 			err = parent.add(id, account)
-		case listed:
-			err = fmt.Errorf("its user %s is not imported", account.Parent)
-		case account.signsInElsewhere():
-			err = fmt.Errorf("the rights of its user %s come from LDAP or OIDC, and are not in the archive", account.Parent)
-		default:
-			err = fmt.Errorf("its user %s is not in the archive; if that is MinIO's present root user, import again, and name it with --root-user", account.Parent)
+		} else {
+			err = e.whyNoParent(account)
 		}
 		if err != nil {
-			skipped = append(skipped, Skipped{Name: id, Reason: err.Error() + "; " + Limits(account.limits(id)), Fault: true})
+			reason := err.Error() + "; " + Limits(account.withoutSecret(id))
+			skipped = append(skipped, Skipped{Name: id, Reason: reason, Fault: true})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(e.externalPolicies)) {
 		skipped = append(skipped, Skipped{Name: name, Reason: "it signs in through LDAP or OIDC; it has the policies " + e.externalPolicies[name].Policy})
 	}
-	return slices.DeleteFunc(users, func(u User) bool { return len(u.Credentials) == 0 }), skipped, nil
+	// Drop the root user's key if it has received no access key.
+	users = slices.DeleteFunc(users, func(u User) bool { return len(u.Credentials) == 0 })
+	return users, skipped, nil
+}
+
+// isDisabled tells whether an access key, or its parent, is disabled.
+func (e *export) isDisabled(account serviceAccount) bool {
+	return account.Status == "off" || account.Status == "disabled" || e.users[account.Parent].Status == "disabled"
+}
+
+// whyNoParent explains why the parent of an access key is not among the imported users.
+func (e *export) whyNoParent(account serviceAccount) error {
+	if _, listed := e.users[account.Parent]; listed {
+		return fmt.Errorf("its user %s is not imported", account.Parent)
+	}
+	if account.hasExternalParent() {
+		return fmt.Errorf("the rights of its user %s come from LDAP or OIDC, and are not in the archive", account.Parent)
+	}
+	return fmt.Errorf("its user %s is not in the archive; if that is MinIO's present root user, import again, and name it with --root-user", account.Parent)
 }
 
 // allUsers converts the users of the archive. If two names map to the same key name, a user whose name needs no
@@ -143,8 +167,10 @@ func (e *export) allUsers() (users []User, skipped []Skipped) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(e.users)) {
 		user, err := e.user(name)
-		if other := cmp.Or(taken[user.Key], name); err == nil && other != name {
-			err = fmt.Errorf("it would be key %s, as would the user %s", user.Key, other)
+		holder := taken[user.Key]
+		takenByOther := holder != "" && holder != name
+		if err == nil && takenByOther {
+			err = fmt.Errorf("it would be key %s, as would the user %s", user.Key, holder)
 		}
 		switch {
 		case e.users[name].Status == "disabled":
@@ -166,22 +192,24 @@ const (
 	rootPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"*"}]}`
 )
 
-// ownClaims are those that MinIO gives to every access key.
-var ownClaims = []string{"accessKey", "parent", "exp", "sa-policy", "sessionPolicy", "sessionPolicy-extracted"}
+// standardClaims are the claims that MinIO gives to every access key.
+var standardClaims = []string{"accessKey", "parent", "exp", "sa-policy", "sessionPolicy", "sessionPolicy-extracted"}
 
-// signsInElsewhere recognizes the access key of a user of LDAP or OIDC, which inherits that user's claims.
-func (a serviceAccount) signsInElsewhere() bool {
+// hasExternalParent tells whether the access key belongs to a user of LDAP or OIDC. Such a key inherits further claims
+// from its user.
+func (a serviceAccount) hasExternalParent() bool {
 	for claim := range a.Claims {
-		if !slices.Contains(ownClaims, claim) {
+		if !slices.Contains(standardClaims, claim) {
 			return true
 		}
 	}
-	return strings.Contains(a.Parent, "=") // as in a distinguished name
+	return strings.Contains(a.Parent, "=") // as in a distinguished name of LDAP
 }
 
 // keyName derives a valid key name from a user name: "ann@example.com" becomes "ann_example.com".
 func keyName(user string) string {
 	name := strings.Map(func(r rune) rune {
+		// Test r as the second character of a name, because the first has stricter rules.
 		if _, err := dfs.ParseKeyID("a" + string(r)); err != nil {
 			return '_'
 		}
@@ -194,21 +222,23 @@ func keyName(user string) string {
 	return name[:min(len(name), dfs.MaxNodeIDLength)]
 }
 
+// user converts one user, and merges all of the user's policies into one. User.Key is set even with an error.
 func (e *export) user(name string) (User, error) {
-	user := User{Key: keyName(name), Own: name, Credentials: []admin.SecretCredential{{ID: name, Secret: e.users[name].SecretKey}}}
-	if err := cmp.Or(dfs.CheckAccessKeyID(name), dfs.CheckSecretAccessKey(e.users[name].SecretKey)); err != nil {
+	secret := e.users[name].SecretKey
+	user := User{Key: keyName(name), Own: name, Credentials: []admin.SecretCredential{{ID: name, Secret: secret}}}
+	if err := cmp.Or(dfs.CheckAccessKeyID(name), dfs.CheckSecretAccessKey(secret)); err != nil {
 		return user, err
 	}
 	var all []Statement
 	for _, policy := range e.policiesOf(name) {
-		some, err := translate(e.policies[policy], name, user.Key)
+		statements, err := translateForUser(e.policies[policy], name, user.Key)
 		if err == nil {
-			_, err = keyPolicy(some)
+			_, err = keyPolicy(statements) // checks each policy alone, so that the error can name it
 		}
 		if err != nil {
 			return user, fmt.Errorf("policy %s: %w", policy, err)
 		}
-		all = append(all, some...)
+		all = append(all, statements...)
 	}
 	text, err := keyPolicy(all)
 	user.Policy = &text
@@ -218,25 +248,25 @@ func (e *export) user(name string) (User, error) {
 // policiesOf returns the names of the policies that apply to a user, directly or through groups.
 func (e *export) policiesOf(user string) []string {
 	names := strings.Split(e.userPolicies[user].Policy, ",")
-	for group, about := range e.groups {
-		if !slices.Contains(about.Members, user) {
+	for groupName, group := range e.groups {
+		if !slices.Contains(group.Members, user) {
 			continue
 		}
-		if about.Status == "disabled" { // MinIO then denies its members everything
+		if group.Status == "disabled" { // MinIO then denies its members everything
 			return nil
 		}
-		names = append(names, strings.Split(e.groupPolicies[group].Policy, ",")...)
+		names = append(names, strings.Split(e.groupPolicies[groupName].Policy, ",")...)
 	}
 	for i := range names {
 		names[i] = strings.TrimSpace(names[i])
 	}
 	slices.Sort(names)
-	// A mapping outlives its policy, and then means nothing.
+	// A mapping may still name a deleted policy, which then has no effect.
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return e.policies[name] == nil })
 }
 
-// limits returns the credential of an access key without its secret, and with MinIO's text of its policy.
-func (a serviceAccount) limits(id string) admin.SecretCredential {
+// withoutSecret returns the credential of an access key: its ID, its expiry and its untranslated policy.
+func (a serviceAccount) withoutSecret(id string) admin.SecretCredential {
 	c := admin.SecretCredential{ID: id}
 	if a.Expiration.Unix() > 0 {
 		c.Expires = a.Expiration
@@ -245,9 +275,11 @@ func (a serviceAccount) limits(id string) admin.SecretCredential {
 		Version, ID string
 		Statement   []json.RawMessage
 	}
-	// An empty policy means that the access key has the rights of its user. One that cannot be parsed counts as a
-	// policy.
-	if json.Unmarshal(a.SessionPolicy, &session) != nil || session.Version != "" || session.ID != "" || len(session.Statement) > 0 {
+	// An empty policy means that the access key has the rights of its user. A policy that cannot be parsed must not
+	// pass for an empty one.
+	err := json.Unmarshal(a.SessionPolicy, &session)
+	isEmpty := err == nil && session.Version == "" && session.ID == "" && len(session.Statement) == 0
+	if !isEmpty {
 		c.SessionPolicy = string(a.SessionPolicy)
 	}
 	return c
@@ -270,10 +302,10 @@ func (u *User) add(id string, a serviceAccount) error {
 	if err := cmp.Or(dfs.CheckAccessKeyID(id), dfs.CheckSecretAccessKey(a.SecretKey)); err != nil {
 		return err
 	}
-	c := a.limits(id)
+	c := a.withoutSecret(id)
 	c.Secret = a.SecretKey
 	if c.SessionPolicy != "" {
-		statements, err := translate(a.SessionPolicy, u.Own, u.Key)
+		statements, err := translateForUser(a.SessionPolicy, u.Own, u.Key)
 		if err != nil {
 			return err
 		}
@@ -288,15 +320,17 @@ func (u *User) add(id string, a serviceAccount) error {
 	return nil
 }
 
-// translate is translatePolicy for the policy of a user who becomes key. Here ${aws:username} and ${aws:userid}
-// expand to the name of the key. So if the two names differ, translate writes the user's name in their place.
-func translate(policy json.RawMessage, user, key string) ([]Statement, error) {
+// translateForUser is translatePolicy for a policy of the MinIO user named user, who becomes the key named key. In
+// this cluster ${aws:username} and ${aws:userid} expand to the key's name. So if the two names differ, the user's name
+// is written in place of those variables.
+func translateForUser(policy json.RawMessage, user, key string) ([]Statement, error) {
 	text := string(policy)
-	if key != user { // the variable would be the name of the key
+	if key != user {
 		if strings.ContainsAny(user, `*?$"\`) && strings.Contains(text, "${aws:user") {
 			return nil, errors.New("it has a variable for a name that a policy cannot hold")
 		}
-		if lower := strings.ToLower(text); strings.Contains(lower, `"aws:username"`) || strings.Contains(lower, `"aws:userid"`) {
+		lower := strings.ToLower(text)
+		if strings.Contains(lower, `"aws:username"`) || strings.Contains(lower, `"aws:userid"`) {
 			return nil, errors.New("it has a condition on the name of the user, which cannot be that of a key")
 		}
 		text = strings.NewReplacer("${aws:username}", user, "${aws:userid}", user).Replace(text)

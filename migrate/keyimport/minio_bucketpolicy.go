@@ -11,7 +11,7 @@ import (
 // named to. MinIO applies a bucket policy only to anonymous callers, so each statement gets that condition. The
 // result is "" if the policy has no effect at MinIO. The warnings say what an untranslated copy would change, and
 // what the translation loses.
-func MinIOBucketPolicy(policy, from, to string) (same string, warnings []string, _ error) {
+func MinIOBucketPolicy(policy, from, to string) (translated string, warnings []string, _ error) {
 	statements, err := translatePolicy(policy)
 	if err != nil {
 		return "", nil, err
@@ -19,7 +19,8 @@ func MinIOBucketPolicy(policy, from, to string) (same string, warnings []string,
 	var kept []Statement
 	for _, s := range statements {
 		principals, _ := s["Principal"].(map[string]any)
-		if s["Principal"] != "*" && !slices.Contains(listOf(principals["AWS"]), "*") {
+		forEveryone := s["Principal"] == "*" || slices.Contains(listOf(principals["AWS"]), "*")
+		if !forEveryone {
 			warnings = append(warnings, "a statement that names users is idle there, and would apply here")
 			continue
 		}
@@ -33,18 +34,22 @@ func MinIOBucketPolicy(policy, from, to string) (same string, warnings []string,
 		kept = append(kept, s)
 	}
 	slices.Sort(warnings)
-	same, err = documentOf(kept, func(text string) error {
+	translated, err = documentOf(kept, func(text string) error {
 		if _, err := iam.ParseBucketPolicy(text, to); err != nil {
 			return err
 		}
 		return iam.CheckNewBucketPolicy(text)
 	})
-	return same, slices.Compact(warnings), err
+	return translated, slices.Compact(warnings), err
 }
 
+// allowsChanges tells whether a translated statement may cover actions other than reads.
 func (s Statement) allowsChanges() bool {
-	actions, named := s["Action"].([]string)
-	return !named || slices.ContainsFunc(actions, func(action string) bool {
+	actions, isList := s["Action"].([]string)
+	if !isList { // "*", or a statement with NotAction
+		return true
+	}
+	return slices.ContainsFunc(actions, func(action string) bool {
 		return !strings.HasPrefix(action, "s3:Get") && !strings.HasPrefix(action, "s3:List")
 	})
 }
@@ -52,10 +57,11 @@ func (s Statement) allowsChanges() bool {
 // limitToAnonymous adds the condition that the caller is anonymous. That cannot overwrite an existing condition,
 // because MinIO writes this condition key only in lower case.
 func (s Statement) limitToAnonymous() {
-	childOf(childOf(s, "Condition"), "StringEquals")["aws:PrincipalType"] = "Anonymous"
+	conditions := childOf(s, "Condition")
+	childOf(conditions, "StringEquals")["aws:PrincipalType"] = "Anonymous"
 }
 
-// childOf returns the object that another has under a name, and adds it if there is none.
+// childOf returns the JSON object parent[name]. If there is none, it adds an empty object to parent.
 func childOf(parent map[string]any, name string) map[string]any {
 	child, found := parent[name].(map[string]any)
 	if !found {
@@ -71,7 +77,9 @@ func (s Statement) renameBucket(from, to string) {
 		resources, _ := s[element].([]any)
 		for i, resource := range resources {
 			text, _ := resource.(string)
-			if rest, found := strings.CutPrefix(text, arn+from); found && (rest == "" || rest[0] == '/') {
+			rest, found := strings.CutPrefix(text, arn+from)
+			nameEnds := rest == "" || rest[0] == '/' // otherwise from is only a prefix of the bucket's name
+			if found && nameEnds {
 				resources[i] = arn + to + rest
 			}
 		}

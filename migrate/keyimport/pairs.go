@@ -19,12 +19,13 @@ const MaxInput = 64 << 20
 // User is a key to create or update, with the policy and the credentials to give it.
 type User struct {
 	Key         string
-	Policy      *string // nil leaves that of the key alone
+	Policy      *string // nil leaves the key's policy unchanged
 	Credentials []admin.SecretCredential
-	// Own is the access key ID of the MinIO user itself, or "" for other input. If the key exists already and lacks
-	// that credential, it belongs to somebody else.
+	// Own is the name of the MinIO user, which is also that user's own access key ID, or "" for a list of pairs. An
+	// existing key without a credential of that ID belongs to somebody else.
 	Own string
-	// Root marks the key for the access keys of MinIO's root user. It gets no grants, and no credential Own.
+	// Root marks the key that collects the access keys of MinIO's root user. That key gets no grants, and the root
+	// user's own pair is not among its credentials.
 	Root bool
 }
 
@@ -32,7 +33,7 @@ type User struct {
 type Skipped struct {
 	Name, Reason string
 	Fault        bool     // it works at the source, but will not work here
-	Disabled     Disabled // at MinIO, so it must not work here either
+	Disabled     Disabled // set if it is disabled at MinIO, so that it must not work here either
 	Key          string   // with Disabled: the key that an earlier import would have given it
 	Secret       string   // with Disabled: tells it from another credential with the same ID
 }
@@ -46,7 +47,8 @@ const (
 	DisabledAccessKey
 )
 
-// IsArchive tells whether the input is MinIO's, and so has all credentials of its source.
+// IsArchive tells whether the input is a zip file, and so MinIO's archive. Unlike a list of pairs, an archive has all
+// credentials of its source.
 func IsArchive(data []byte) bool {
 	return bytes.HasPrefix(data, []byte("PK\x03\x04")) || bytes.HasPrefix(data, []byte("PK\x05\x06")) // a zip file, or an empty one
 }
@@ -68,10 +70,12 @@ func Read(data []byte, root string) ([]User, []Skipped, error) {
 	return readPairs(strings.ReplaceAll(text, "\r", "\n"))
 }
 
-// readPairs reads lines of ACCESS_KEY_ID SECRET [KEY], below their titles if they have any. One bad
-// line refuses all.
+// readPairs reads lines of ACCESS_KEY_ID SECRET [KEY], which may follow a line of column titles. Lines with the same
+// KEY become one User. One bad line fails the whole input.
 func readPairs(text string) (users []User, skipped []Skipped, _ error) {
-	seen, number, titles := make(map[string]bool), 0, ""
+	seenIDs := make(map[string]bool)
+	number := 0  // of the current line
+	titles := "" // the line of column titles, once it has been read
 	refuse := func(err error) ([]User, []Skipped, error) {
 		return nil, nil, dfs.Errorf(dfs.Invalid, "line %d: %w", number, err)
 	}
@@ -82,14 +86,16 @@ func readPairs(text string) (users []User, skipped []Skipped, _ error) {
 		if strings.HasPrefix(line, "#") || strings.Trim(line, `-=+|,;" `+"\t") == "" {
 			continue
 		}
-		isTitles := line == titles        // the titles again, as in files that were joined
-		if users == nil && titles == "" { // the first line may have titles
+		var isTitles bool
+		switch {
+		case titles != "": // the titles may come again, in files that were concatenated
+			isTitles = line == titles
+		case users == nil: // the first line that is not skipped
 			var err error
 			if isTitles, err = isTitleLine(line); err != nil {
 				return refuse(err)
 			}
-		}
-		if users != nil && titles == "" && expectedTitles.MatchString(titlesOf(line)) {
+		case expectedTitles.MatchString(titlesOf(line)):
 			return refuse(errors.New("these are column titles, so the lines above are no pairs; begin those with #"))
 		}
 		if isTitles {
@@ -105,10 +111,11 @@ func readPairs(text string) (users []User, skipped []Skipped, _ error) {
 		if err != nil {
 			return refuse(err)
 		}
-		if seen[fields[0]] {
+		id := fields[0]
+		if seenIDs[id] {
 			return refuse(errors.New("an earlier line has the same access key ID"))
 		}
-		seen[fields[0]] = true
+		seenIDs[id] = true
 		if i := slices.IndexFunc(users, func(u User) bool { return u.Key == user.Key }); i >= 0 {
 			users[i].Credentials = append(users[i].Credentials, user.Credentials...)
 		} else {
@@ -124,17 +131,21 @@ func readPairs(text string) (users []User, skipped []Skipped, _ error) {
 	return users, skipped, nil
 }
 
+// readPair converts the fields of one line. Without a third field, the key is named after the access key ID.
 func readPair(fields []string) (User, error) {
 	if len(fields) < 2 || len(fields) > 3 {
 		return User{}, dfs.Errorf(dfs.Invalid, "write ACCESS_KEY_ID SECRET [KEY], with spaces or commas between them")
 	}
-	key := fields[0]
+	id, secret := fields[0], fields[1]
+	key := id
 	if len(fields) == 3 {
 		key = fields[2]
 	}
-	err := cmp.Or(dfs.CheckAccessKeyID(fields[0]), dfs.CheckSecretAccessKey(fields[1]))
-	if _, bad := dfs.ParseKeyID(key); err == nil && (bad != nil || key == admin.Anonymous) {
+	err := cmp.Or(dfs.CheckAccessKeyID(id), dfs.CheckSecretAccessKey(secret))
+	_, keyErr := dfs.ParseKeyID(key)
+	validKey := keyErr == nil && key != admin.Anonymous
+	if err == nil && !validKey {
 		err = dfs.Errorf(dfs.Invalid, "name the key in a third column, by up to %d letters, digits, '.', '_' or '-'", dfs.MaxNodeIDLength)
 	}
-	return User{Key: key, Credentials: []admin.SecretCredential{{ID: fields[0], Secret: fields[1]}}}, err
+	return User{Key: key, Credentials: []admin.SecretCredential{{ID: id, Secret: secret}}}, err
 }
