@@ -56,7 +56,7 @@ func (o *outgoing) Write(p []byte) (int, error) {
 // Read is part of net.Conn.
 func (o *outgoing) Read(p []byte) (int, error) {
 	if limit := o.snapshotDeadline.Load(); limit != 0 {
-		wait := installGrace + time.Duration(o.sent.Load())*time.Second/slowestInstall
+		wait := installGrace + time.Duration(o.sent.Load()/slowestInstall)*time.Second
 		if err := o.SetReadDeadline(sooner(limit, time.Now().Add(wait))); err != nil {
 			return 0, err
 		}

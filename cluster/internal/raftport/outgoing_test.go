@@ -1,8 +1,10 @@
 package raftport
 
 import (
+	"errors"
 	"io"
 	"net"
+	"os"
 	"testing"
 	"time"
 
@@ -76,6 +78,28 @@ func TestStuckReceiver(t *testing.T) {
 			t.Errorf("a heartbeat has %s", left)
 		}
 	})
+}
+
+func TestTheTimeToInstallASnapshotGrowsWithItsSize(t *testing.T) {
+	for _, gibibytes := range []int64{1, 10, 20, 100} {
+		virtual.Run(t, func(t *testing.T) {
+			here, there := net.Pipe()
+			defer there.Close()
+			deadlines := &bothDeadlines{Conn: here}
+			o := newOutgoing(&trackedConn{Conn: deadlines, socket: deadlines, owner: newConnections()})
+			if err := o.SetDeadline(time.Now().Add(1000 * time.Hour)); err != nil {
+				t.Fatal(err)
+			}
+			o.sent.Store(gibibytes << 30)
+			began := time.Now()
+			if _, err := o.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+				t.Fatalf("a read without a response gives %v", err)
+			}
+			if waited, want := time.Since(began), installGrace+time.Duration(gibibytes)*1024*time.Second; waited != want {
+				t.Errorf("the response to %d GiB has %s; want %s", gibibytes, waited, want)
+			}
+		})
+	}
 }
 
 type bothDeadlines struct {
