@@ -33,6 +33,13 @@ func isPath(key string) bool {
 	return true
 }
 
+// inMultipartDir tells whether a key leads into the multipart uploads that were under way when a snapshot of the whole
+// bucket was taken. Their parts are no objects.
+func inMultipartDir(key string) bool {
+	names := strings.SplitN(key, "/", 4) // .snapshot, the snapshot's name, a name at the top of the bucket, the rest
+	return len(names) >= 3 && names[0] == dfs.SnapshotDir && names[2] == dfs.MultipartDir
+}
+
 // isMissing tells whether an error means that nothing of the wanted type is at a path.
 func isMissing(err error) bool {
 	code := CodeOf(err)
@@ -143,7 +150,7 @@ func (b Bucket) walkPaths(ctx context.Context, options ListObjectsOptions, after
 			return err
 		}
 		e.Name = dirKey + e.Name
-		if !yield(e) {
+		if !inMultipartDir(e.Name) && !yield(e) {
 			return nil
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -98,4 +99,29 @@ func TestAPolicyBoundsRetention(t *testing.T) {
 			b.want(want, "POST", upload, gateways.Completion(b.part(upload, 1, []byte("x"))))
 		}
 	})
+}
+
+func TestASnapshotListsNoPartsOfUploads(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newBed(t, inproc.Config{})
+		b.want("200", "PUT", "/lake", nil)
+		b.want("200", "PUT", "/lake/whole", []byte("x"))
+		upload := b.want("200", "POST", "/lake/large?uploads", nil).Field("UploadId")
+		b.want("200", "PUT", "/lake/large?partNumber=1&uploadId="+upload, []byte("part"))
+		check(t, b.Operator.TakeSnapshot(t.Context(), "/s3/lake", "s"))
+		for _, query := range []string{"", "&delimiter=/"} {
+			page := b.want("200", "GET", "/lake?list-type=2&prefix=.snapshot/s/"+query, nil)
+			if page.Field("KeyCount") != "1" || page.Field("Key") != ".snapshot/s/whole" {
+				t.Errorf("with %q, the listing is %s", query, page)
+			}
+		}
+	})
+}
+
+func TestABadNumberIsReportedWithItsParameter(t *testing.T) {
+	for _, text := range []string{"-1", "many"} {
+		if _, err := parseCount("max-keys", text, 0); err == nil || !strings.Contains(err.Error(), " max-keys ") {
+			t.Errorf("%q gives %v", text, err)
+		}
+	}
 }

@@ -226,9 +226,9 @@ func parseCount(name, text string, fallback int) (int, error) {
 	n, err := strconv.ParseInt(text, 10, 32)
 	switch {
 	case err != nil:
-		return 0, s3err.InvalidArgument("Provided "+text+" not an integer or within integer range", name, text)
+		return 0, s3err.InvalidArgument("Provided "+name+" not an integer or within integer range", name, text)
 	case n < 0:
-		return 0, s3err.InvalidArgument("Argument "+text+" must be an integer between 0 and 2147483647", name, text)
+		return 0, s3err.InvalidArgument("Argument "+name+" must be an integer between 0 and 2147483647", name, text)
 	}
 	return int(n), nil
 }
