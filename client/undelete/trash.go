@@ -222,15 +222,24 @@ func Displace(ctx context.Context, c *client.Client, name string, write func() e
 	if err = write(); err == nil {
 		return nil
 	}
-	newest := "" // the trash ID of the file; Trash yields the oldest first
-	const everybody = false
-	for item, failure := range c.Trash(uncanceled, file.Path, everybody) {
-		if failure == nil && item.Path == file.Path {
-			newest = item.ID
-		}
-	}
-	if failure := c.Restore(uncanceled, newest, file.Path); failure != nil {
+	if restoreNewest(uncanceled, c, file.Path) != nil {
 		return fmt.Errorf("%w; the previous version of %s is in the trash", err, file.Path)
 	}
 	return err
+}
+
+// restoreNewest restores what the caller has last deleted at a path. The trash lists the oldest item first, so a
+// listing that fails half way restores nothing.
+func restoreNewest(ctx context.Context, c *client.Client, name string) error {
+	const everybody = false
+	newest := ""
+	for item, err := range c.Trash(ctx, name, everybody) {
+		if err != nil {
+			return err
+		}
+		if item.Path == name {
+			newest = item.ID
+		}
+	}
+	return c.Restore(ctx, newest, name)
 }
