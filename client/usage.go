@@ -40,8 +40,10 @@ func (c *Client) Usage(ctx context.Context, name string) (Usage, error) {
 	if CodeOf(err) == ErrInvalid { // the NameNode keeps no totals for a directory in a snapshot
 		err = nil
 		for e, walkErr := range c.Walk(ctx, name, WalkOptions{}) {
+			if walkErr != nil {
+				return Usage{}, walkErr
+			}
 			reply.Usage = reply.Usage.Plus(e.usage())
-			err = walkErr // an error is the last thing that Walk yields
 		}
 	}
 	return Usage{name, Amount(reply.Usage), Amount(reply.Trash), Quota(reply.Quota)}, err
