@@ -74,7 +74,7 @@ func (fs *fileSystem) attrIn(v inodes.View) fuse.Attr {
 	}
 	// An undo snapshot shows as private to the mount's owner, because other users may share an admin's mount.
 	if entry.Path == "/"+dfs.SnapshotDir+"/"+entry.Name && dfs.IsUndoSnapshot(entry.Name) {
-		attr.Mode, attr.Owner = syscall.S_IFDIR|0o700, fs.owner
+		attr.Mode, attr.Owner = syscall.S_IFDIR|0o700, fs.ids.shown(fs.owner)
 	}
 	switch {
 	case info.Deleted:

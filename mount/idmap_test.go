@@ -75,6 +75,15 @@ func TestAMountMapsTheUserOfItsKey(t *testing.T) {
 }
 
 // Root is let in by the kernel, as is the second user 1000 of another laptop.
+func TestAnUndoSnapshotBelongsToTheLocalUserOfAMount(t *testing.T) {
+	const name = "undo-20000101T000000Z"
+	b := newSerialBed(t, inproc.Config{})
+	key := b.Key("dora", "admin")
+	_, err := admin.New(b.Operator).SetUnixUser(t.Context(), "dora", &admin.UnixUser{UID: 2003, Groups: []uint32{2003}})
+	must(t, err, b.Operator.TakeSnapshot(t.Context(), "/", name))
+	b.hasRights(b.mount("/", withKey(key))+"/.snapshot/"+name, rights{uint32(os.Geteuid()), uint32(os.Getegid()), 0o700})
+}
+
 func TestAMountRefusesWhatIsClosed(t *testing.T) {
 	b := newBed(t, 1)
 	p := b.Plant()

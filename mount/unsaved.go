@@ -49,7 +49,7 @@ func drain(dir string) error {
 func (fs *fileSystem) serveDrain(in *fuse.InHeader, name string, dest []byte) (uint32, fuse.Status) {
 	if name == reasonAttribute {
 		reason := fs.drainReason.Load()
-		mayRead := in.Uid == 0 || in.Uid == fs.owner.Uid // the reason may name a file of another user
+		mayRead := in.Uid == 0 || in.Uid == fs.ids.shown(fs.owner).Uid // the reason may name a file of another user
 		if reason == nil || !mayRead {
 			return 0, fuse.ENOATTR
 		}
