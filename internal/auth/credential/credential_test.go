@@ -154,3 +154,12 @@ func FuzzTexts(f *testing.F) {
 		}
 	})
 }
+
+func TestASecretInPlaceOfAFileIsNotQuoted(t *testing.T) {
+	text := NewSecret().Text()
+	for _, name := range []string{text, strings.ToUpper(text)} {
+		if _, err := ReadPrivate(name); err == nil || strings.Contains(err.Error(), name) {
+			t.Errorf("the error is %v", err)
+		}
+	}
+}

@@ -97,7 +97,7 @@ func ReadPrivateText(name string) (string, error) {
 // of this package, which call Clean; any other parser needs ReadPrivateText.
 func ReadPrivate(name string) (string, error) {
 	// The errors below quote the name, so first make sure that it is not itself a credential.
-	cleanName := Clean(name)
+	cleanName := strings.ToLower(Clean(name)) // the parsers accept any case
 	for _, prefix := range []string{secretPrefix, joinPrefix, keyPrefix, tokenPrefix} {
 		if strings.HasPrefix(cleanName, prefix) {
 			return "", dfs.Errorf(dfs.Invalid, "%s was given where the name of a file is needed", kindOf(cleanName))
