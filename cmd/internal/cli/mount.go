@@ -248,7 +248,8 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 		config.LongRunning = true
 		config.Patience = config.Timeout / 2 // the kernel tries a failed read twice; both tries must fit in --timeout
 		if mountWouldHide(m.Dir, config.SecretFile) {
-			config.SecretFile = "" // do not watch it for changes: to read it, the mount would wait for itself
+			// Do not watch the file for a new secret or login: to read it, the mount would wait for itself.
+			config.SecretFile, config.LatestLogin = "", nil
 		}
 	})
 	if err != nil {
