@@ -38,7 +38,9 @@ func (d *Dashboard) setStoragePolicy(c *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = c.client.SetPolicy(d.ctx, c.path(), change)
+	release := d.detachFromViewer(c)
+	defer release()
+	_, err = c.client.SetPolicy(c.ctx, c.path(), change)
 	if dfs.ReasonOf(err) == dfs.Weaker {
 		return map[string]bool{"weaker": true}, nil
 	}
