@@ -17,15 +17,17 @@ type ScheduleRequest struct {
 type OffsiteRequest struct {
 	Path    string `json:"path" dfs:"required"`
 	Target  string `json:"target" dfs:"required"`
-	Seconds int64  `json:"every_seconds,omitempty"` // between two runs; 0 leaves that as it is
+	Seconds int64  `json:"every_seconds,omitempty"` // the interval between runs; 0 leaves it unchanged
 	Point   string `json:"point,omitempty"`         // "" at the beginning of a run
-	Taken   int64  `json:"taken_ms,omitempty"`      // of the point's snapshot
+	Taken   int64  `json:"taken_ms,omitempty"`      // when the snapshot of Point was taken
 	Forget  bool   `json:"forget,omitempty"`        // stop watching the copy instead
 
-	Whole *[]uint64 `json:"whole,omitempty" dfs:"max=4096"` // inodes of directories that Point holds completely; from level 13 on
+	// Whole has the inodes of the directories that Point holds completely. Nil means that they are not reported. It
+	// needs level 13.
+	Whole *[]uint64 `json:"whole,omitempty" dfs:"max=4096"`
 }
 
-// SettingsReply answers GET /settings.
+// SettingsReply answers GET /settings with a page of the settings of a directory tree.
 type SettingsReply struct {
 	ClusterID  dfs.ClusterID    `json:"cluster_id"`
 	Generation uint64           `json:"generation"`
@@ -47,10 +49,10 @@ const MaxListedSchedules = 500
 type ScheduledDirectory struct {
 	Path     string       `json:"path"`
 	Schedule dfs.Schedule `json:"schedule"`
-	Newest   time.Time    `json:"newest,omitzero"` // of the snapshots that the schedule has taken
+	Newest   time.Time    `json:"newest,omitzero"` // when the schedule took its latest snapshot
 }
 
-// DirectoryQuota is the quota of the directory with an inode.
+// DirectoryQuota is the quota of a directory, which is named by its inode.
 type DirectoryQuota struct {
 	Inode uint64 `json:"inode"`
 	dfs.Quota
@@ -61,7 +63,7 @@ type AliasesReply struct {
 	Aliases []Alias `json:"aliases"`
 }
 
-// Alias is a file with its S3 key, as seen from its directory.
+// Alias is a file whose S3 key differs from its name. Both are relative to the file's directory.
 type Alias struct {
 	Name string `json:"name"`
 	Key  string `json:"key"`
@@ -70,23 +72,23 @@ type Alias struct {
 // QueryVersionsOf names the bucket whose noncurrent versions GET /export returns.
 const QueryVersionsOf = "versions_of"
 
-// ExportPage answers GET /export. Cursor and Version say where to go on; no Cursor is the end.
+// ExportPage answers GET /export. Cursor and Version go into the next request. The last page has no Cursor.
 type ExportPage struct {
 	Entries []Exported    `json:"entries"`
 	Cursor  string        `json:"cursor,omitempty"`
 	Version dfs.VersionID `json:"version_id,omitempty"`
 }
 
-// Exported is an entry with all that an off-site copy needs of it; see fsm.Exported. Only a bucket has a Path: its
-// present one.
+// Exported is an entry with all that an off-site copy needs of it; see fsm.Exported. Entry.Path is set only for a
+// bucket, and is the path that the bucket has now.
 type Exported struct {
 	Entry
-	Key      *string              `json:"key,omitempty"`    // the S3 key from its directory on, if that is not its name
+	Key      *string              `json:"key,omitempty"`    // its S3 key within its directory, if that is not its name
 	Object   *dfs.ArchivedVersion `json:"object,omitempty"` // of a file that has a version ID or a lock
 	Bucket   *dfs.ArchivedBucket  `json:"bucket,omitempty"` // of a directory with bucket settings
 	Schedule dfs.Schedule         `json:"schedule,omitzero"`
 	Modified int64                `json:"modified_ms,omitempty"` // when a name in the directory changed last
-	Unlisted string               `json:"unlisted,omitempty"`    // why the entries of a directory do not follow
+	Unlisted string               `json:"unlisted,omitempty"`    // why this directory's entries are left out
 	Withheld string               `json:"withheld,omitempty"`    // why a setting of its Bucket is missing
 }
 
@@ -110,15 +112,16 @@ type RestoreSettingsRequest struct {
 	Replace  bool               `json:"replace,omitempty"` // also overwrite the settings that the bucket has now
 }
 
-// OutcomeRequest is the body of POST /offsite/outcome, which reports the result of a run.
+// OutcomeRequest is the body of POST /offsite/outcome, which each run of an off-site copy sends twice: with Lease at
+// its beginning, and with its result at its end.
 type OutcomeRequest struct {
 	Path    string `json:"path" dfs:"required"`
 	Target  string `json:"target" dfs:"required"`
-	Problem string `json:"problem,omitempty"` // why the run has failed
-	Lease   uint64 `json:"lease,omitempty"`
+	Problem string `json:"problem,omitempty"` // why the run has failed; "" after a success
+	Lease   uint64 `json:"lease,omitempty"`   // the token of the run's lease; 0 at its end
 }
 
-// KnownCopy is the last restore point that was reported for a target.
+// KnownCopy is an off-site copy: its target, and the last restore point that was reported for it.
 type KnownCopy struct {
 	Target string `json:"target"`
 	Point  string `json:"point"`

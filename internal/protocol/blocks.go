@@ -9,9 +9,8 @@ import (
 
 const bytesPerChecksum = 4
 
-// FormatBlocks writes the checksums of a chunk's blocks as HeaderBlocks has
-// them: base64 of 4 bytes each, little-endian. Those of the largest chunk take
-// 5464 bytes.
+// FormatBlocks returns the value of HeaderBlocks: the checksums of a chunk's blocks, as 4 little-endian bytes each, in
+// base64. For the largest chunk it has 5464 bytes.
 func FormatBlocks(blocks []dfs.Checksum) string {
 	list := make([]byte, 0, len(blocks)*bytesPerChecksum)
 	for _, sum := range blocks {

@@ -12,7 +12,7 @@ type Adoption struct {
 	Before  int    `json:"before" dfs:"required"`
 	Path    string `json:"path" dfs:"required"`
 	Inode   uint64 `json:"inode,omitempty"`
-	Version uint64 `json:"version" dfs:"required"` // that the other file must still have
+	Version uint64 `json:"version" dfs:"required"` // the version that the other file must still have
 	From    int    `json:"from" dfs:"required"`
 	Count   int    `json:"count" dfs:"required"`
 }
@@ -68,13 +68,14 @@ type QuotaRequest struct {
 // UsageReply answers GET /usage.
 type UsageReply struct {
 	dfs.Usage
-	Trash dfs.Usage `json:"trash"` // that came from the root, or from a directory with a quota
+	Trash dfs.Usage `json:"trash"` // deleted from here; only for the root, or a directory with a quota
 	Quota dfs.Quota `json:"quota"`
 }
 
 // SnapshotSizesReply answers GET /snapshots/sizes.
 type SnapshotSizesReply struct {
-	Bytes       int64          `json:"snapshot_bytes"` // that only snapshots hold at and below the path; 0 with QueryAll
+	// Bytes is the data at and below the path that only snapshots still hold. It is 0 with QueryAll.
+	Bytes       int64          `json:"snapshot_bytes"`
 	Directories []DirSnapshots `json:"directories"`
 	Cursor      uint64         `json:"cursor,omitempty"`
 }
@@ -85,12 +86,11 @@ type DirSnapshots struct {
 	Snapshots []SizedSnapshot `json:"snapshots"`
 }
 
-// SizedSnapshot is a snapshot with the bytes that it holds. It has no size for a caller who may read only a part
-// of it.
+// SizedSnapshot is a snapshot with the bytes that it holds.
 type SizedSnapshot struct {
 	Name  string    `json:"name"`
 	Taken time.Time `json:"taken"`
-	Holds *int64    `json:"holds_bytes,omitempty"` // nil for such a caller
+	Holds *int64    `json:"holds_bytes,omitempty"` // nil if the caller may read only a part of the snapshot
 }
 
 // DirSnapshotRequest is the body of POST /snapshots and POST /snapshots/remove.
@@ -104,14 +104,14 @@ type Trashed struct {
 	ID        string    `json:"id"`
 	Path      string    `json:"path"`
 	Type      string    `json:"type"`
-	Key       string    `json:"key,omitempty"` // that has deleted it
+	Key       string    `json:"key,omitempty"` // the key of the user who deleted it
 	Deleted   time.Time `json:"deleted"`
-	Expires   time.Time `json:"expires,omitzero"` // never while it holds snapshots
+	Expires   time.Time `json:"expires,omitzero"` // zero, for never, while it holds snapshots
 	Bytes     int64     `json:"bytes"`
 	Files     int64     `json:"files"`
 	Snapshots int64     `json:"snapshots,omitempty"`
 
-	SnapshotNames string `json:"snapshot_names,omitempty"` // the first few, from Path on, with ", " between them
+	SnapshotNames string `json:"snapshot_names,omitempty"` // the first few, relative to Path, joined with ", "
 	RestoreOnly   bool   `json:"restore_only,omitempty"`   // an admin has deleted it, so the caller cannot empty it
 }
 
@@ -135,16 +135,16 @@ type EmptyTrashRequest struct {
 	IDs []string `json:"ids" dfs:"required,max=256"`
 }
 
-// LeaseRequest is the body of POST /leases: a lock or, without a Path, a session. The response
-// is a Token.
+// LeaseRequest is the body of POST /leases. With a Path it takes an advisory lock on that path. Without a Path it
+// begins a session, and so it does with Exclusive. The response is a Token.
 type LeaseRequest struct {
 	Path    string `json:"path,omitempty" dfs:"nonempty"`
-	Owner   string `json:"owner,omitempty"`        // for people
+	Owner   string `json:"owner,omitempty"`        // a label that is shown to others
 	Deep    bool   `json:"deep,omitempty"`         // the lock also covers all below Path
 	Shared  bool   `json:"shared,omitempty"`       // it tolerates other shared locks
-	Seconds int    `json:"seconds" dfs:"required"` // that it lasts without a renewal
+	Seconds int    `json:"seconds" dfs:"required"` // how long the lease lasts without a renewal
 
-	Exclusive bool `json:"exclusive,omitempty"` // a session that locks the directory at Path
+	Exclusive bool `json:"exclusive,omitempty"` // begin a session that locks the directory at Path
 }
 
 // Token names a lease. It is the body of POST /leases/renew and POST /leases/end.
@@ -161,9 +161,9 @@ type Lock struct {
 	Deep    bool   `json:"deep,omitempty"`
 	Shared  bool   `json:"shared,omitempty"`
 	Seconds int    `json:"seconds"`
-	// Renewals rises while the holder is alive.
+	// Renewals counts how often the lease was renewed, so it rises while the holder is alive.
 	Renewals *uint64 `json:"renewals,omitempty"`
-	// Holder has what Owner says in words. If it is nil, anybody may hold the lock.
+	// Holder is Owner in structured form. It is nil if the holder is not known.
 	Holder *LockHolder `json:"holder,omitempty"`
 }
 
@@ -173,7 +173,7 @@ type LockHolder struct {
 	PID   *uint32 `json:"pid,omitempty"` // nil unless it is a lock of flock or fcntl
 }
 
-// LocksReply answers GET /locks with those that cover the path or lie below it.
+// LocksReply answers GET /locks with the locks that cover the path or lie below it.
 type LocksReply struct {
 	Locks []Lock `json:"locks"`
 }
@@ -196,15 +196,15 @@ type Event struct {
 	Type  string `json:"type"`
 	Path  string `json:"path"`
 	To    string `json:"to,omitempty"`
-	Tree  bool   `json:"tree,omitempty"` // of a mkdir: it came with content that has no events, so list it
+	Tree  bool   `json:"tree,omitempty"` // for a mkdir: the directory came with entries that have no events
 
-	Directory bool `json:"directory,omitempty"` // of a delete: it is known to have been one
+	Directory bool `json:"directory,omitempty"` // for a delete: Path is known to have been a directory
 }
 
 // MaxEvents bounds an EventPage.
 const MaxEvents = 4096
 
-// EventPage answers GET /events/page. Index is the since of the next request.
+// EventPage answers GET /events/page. The next request passes Index as QuerySince.
 type EventPage struct {
 	Events []Event `json:"events"`
 	Index  uint64  `json:"index"`

@@ -23,15 +23,15 @@ type FailedHop struct {
 	Error ErrorBody  `json:"error"`
 }
 
-// StatChunksRequest is the body of POST /chunks/stat. With Verify, a chunk is
-// listed only when it has just been read again from beginning to end and is
-// good, and when the node is not about to give it up itself; at most
-// MaxVerifiedChunks can be asked for then.
+// StatChunksRequest is the body of POST /chunks/stat, which asks a DataNode which of some chunks it holds.
+//
+// With Verify, the DataNode reads each chunk again from beginning to end. It lists a chunk only if the replica is
+// good, and it is not about to delete that replica. Such a request has at most MaxVerifiedChunks IDs.
 type StatChunksRequest struct {
 	IDs    []dfs.ChunkID `json:"ids" dfs:"nullable,max=16384"` // at most MaxChunksPerReport
 	Verify bool          `json:"verify,omitempty" dfs:"nullable"`
-	// Lately accepts a verification of the last few seconds, so that one read serves all nodes that are about to
-	// delete their surplus replicas of a stripe.
+	// Lately, with Verify, lets the DataNode skip the read if it has verified the chunk in the last few seconds. So one
+	// read serves all nodes that are about to delete their surplus replicas of a stripe.
 	Lately bool `json:"lately,omitempty"`
 	// Await has the DataNode wait for a single chunk that is on its way, MaxAwait at most.
 	Await bool `json:"await,omitempty"`
@@ -83,7 +83,7 @@ type VolumeHealth struct {
 	Status     string `json:"status"`         // StatusOK, or a sentence that says why it takes no chunks
 	Gone       bool   `json:"gone,omitempty"` // out of service: its chunks do not count
 	Capacity   int64  `json:"capacity"`       // of the file system
-	Free       int64  `json:"free"`           // that chunks may still take
+	Free       int64  `json:"free"`           // the space that is left for chunks
 	Used       int64  `json:"used"`           // by the data of chunks
 	Chunks     int64  `json:"chunks"`
 	TrashBytes int64  `json:"trash_bytes"` // waiting to be removed for good
@@ -92,9 +92,10 @@ type VolumeHealth struct {
 	FreeInodes *int64 `json:"free_inodes,omitempty"` // files that can still be made; nil when that is not limited
 }
 
-// BareHealth is all that strangers are told in a secured cluster.
-func BareHealth(well bool) any {
-	if well {
+// BareHealth returns the response that a caller without credentials gets in place of a HealthReply in a secured
+// cluster. It has only a status.
+func BareHealth(healthy bool) any {
+	if healthy {
 		return map[string]string{"status": StatusOK}
 	}
 	return map[string]string{"status": "not ready or unhealthy; its log says why"}

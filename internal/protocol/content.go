@@ -2,21 +2,21 @@ package protocol
 
 import "github.com/dfs-go/dfs-go/internal/dfs"
 
-// Reduction is what the storage policy asks of an upload.
+// Reduction says whether the storage policy wants an upload compressed, deduplicated, or both.
 type Reduction struct {
-	Dir      string `json:"dir"` // the nearest directory with a setting for either
+	Dir      string `json:"dir"` // the nearest directory with a setting for compression or dedup
 	Compress bool   `json:"compress,omitempty"`
 	Dedup    bool   `json:"dedup,omitempty"`
 }
 
-// Form is what a client has made of a chunk that it commits.
+// Form says how a client has stored a chunk that it commits.
 type Form string
 
 // A chunk without a Form is plain, and its client has not looked at the storage policy.
 const (
-	FormPlain      Form = "plain" // it did not compress
+	FormPlain      Form = "plain" // the client follows the policy, but has not compressed the chunk
 	FormCompressed Form = "zstd"
-	FormClaimed    Form = "claimed" // POST /uploads/{id}/claim has returned it
+	FormClaimed    Form = "claimed" // an existing chunk with the same content; see ClaimRequest
 )
 
 // ExamineRequest is the body of POST /uploads/{id}/examine: a chunk that has just been stored.
@@ -25,12 +25,13 @@ type ExamineRequest struct {
 	Chunk CommittedChunk `json:"chunk" dfs:"required"`
 }
 
-// ClaimRequest is the body of POST /uploads/{id}/claim.
+// ClaimRequest is the body of POST /uploads/{id}/claim. For deduplication, it asks for an existing chunk whose content
+// has that digest.
 type ClaimRequest struct {
 	Digest dfs.SHA256 `json:"sha256" dfs:"required"`
 }
 
-// ClaimReply has a chunk with that content, which the upload now holds; or none.
+// ClaimReply has the chunk that was found, which the upload now holds. Chunk is nil if there is none.
 type ClaimReply struct {
 	Chunk *CommittedChunk `json:"chunk,omitempty"`
 }
@@ -59,5 +60,5 @@ type ChunkContent struct {
 	Stored  ChunkInfo   `json:"stored,omitzero"`
 	Content dfs.Content `json:"content,omitzero"`
 	Error   *ErrorBody  `json:"error,omitempty"`
-	Stripe  *Stripe     `json:"stripe,omitempty"` // that it describes, without holders and checksums of parity
+	Stripe  *Stripe     `json:"stripe,omitempty"` // with Describe; it lacks holders and parity checksums
 }

@@ -5,11 +5,12 @@ import (
 	"strings"
 )
 
-// DashboardPrefix begins the paths of the dashboard, but for that of its start page.
+// DashboardPrefix begins all paths of the dashboard except its start page, which is "/".
 const DashboardPrefix = "/ui/"
 
-// IsForDashboard tells whether a NameNode leaves a request to its dashboard, and to no Route.
+// IsForDashboard tells whether a request is for a NameNode's dashboard, and not for a Route.
 func IsForDashboard(r *http.Request) bool {
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	return r.URL.Path == "/" && reads || strings.HasPrefix(r.URL.Path, DashboardPrefix)
+	startPage := reads && r.URL.Path == "/"
+	return startPage || strings.HasPrefix(r.URL.Path, DashboardPrefix)
 }

@@ -14,11 +14,11 @@ import (
 func DecodeJSON(body io.Reader, limit int64, strict bool, v any) error {
 	limited := &io.LimitedReader{R: body, N: limit + 1}
 	content, err := io.ReadAll(limited)
-	if limited.N <= 0 {
+	if limited.N <= 0 { // the byte beyond the limit was read
 		return dfs.Errorf(dfs.TooLarge, "the body is longer than %d bytes", limit)
 	}
 	if err != nil {
-		if _, ok := errors.AsType[*dfs.Error](err); ok {
+		if _, ok := errors.AsType[*dfs.Error](err); ok { // it has an error code already
 			return err
 		}
 		return dfs.Errorf(dfs.Invalid, "the body could not be read to its end: %w", err)
@@ -51,6 +51,7 @@ func Decode(content []byte, strict bool, v any) error {
 	return nil
 }
 
+// describeJSON turns an error of encoding/json into dfs.Invalid, unless it has an error code already.
 func describeJSON(err error) error {
 	var coded *dfs.Error
 	var wrongType *json.UnmarshalTypeError

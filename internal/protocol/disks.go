@@ -1,8 +1,9 @@
 package protocol
 
 import (
-	"github.com/dfs-go/dfs-go/health"
 	"time"
+
+	"github.com/dfs-go/dfs-go/health"
 )
 
 // DiskChangeTimeout is how long a DataNode may take to add or remove a directory: its disk may
@@ -39,7 +40,7 @@ type DiskReply struct {
 	Chunks  int64  `json:"chunks"` // that it holds
 	Bytes   int64  `json:"bytes"`
 	Problem string `json:"problem,omitempty"` // why its drain is held up
-	// LossReported, of one that has failed, says that the NameNodes know which chunks are gone.
+	// LossReported, for a directory that has failed, says that the NameNodes know which chunks are gone.
 	LossReported bool `json:"loss_reported,omitempty"`
 	// InDoubt says that the NameNodes may count replicas that are lost: the disk hangs, or the DataNode
 	// has not reported in full since its start.
@@ -49,7 +50,7 @@ type DiskReply struct {
 // FreeByFileSystem returns the free bytes of each file system on which the DataNode takes chunks.
 // It returns nil unless the heartbeat lists all its disks.
 func (r *HeartbeatRequest) FreeByFileSystem() (free []int64) {
-	if r.Vitals == nil || len(r.Vitals.Disks) >= health.MaxDisks {
+	if r.Vitals == nil || len(r.Vitals.Disks) >= health.MaxDisks { // a full list may have been cut short
 		return nil
 	}
 	counted := make(map[string]bool)
@@ -57,7 +58,9 @@ func (r *HeartbeatRequest) FreeByFileSystem() (free []int64) {
 		if d.Free <= 0 || d.Draining || counted[d.FileSystem] {
 			continue
 		}
-		counted[d.FileSystem] = d.FileSystem != ""
+		if d.FileSystem != "" { // a disk whose file system is unknown counts by itself
+			counted[d.FileSystem] = true
+		}
 		free = append(free, d.Free)
 	}
 	return free

@@ -73,7 +73,8 @@ func StatusOf(code dfs.Code) int {
 	return http.StatusInternalServerError
 }
 
-// StatusText writes a status of a response in the usual words, whatever the server's.
+// StatusText returns a status with its standard text, like "404 Not Found". Unlike http.Response.Status, it has no
+// text that the server has chosen.
 func StatusText(status int) string {
 	return strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status))
 }
@@ -90,30 +91,21 @@ func codeOfStatus(status int) dfs.Code {
 	return dfs.Internal
 }
 
-// BodyOf turns an error into what may be told of it, and shown as it is.
+// BodyOf returns the wire form of an error. Its message is escaped, so that it is safe to print.
 func BodyOf(err error) ErrorBody {
 	e := dfs.ErrorOf(err)
 	return ErrorBody{Code: e.Code, Message: dfs.Printable(e.Message), Reason: e.Reason, Quota: e.Quota}
 }
 
 const (
-	maxShownMessage = 1 << 10 // bytes of what another daemon says
+	maxShownMessage = 1 << 10 // bytes of a message from another process
 	maxCodeLength   = 64
 )
 
 // Err turns a body back into the error it was made of. The sender is not trusted, so the message is cut to
 // maxShownMessage bytes and escaped to one printable line.
 func (b ErrorBody) Err() error {
-	const ellipsis = " ..." // does not count, so that a relayed message is not cut again
-	// Only a beginning is escaped, with a margin. Escaping never shortens, so the rest would be cut anyway.
-	beginning := b.Message[:min(len(b.Message), 2*maxShownMessage)]
-	message, cut := strings.CutSuffix(dfs.Printable(beginning), ellipsis)
-	if len(message) > maxShownMessage {
-		message, cut = strings.ToValidUTF8(message[:maxShownMessage], ""), true
-	}
-	if cut {
-		message += ellipsis
-	}
+	message := shownMessage(b.Message)
 	if !isWord(string(b.Code), maxCodeLength) {
 		return &dfs.Error{Code: dfs.Internal, Message: message}
 	}
@@ -127,11 +119,28 @@ func (b ErrorBody) Err() error {
 	return e
 }
 
+// shownMessage escapes a message, and cuts it to maxShownMessage bytes and an ellipsis.
+func shownMessage(text string) string {
+	const ellipsis = " ..."
+	// Escaping never shortens a text, so do not spend time on a tail that will be cut anyway.
+	beginning := text[:min(len(text), 2*maxShownMessage)]
+	// Set an existing ellipsis aside, so that a message that another daemon has cut is not cut again.
+	message, cut := strings.CutSuffix(dfs.Printable(beginning), ellipsis)
+	if len(message) > maxShownMessage {
+		message = strings.ToValidUTF8(message[:maxShownMessage], "")
+		cut = true
+	}
+	if cut {
+		message += ellipsis
+	}
+	return message
+}
+
 // isWord tells whether text is short enough, and safe to print as it is.
 func isWord(text string, limit int) bool { return len(text) <= limit && dfs.Printable(text) == text }
 
-// WriteError answers a request with err. Headers that the failure needs
-// besides (Location, Retry-After) are set before.
+// WriteError answers a request with err. The caller sets the headers Location and Retry-After first, if they apply.
+// With a Location, dfs.NotLeader becomes a redirect.
 func WriteError(w http.ResponseWriter, err error) {
 	body := BodyOf(err)
 	status := StatusOf(body.Code)

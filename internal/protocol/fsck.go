@@ -22,14 +22,14 @@ type FsckReply struct {
 	Problems        []Problem `json:"problems"`   // the worst first, at most MaxProblems
 	Truncated       bool      `json:"truncated,omitempty"`
 	Open            bool      `json:"open,omitempty"`       // everybody on the network may do everything
-	Miscounted      int64     `json:"miscounted,omitempty"` // its references differ from a count from scratch: a bug
-	// Margin is how many more DataNodes may be lost, in the worst case, before a chunk is unreadable: -1 when
-	// one is, and nil without any chunk.
+	Miscounted      int64     `json:"miscounted,omitempty"` // chunks whose reference count is wrong, which is a bug
+	// Margin is how many more DataNodes may be lost, in the worst case, without a chunk becoming unreadable. It is -1
+	// if a chunk is unreadable already, and nil if there are no chunks.
 	Margin *int `json:"margin"`
 	// DiskMargin is Margin in disks. It is nil unless the cluster has or had shards-per-server 2.
 	DiskMargin *int `json:"disk_margin,omitempty"`
-	// SharedPairs counts the pairs of shards that are on one disk. PairsUnchecked is the DataNodes that
-	// have not looked for those since their start or a change of disks. With either, Healthy is false.
+	// SharedPairs counts the cases of two shards of one stripe on one disk. PairsUnchecked is the DataNodes that have
+	// not looked for such pairs since their start or a change of disks. Either makes Healthy false.
 	SharedPairs    int64        `json:"shared_pairs,omitempty"`
 	PairsUnchecked []dfs.NodeID `json:"pairs_unchecked,omitempty"`
 	// Unreported is the DataNodes that have not confirmed what they hold since a restore or a

@@ -2,13 +2,13 @@ package protocol
 
 import "time"
 
-// MaxHistory is how many of the names in a directory a HistoryReply has.
+// MaxHistory bounds the records that a HistoryReply has for the names in a directory.
 const MaxHistory = 500
 
 // Departure is the last deletion or move of a path.
 type Departure struct {
 	Time time.Time `json:"time"`
-	Key  string    `json:"key"`  // "" for the cluster itself, and for whoever has its secret
+	Key  string    `json:"key"`  // who did it; "" for the cluster itself, or a holder of its secret
 	Type string    `json:"type"` // delete or rename
 	Path string    `json:"path"`
 	To   string    `json:"to,omitempty"` // of a rename, if the caller may read there
@@ -17,6 +17,6 @@ type Departure struct {
 // HistoryReply answers GET /history, the oldest first.
 type HistoryReply struct {
 	Records []Departure `json:"records"`
-	More    bool        `json:"more,omitempty"` // older ones of the names in the directory are left out
-	Since   time.Time   `json:"since"`          // those before may be forgotten
+	More    bool        `json:"more,omitempty"` // older records were left out; see MaxHistory
+	Since   time.Time   `json:"since"`          // records from before this time may have been forgotten
 }

@@ -2,18 +2,17 @@ package protocol
 
 import "github.com/dfs-go/dfs-go/internal/dfs"
 
-// IdentityReply answers GET /identity: which process answers, and what it can
-// read and write. Whoever dials back an address compares it with what was
-// announced.
+// IdentityReply answers GET /identity: which process answers, and which levels it supports. To verify an address that
+// a daemon has announced, the leader dials that address and compares this reply with the announcement.
 type IdentityReply struct {
 	ID          dfs.NodeID    `json:"id"`
 	Role        dfs.Role      `json:"role"`
 	ClusterID   dfs.ClusterID `json:"cluster_id"` // "" while it belongs to none
 	Generation  uint64        `json:"generation"`
-	Term        uint64        `json:"term,omitempty"` // of the newest leader that a DataNode has believed
-	Instance    string        `json:"instance"`       // random, as old as the directory
+	Term        uint64        `json:"term,omitempty"` // of the newest leader that a DataNode has accepted
+	Instance    string        `json:"instance"`       // a random ID, made with the daemon's directory
 	Incarnation uint64        `json:"incarnation"`    // counts the starts from that directory
-	Nonce       uint64        `json:"nonce,string"`
+	Nonce       uint64        `json:"nonce,string"`   // tells apart processes that run from copies of one directory
 	Version     string        `json:"version"`
 	MinLevel    uint64        `json:"min_level"` // the levels that it reads and writes
 	MaxLevel    uint64        `json:"max_level"`
@@ -64,9 +63,9 @@ type ForgetRequest struct {
 // as far as all members allow.
 type UpgradeReply struct {
 	Level      uint64          `json:"level"`       // of the state
-	Next       uint64          `json:"next"`        // that all members support; Level when there is nothing to raise
-	Obstacle   string          `json:"obstacle"`    // why the level cannot be raised to the leader's own; "" when it can, or is there
-	FinalizeIn int64           `json:"finalize_ms"` // until the leader raises it by itself; -1 when it will not
+	Next       uint64          `json:"next"`        // the level that all members support; Level if none is higher
+	Obstacle   string          `json:"obstacle"`    // what keeps Level below the leader's own level; "" if nothing does
+	FinalizeIn int64           `json:"finalize_ms"` // until the leader raises Level by itself; -1 if it will not
 	Members    []UpgradeMember `json:"members"`
 	DataNodes  []UpgradeMember `json:"datanodes"`
 }
@@ -74,7 +73,7 @@ type UpgradeReply struct {
 // UpgradeMember is a daemon and what it supports.
 type UpgradeMember struct {
 	ID       dfs.NodeID `json:"id"`
-	Version  string     `json:"version"` // "" of an earlier one that does not say
+	Version  string     `json:"version"` // "" for an old release that does not report it
 	MinLevel uint64     `json:"min_level"`
 	MaxLevel uint64     `json:"max_level"`
 	Problem  string     `json:"problem,omitempty"` // why it could not be asked

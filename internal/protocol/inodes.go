@@ -2,39 +2,39 @@ package protocol
 
 import "github.com/dfs-go/dfs-go/internal/dfs"
 
-// Inode is an Entry with what else stat(2) shows. Times are Unix milliseconds.
+// Inode is an Entry with the further fields that stat(2) needs. Times are Unix milliseconds.
 type Inode struct {
 	Entry
 	Changed        int64 `json:"changed_ms"`               // its ctime
-	Modified       int64 `json:"modified_ms,omitempty"`    // of a directory whose names have changed since its mtime
+	Modified       int64 `json:"modified_ms,omitempty"`    // when a directory's names last changed, if after MTime
 	Subdirectories int   `json:"subdirectories,omitempty"` // of a directory; -1 when it is not known
-	Deleted        bool  `json:"deleted,omitempty"`        // and pinned; its path is where it was opened
+	Deleted        bool  `json:"deleted,omitempty"`        // deleted but still pinned; Path is where it was opened
 }
 
-// Inodes answers GET /inodes and GET /inodes/list, and the changes below /inodes with all that they
-// have touched and that can still be found.
+// Inodes answers GET /inodes and GET /inodes/list. It also answers the POST routes below /inodes that change
+// something, and then lists the inodes that the change has touched, as far as they can still be found.
 type Inodes struct {
 	Inodes []Inode `json:"inodes"`
-	Index  uint64  `json:"index"`            // of the log entry up to which they are current
-	Cursor string  `json:"cursor,omitempty"` // of a listing that goes on
-	Inode  uint64  `json:"inode,omitempty"`  // that a change has made, or that has lost its name
-	// Replication is that of new files in a directory that a session lists.
+	Index  uint64  `json:"index"`            // the log index up to which Inodes are current
+	Cursor string  `json:"cursor,omitempty"` // of the next page of a listing; "" on the last
+	Inode  uint64  `json:"inode,omitempty"`  // the inode that a change has created or unlinked
+	// Replication, in a listing for a session, is the replication that new files in the directory get.
 	Replication int `json:"replication,omitempty"`
-	// Conflict is what keeps POST /inodes/lock from succeeding.
+	// Conflict is the lock that keeps POST /inodes/lock from succeeding.
 	Conflict *dfs.FileLock `json:"conflict,omitempty"`
-	// FreeSpace is that of the directory in which POST /inodes/make has pinned a file.
+	// FreeSpace is the free space of the directory in which POST /inodes/make has created and pinned a file.
 	FreeSpace *dfs.FreeSpace `json:"room,omitempty"`
 }
 
-// MakeNodeRequest is the body of POST /inodes/make.
+// MakeNodeRequest is the body of POST /inodes/make, which creates a file, a directory or a symbolic link.
 type MakeNodeRequest struct {
 	At         dfs.Ref        `json:"at" dfs:"required"`
 	Directory  bool           `json:"directory,omitempty"`
 	Target     string         `json:"target,omitempty"` // of a symbolic link
 	Attributes dfs.Attributes `json:"attributes,omitempty"`
-	Session    uint64         `json:"session,omitempty"`    // pins the file; with it, the name may be left out
+	Session    uint64         `json:"session,omitempty"`    // pins the new file, which then needs no name
 	Unfinished bool           `json:"unfinished,omitempty"` // the file is still open, so webhooks are not told
-	// Expect refuses the change unless each Name, a path relative to Dir, leads to its Inode.
+	// Expect lists preconditions: in each Ref, the path Name, relative to Dir, must still lead to Inode.
 	Expect []dfs.Ref `json:"expect,omitempty" dfs:"max=2"`
 }
 
@@ -85,22 +85,22 @@ type KeepOpenRequest struct {
 	Pin     []dfs.Ref `json:"pin,omitempty" dfs:"max=512"`
 	// Edit is the path of a file that the caller opens for writing.
 	Edit string `json:"edit,omitempty"`
-	// Acknowledge is an inode of KeepOpenReply.Revoked that the session may then lock and write again.
+	// Acknowledge confirms an inode of KeepOpenReply.Revoked, so that the session may lock and write it again.
 	Acknowledge uint64 `json:"acknowledge,omitempty"`
 }
 
-// KeepOpenReply says how many of the files are pinned.
+// KeepOpenReply answers POST /inodes/open. If the request has Edit, the reply has File, and neither Revoked nor Clock.
 type KeepOpenReply struct {
-	Pinned    int            `json:"pinned"`
-	File      *File          `json:"file,omitempty"` // at Edit, with its first extents
-	FreeSpace *dfs.FreeSpace `json:"room,omitempty"` // of its directory, if the caller may know it
-	// Revoked are the inodes that the session has lost, with their locks, while it did not renew its lease. A
-	// response to Edit has none.
+	Pinned    int            `json:"pinned"`         // how many of the files are pinned
+	File      *File          `json:"file,omitempty"` // the file at Edit, with its first extents
+	FreeSpace *dfs.FreeSpace `json:"room,omitempty"` // of the directory of File, if the caller may know it
+	// Revoked are the inodes that the session has lost, with their locks, while it did not renew its lease.
 	Revoked []uint64 `json:"revoked,omitempty"`
-	Clock   int64    `json:"clock_ms,omitempty"` // of the cluster, from dfs.Level012 on; see Late. A response to Edit has none
+	Clock   int64    `json:"clock_ms,omitempty"` // the cluster's time, for Late.From; from level 13 on
 }
 
-// MaxRevoked bounds KeepOpenReply.Revoked. A session has no more files with locks; others follow when these are acknowledged.
+// MaxRevoked bounds KeepOpenReply.Revoked. A session cannot have locks on more files than that. Any further revoked
+// inodes are listed once the first ones are acknowledged.
 const MaxRevoked = 1 << 14
 
 // LockFileRequest is the body of POST /inodes/lock.
@@ -108,19 +108,20 @@ type LockFileRequest struct {
 	At   dfs.Ref      `json:"at" dfs:"required"`
 	Lock dfs.FileLock `json:"lock" dfs:"required"`
 	Test bool         `json:"test,omitempty"`    // only look for a conflict
-	Wait uint64       `json:"wait_ms,omitempty"` // for a conflict to end; a second at most
+	Wait uint64       `json:"wait_ms,omitempty"` // how long to wait for a conflicting lock; a second at most
 }
 
 // MaxInvalidations bounds an InvalidationPage.
 const MaxInvalidations = 1 << 16
 
-// Invalidation says that the log entry at Index has changed an inode; for Inode 0, any.
+// Invalidation says that the log entry at Index has changed an inode. Inode 0 means that any inode may
+// have changed.
 type Invalidation struct {
 	Inode uint64 `json:"inode"`
 	Index uint64 `json:"index"`
 }
 
-// InvalidationPage answers GET /inodes/changes. Index is the since of the next request.
+// InvalidationPage answers GET /inodes/changes. The next request passes Index as QuerySince.
 type InvalidationPage struct {
 	Changes []Invalidation `json:"changes"`
 	Index   uint64         `json:"index"`

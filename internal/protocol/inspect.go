@@ -9,14 +9,14 @@ import (
 // LogLevelRequest is the body of POST /debug/log-level.
 type LogLevelRequest struct {
 	Level string `json:"level" dfs:"required"` // trace, debug, info, warn or error
-	For   int64  `json:"for_ms,omitempty"`     // after which it falls back; 0 for never
+	For   int64  `json:"for_ms,omitempty"`     // how long the level lasts; 0 for ever
 }
 
 // LogLevelReply answers GET and POST /debug/log-level.
 type LogLevelReply struct {
 	Level string `json:"level"`
-	Then  string `json:"then,omitempty"`    // what it falls back to; "" when it stays
-	Left  int64  `json:"left_ms,omitempty"` // until then
+	Then  string `json:"then,omitempty"`    // the level that follows; "" if Level stays
+	Left  int64  `json:"left_ms,omitempty"` // the time until that change
 }
 
 // AboutReply answers GET /debug/about.
@@ -42,7 +42,7 @@ const (
 
 // ScrubRequest is the body of POST /scrubs. It has a DataNode read chunks again and verify their checksums.
 type ScrubRequest struct {
-	// Name is chosen by the caller, like a request ID: the same name again begins nothing.
+	// Name is chosen by the caller, like a request ID: a repeated request begins no second scrub.
 	Name   dfs.RequestID `json:"name" dfs:"required"`
 	All    bool          `json:"all,omitempty"`                    // every chunk that the DataNode holds
 	Chunks []dfs.ChunkID `json:"chunks,omitempty" dfs:"max=65536"` // or these
@@ -53,12 +53,12 @@ type ScrubReply struct {
 	Problem    string         `json:"problem,omitempty"` // a sentence: why a part could not be checked
 	Done       bool           `json:"done"`
 	Stopped    bool           `json:"stopped,omitempty"` // it is done because an operator said so
-	Total      int64          `json:"total"`             // chunks, when it began
+	Total      int64          `json:"total"`             // the chunks to check, as of the scrub's start
 	Good       int64          `json:"good"`
 	Damaged    int64          `json:"damaged"`
 	Unreadable int64          `json:"unreadable"` // the disk failed, or did not answer
 	Gone       int64          `json:"gone"`       // not held any more when the scrub reached them
-	Bytes      int64          `json:"bytes"`      // of the good and the damaged
+	Bytes      int64          `json:"bytes"`      // of the good and the damaged chunks
 	Findings   []ScrubFinding `json:"findings"`
 }
 
@@ -105,16 +105,16 @@ type ReplicatedChunk struct {
 	Size     int64        `json:"size"`
 	CRC32C   dfs.Checksum `json:"crc32c"`
 	Uses     []Use        `json:"files"`                // the files that use it; if asked by path, that file alone
-	MoreUses int          `json:"more_files,omitempty"` // that are not listed
+	MoreUses int          `json:"more_files,omitempty"` // how many more files use it
 	Replicas []Replica    `json:"replicas"`
 
-	Code   string        `json:"code,omitempty"`   // of the stripe that it is a shard of, like 4+2
+	Code   string        `json:"code,omitempty"`   // the erasure code of the chunk's stripe, like 4+2
 	Parity []ParityChunk `json:"parity,omitempty"` // of that stripe
 	// Siblings are the other data chunks of that stripe, which are needed to decode this one.
 	Siblings []ParityChunk `json:"siblings,omitempty"`
 }
 
-// ParityChunk is a shard of a stripe and who holds it.
+// ParityChunk is a shard of a stripe and who holds it. Despite the name, it also serves for data shards.
 type ParityChunk struct {
 	ID       dfs.ChunkID `json:"id"`
 	Replicas []Replica   `json:"replicas"`

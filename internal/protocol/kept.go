@@ -9,12 +9,12 @@ const MaxKept = 1000
 // a history of the namespace that was given up, and nothing deletes them automatically.
 type KeptReply struct {
 	Total     int64       `json:"total"`
-	Droppable int64       `json:"droppable"` // how many of them can be let go
+	Droppable int64       `json:"droppable"` // how many of them a DropKeptRequest would delete
 	Chunks    []KeptChunk `json:"chunks"`    // by ID
 	Cursor    string      `json:"cursor"`    // of the next page; "" when this is the last
 }
 
-// KeptChunk is one of them, and who holds it.
+// KeptChunk is a chunk that is kept aside, and the DataNodes that hold it.
 type KeptChunk struct {
 	Chunk dfs.ChunkID  `json:"chunk"`
 	Nodes []dfs.NodeID `json:"nodes"`

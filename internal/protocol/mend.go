@@ -15,10 +15,10 @@ type LostReply struct {
 	Chunks []LostChunk `json:"chunks"`
 	Cursor string      `json:"cursor,omitempty"` // of the next page; "" on the last one
 
-	Snapshots map[uint64]string `json:"snapshots,omitempty"` // as "DIR/.snapshot/NAME", by the IDs that the chunks give
+	Snapshots map[uint64]string `json:"snapshots,omitempty"` // "DIR/.snapshot/NAME" for each ID in LostChunk.Snapshots
 }
 
-// LostChunk has the size and the checksum of the stored bytes.
+// LostChunk is a chunk that can be neither read nor decoded. Its ChunkInfo describes the stored bytes.
 type LostChunk struct {
 	ChunkInfo
 	Content dfs.Content `json:"content"` // what readers get; it is longer if the chunk is compressed
@@ -31,7 +31,7 @@ type LostChunk struct {
 	Uses     []LostUse `json:"uses"`
 	MoreUses int       `json:"more_uses,omitempty"`
 
-	Snapshots []uint64 `json:"snapshots,omitempty"` // the IDs of all that show a file with the chunk, in order
+	Snapshots []uint64 `json:"snapshots,omitempty"` // the sorted IDs of the snapshots with a file that uses it
 }
 
 // LostUse is an extent of a file that lies in a lost chunk.
@@ -45,7 +45,8 @@ type LostUse struct {
 	MTime     time.Time `json:"mtime"`
 	Extent    Extent    `json:"extent"`
 
-	// KeptAs has what comes before Path in the names under which a current file's content would outlast an edit.
+	// KeptAs says where the present content of a current file would survive an edit. Each element is a label to put
+	// before Path: "(snapshot) " or "(version ID) ".
 	KeptAs []string `json:"kept_as,omitempty"`
 }
 

@@ -13,7 +13,9 @@ type MkdirRequest struct {
 	Parents    bool           `json:"parents" dfs:"nullable"`
 	If         dfs.Condition  `json:"if,omitzero"`
 	Attributes dfs.Attributes `json:"attributes,omitzero"`
-	Anchor     uint8          `json:"anchor,omitempty"` // the directory so many steps up must exist; parents made below it are implicit
+	// Anchor, unless 0, names an ancestor that must exist: 1 is the parent. The missing parents below that ancestor
+	// are made as implicit directories; see Entry.Implicit.
+	Anchor uint8 `json:"anchor,omitempty"`
 }
 
 // PathReply names the path that a mutation made or changed.
@@ -54,7 +56,8 @@ type CreateRequest struct {
 	Overwrite   bool            `json:"overwrite,omitempty" dfs:"nullable"`
 	Exclude     []dfs.NodeID    `json:"exclude,omitempty" dfs:"nullable,max=1024"` // DataNodes the caller could not reach
 	Conditions  *dfs.Conditions `json:"terms,omitempty"`
-	Editing     bool            `json:"editing,omitempty"` // it is for a file that exists, so no policy changes the default replication
+	// Editing says that the chunks are for an existing file. The storage policy then does not choose the replication.
+	Editing bool `json:"editing,omitempty"`
 }
 
 // Target is a DataNode that a chunk should be written to or can be read from.
@@ -71,27 +74,25 @@ type AllocatedChunk struct {
 	Targets []Target    `json:"targets"`
 }
 
-// Allocation answers POST /files and POST /uploads/{id}/chunks. ExpiresIn says
-// how many seconds without a sign of life the upload is kept. When there is a
-// Pool, no upload was begun: the one chunk is from that pool, and goes with the
-// Pool and the Base into PUT /files.
+// Allocation answers POST /files and POST /uploads/{id}/chunks. It has either an UploadID or a Pool. With a Pool, no
+// upload was begun, and Chunks is a single chunk from that pool. The client stores that chunk, and then commits it
+// with a PutRequest that repeats Pool, Base and Claim.
 type Allocation struct {
 	UploadID    dfs.UploadID     `json:"upload_id,omitempty"`
 	Pool        dfs.UploadID     `json:"pool,omitempty"`
-	Base        uint64           `json:"base,omitempty"` // version that stands at the path, 0 for none
+	Base        uint64           `json:"base,omitempty"` // the version of the file now at Path; 0 for none
 	Path        string           `json:"path"`
 	ChunkSize   int64            `json:"chunk_size"`
 	Replication int              `json:"replication"`
-	MinReplicas int              `json:"min_replicas"` // that a chunk needs for the commit
-	ExpiresIn   int64            `json:"expires_in"`
+	MinReplicas int              `json:"min_replicas"` // how many replicas a chunk needs for the commit
+	ExpiresIn   int64            `json:"expires_in"`   // seconds after which an idle upload is given up
 	Chunks      []AllocatedChunk `json:"chunks"`
-	Claim       string           `json:"claim,omitempty"`     // with a Pool, for a caller with a key; it must be sent back in PUT /files
-	Reduction   *Reduction       `json:"reduction,omitempty"` // the compression and deduplication that the policy asks for
+	Claim       string           `json:"claim,omitempty"`     // only with a Pool, for a caller with a key
+	Reduction   *Reduction       `json:"reduction,omitempty"` // what the storage policy asks for
 }
 
-// PutRequest is the body of PUT /files: a whole file at once. Its Chunk was
-// stored under an ID that POST /files has given, with the Pool and the Base. An
-// empty file has none of the three, and nothing has to be asked for before.
+// PutRequest is the body of PUT /files, which commits a file of at most one chunk without an upload. Pool, Base, Claim
+// and the ID of Chunk come from an Allocation. An empty file has none of them, and needs no Allocation.
 type PutRequest struct {
 	Path        string          `json:"path" dfs:"required"`
 	Replication *int            `json:"replication,omitempty" dfs:"nullable"`
@@ -110,8 +111,8 @@ type PutReply struct {
 	Replication int `json:"replication"`
 }
 
-// AddChunksRequest is the body of POST /uploads/{id}/chunks. Zero chunks is a
-// sign of life.
+// AddChunksRequest is the body of POST /uploads/{id}/chunks. A request for zero chunks only keeps the upload
+// from expiring.
 type AddChunksRequest struct {
 	NumChunks int64        `json:"num_chunks" dfs:"nullable"`
 	Exclude   []dfs.NodeID `json:"exclude,omitempty" dfs:"nullable,max=1024"`
@@ -163,7 +164,7 @@ type Entry struct {
 	Chunks      int            `json:"chunks,omitempty"`
 	Version     uint64         `json:"version,omitempty"`
 	Attributes  dfs.Attributes `json:"attributes,omitzero"`
-	Implicit    bool           `json:"implicit,omitempty"` // a directory that nobody has made on purpose
+	Implicit    bool           `json:"implicit,omitempty"` // a directory that was made only as a parent
 	Closed      bool           `json:"closed,omitempty"`   // it is private, and the caller has no access to it
 	Edited
 }
@@ -182,10 +183,10 @@ type LocatedChunk struct {
 	Size      int64        `json:"size"`
 	CRC32C    dfs.Checksum `json:"crc32c"`
 	Locations []Target     `json:"locations"`
-	SHA256    dfs.SHA256   `json:"sha256,omitzero"`  // of a chunk that files may share; not in batches
+	SHA256    dfs.SHA256   `json:"sha256,omitzero"`  // of a deduplicated chunk; batches do not carry it
 	Extent    *Extent      `json:"extent,omitempty"` // in a File with a Window
-	// NoReplica says that no DataNode has a good replica, that no disk is away, and that no DataNode which is down
-	// could help to reconstruct the chunk. So a reader whom the Locations fail has nobody to wait for. It is not in batches.
+	// NoReplica tells a reader not to wait if the Locations fail. No DataNode has a good replica, and neither a
+	// missing disk nor a DataNode that is down could bring the chunk back. Batches do not carry this field.
 	NoReplica bool `json:"no_replica,omitempty"`
 }
 
@@ -202,13 +203,14 @@ type File struct {
 	Version     uint64         `json:"version,omitempty"`
 	Attributes  dfs.Attributes `json:"attributes,omitzero"`
 	Edited
-	// With a Window, Chunks are extents: in order, perhaps of one chunk several times, with holes between.
+	// If Window is set, Chunks has one element for each extent in that window, in order. A chunk may then occur
+	// several times, and there may be holes between the extents.
 	Window    *Window `json:"window,omitempty"`
 	GrownFrom uint64  `json:"grown_from,omitempty"` // since this content version the file has only grown at its end
 }
 
-// Holders answers POST /uploads/{id}/holders, whose body is a CommitRequest: for each chunk,
-// in order, those of the named DataNodes that say now that they hold it.
+// Holders answers POST /uploads/{id}/holders, whose body is a CommitRequest. For each chunk of the request, in order,
+// it lists those of the chunk's Nodes that confirm that they hold the chunk.
 type Holders struct {
 	Chunks []LocatedChunk `json:"chunks"`
 }

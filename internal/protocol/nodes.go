@@ -7,11 +7,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// HeartbeatRequest is the body of POST /heartbeat. DataNodes of this project
-// send the long form: changes since the last acknowledged heartbeat, counts
-// and a digest of everything they hold. The short form {id, chunks, capacity}
-// is a full inventory from a node that knows no more than that; it is refused
-// for a node that is registered by the long form.
+// HeartbeatRequest is the body of POST /heartbeat. It has two forms. This project's DataNodes send the long form: the
+// changes since the last acknowledged heartbeat, and counts and a digest of all chunks that they hold. The short form
+// has only ID, Capacity, and a full inventory in Chunks. It is refused for a node that has registered with the long
+// form.
 type HeartbeatRequest struct {
 	ID       dfs.NodeID    `json:"id" dfs:"required"`
 	Capacity int64         `json:"capacity"`         // bytes
@@ -25,7 +24,7 @@ type HeartbeatRequest struct {
 	Used        int64          `json:"used,omitempty"`        // bytes of chunks
 	Free        int64          `json:"free,omitempty"`        // bytes that may still be written
 	Unwritable  bool           `json:"unwritable,omitempty"`  // no new chunks: full or failing
-	Reason      string         `json:"reason,omitempty"`      // of being unwritable, in a word: see NodeInfo
+	Reason      string         `json:"reason,omitempty"`      // why it is unwritable; see NodeInfo.Reason
 	ChunkCount  int64          `json:"chunk_count,omitempty"`
 	Digest      dfs.Digest     `json:"digest,omitempty"` // of all chunks held, changes of this heartbeat included
 	Added       []dfs.ChunkID  `json:"added,omitempty" dfs:"max=16384"`
@@ -40,9 +39,9 @@ type HeartbeatRequest struct {
 	// Unreachable is other DataNodes that this one could not reach lately, at
 	// most MaxUnreachable.
 	Unreachable []dfs.NodeID `json:"unreachable,omitempty" dfs:"max=64"`
-	// Starting says that the node is unwritable only until this heartbeat is accepted. The leader
-	// registers it and takes no report, so that it is not up before it takes chunks. The node
-	// repeats the report at once.
+	// Starting says that the node will become writable as soon as this heartbeat is accepted. So that the node does
+	// not count as up before it takes chunks, the leader only registers it, and ignores the reported chunks. The node
+	// reports them again at once.
 	Starting bool `json:"starting,omitempty"`
 	// Stamp is the EnrollReply.Stamp of the node's current enrolment. It shows whether its certificates and keys
 	// are up to date.
@@ -54,9 +53,10 @@ type HeartbeatRequest struct {
 	MaxLevel uint64 `json:"max_level,omitempty"`
 	// Reserve is how many bytes beyond Free a command with Command.Reserve may take.
 	Reserve int64 `json:"reserve,omitempty"`
-	// Commands is nil from a DataNode of level 12.
+	// Commands reports on the leader's commands. A DataNode of level 12 does not send it.
 	Commands *CommandReport `json:"commands,omitempty"`
-	// Stripes is the results of commands about stripes, between a leader and a DataNode of which one is of level 12.
+	// Stripes is the older way to report the results of commands about stripes. It is used in place of Commands if
+	// the leader or the DataNode is of level 12.
 	Stripes []CommandResult `json:"stripes,omitempty" dfs:"max=1024"`
 	// Vitals are only shown: the leader acts on none of them.
 	Vitals *health.Vitals `json:"vitals,omitempty"`
@@ -65,7 +65,7 @@ type HeartbeatRequest struct {
 }
 
 // UnreachableRequest is the body of POST /nodes/unreachable: DataNodes that a
-// client could not reach, at most MaxUnreachable. The leader looks for itself.
+// client could not reach, at most MaxUnreachable. The leader then checks them itself.
 type UnreachableRequest struct {
 	IDs []dfs.NodeID `json:"ids" dfs:"required,max=64"`
 }
@@ -73,10 +73,9 @@ type UnreachableRequest struct {
 // MaxUnreachable bounds HeartbeatRequest.Unreachable and UnreachableRequest.
 const MaxUnreachable = 64
 
-// InventoryPage is a part of a full inventory: exactly the chunks held with
-// an ID above After and up to Through, in order, taken together with the
-// changes of the same heartbeat. Last marks the final page, whose Through is
-// the highest possible ID.
+// InventoryPage is a part of a full inventory. Chunks lists, in order, all chunks that the node holds with
+// After < ID <= Through, as of the same moment as the changes in its heartbeat. Last marks the final page, whose
+// Through is the highest possible ID.
 type InventoryPage struct {
 	After   uint64        `json:"after" dfs:"required"`
 	Through uint64        `json:"through" dfs:"required"`
@@ -84,19 +83,21 @@ type InventoryPage struct {
 	Chunks  []dfs.ChunkID `json:"chunks" dfs:"max=16384"`
 }
 
-// HeartbeatReply answers a heartbeat, after what it reported is in the log of
-// a majority.
+// HeartbeatReply answers a heartbeat, once the reported changes are committed to the Raft log.
+//
+// Generation and Term identify the leader, and are compared in that order. From now on the DataNode refuses leaders
+// with lower ones.
 type HeartbeatReply struct {
 	ClusterID     dfs.ClusterID `json:"cluster_id"`
-	Generation    uint64        `json:"generation,omitempty"` // of the cluster; it counts before the term
-	Term          uint64        `json:"term"`                 // of the answering leader; lower ones of the generation are refused from now on
+	Generation    uint64        `json:"generation,omitempty"`
+	Term          uint64        `json:"term"`
 	WantInventory bool          `json:"want_inventory,omitempty"`
 	Interval      int64         `json:"interval_ms"` // until the next heartbeat
-	Nodes         []Target      `json:"nodes"`       // DataNodes that can be forwarded to
+	Nodes         []Target      `json:"nodes"`       // the DataNodes that this one may forward to
 	Commands      []Command     `json:"orders,omitempty"`
-	Stamp         string        `json:"stamp,omitempty"` // a node that has another one enrols again
-	Coded         bool          `json:"coded,omitempty"` // there are stripes, so a chunk that the node lacks may be one to reconstruct
-	Level         uint64        `json:"level,omitempty"` // the feature level; 0 from a release before dfs.Level012
+	Stamp         string        `json:"stamp,omitempty"` // a node with another stamp enrols again
+	Coded         bool          `json:"coded,omitempty"` // stripes exist, so a chunk may be reconstructible
+	Level         uint64        `json:"level,omitempty"` // the feature level; 0 from a leader below level 13
 
 	// Pairs says that a DataNode may hold two shards of one stripe, on different disks: shards-per-server is 2, or
 	// once was.
@@ -105,8 +106,8 @@ type HeartbeatReply struct {
 	EncryptionRequired bool `json:"encryption_required,omitempty"` // the node is to refuse plain directories
 	BalanceDisks       bool `json:"balance_disks,omitempty"`       // the cluster's balancer is on, so the node balances its own disks
 
-	// UsedIncarnation says that the node's directories were rolled back: it has been started so many
-	// times before. The heartbeat was not taken in, and the node is to continue with a higher one.
+	// UsedIncarnation, unless 0, rejects the heartbeat because the node's directories were rolled back. The leader has
+	// seen this incarnation of the node already, so the node must continue with a higher incarnation.
 	UsedIncarnation uint64 `json:"used_incarnation,omitempty"`
 }
 
@@ -128,14 +129,13 @@ const MaxCommandChunks = 4096
 // MaxQueuedCommands is how many commands to copy, and how many to trim, a DataNode keeps at a time.
 const MaxQueuedCommands = 16384
 
-// CommandLifetime bounds how long a DataNode may wait before it carries a command
-// to delete or to trim out. After that it is void: what the leader knew when it
-// decided may have changed.
+// CommandLifetime is how long a command to delete or to trim stays valid on a DataNode. After that, the facts on which
+// the leader decided may have changed.
 const CommandLifetime = 10 * time.Second
 
 // Command is something that the leader wants a DataNode to do. Commands travel only in responses to heartbeats,
-// under the response's term, and a DataNode obeys none of a lower term than the highest it has seen. Each can be
-// carried out twice without harm. A later heartbeat has its CommandResult.
+// and a DataNode ignores them if it has seen a higher term than the response's. Each command can be carried out
+// twice without harm. A later heartbeat has its CommandResult.
 //
 // A trim is the only command that can take a replica from a file, so the DataNode does not rely on the leader alone.
 // Just before it deletes its replica, it asks the nodes in Retained (POST /chunks/stat with verify). At least Keep
@@ -147,12 +147,12 @@ type Command struct {
 	Size     int64         `json:"size,omitempty"`    // of the chunk, as the namespace knows it
 	CRC32C   dfs.Checksum  `json:"crc32c,omitempty"`  // likewise
 	Sources  []Target      `json:"sources,omitempty"` // of a copy, best first
-	Retained []Target      `json:"keepers,omitempty"` // of a trim: the other nodes that hold the chunk; of an audit: those with a pair
+	Retained []Target      `json:"keepers,omitempty"` // of a trim: the other holders; of an audit: holders of pairs
 	Keep     int           `json:"keep,omitempty"`    // of a trim: how many of them must confirm, at least 1
 	Chunks   []dfs.ChunkID `json:"chunks,omitempty"`  // of a delete, at most MaxCommandChunks
 	Stripe   *Stripe       `json:"stripe,omitempty"`  // of the kinds in stripe.go
 
-	// Twin, of a salvage, is another chunk with the same content. Sources hold that one.
+	// Twin, of a salvage, is another chunk with the same content. If it is set, Sources hold the twin.
 	Twin *ChunkInfo `json:"twin,omitempty"`
 	// Reserve lets a command to encode or to reconstruct use the reserve of a full disk. With it, a
 	// node encodes only the parity that it is to hold itself.
@@ -162,13 +162,13 @@ type Command struct {
 	Urgent bool `json:"urgent,omitempty"`
 }
 
-// Additive tells whether the command only adds a replica, and fails if the DataNode holds other content
-// under its ID. A leader whose history may have been rolled back is trusted with no others.
-func (o *Command) Additive() bool { return o.Kind == CommandCopy || o.Kind == CommandReconstruct }
+// Additive tells whether the command cannot destroy data: it only adds a replica, and fails if the DataNode holds
+// other content under that chunk ID. A leader whose history may have been rolled back may give only such commands.
+func (c *Command) Additive() bool { return c.Kind == CommandCopy || c.Kind == CommandReconstruct }
 
 // CommandReport is what a heartbeat says about the leader's commands.
 type CommandReport struct {
-	// Received is the ID of the last command of the last response that had any. It shows a lost response.
+	// Received is the ID of the last command that the DataNode has received. The leader detects a lost response by it.
 	Received uint64 `json:"received,omitempty"`
 	// Results are repeated until a heartbeat with them is acknowledged.
 	Results []CommandResult `json:"results,omitempty" dfs:"max=16384"`
@@ -186,8 +186,8 @@ type CommandResult struct {
 	ID     uint64         `json:"id,omitempty"`
 	Status string         `json:"status,omitempty"`
 	Error  string         `json:"error,omitempty"`              // why it is not done
-	Parity []dfs.Checksum `json:"parity,omitempty" dfs:"max=3"` // of an audit: those of the parity chunks that it has proved
-	// Apart, of an audit, says that every holder of a pair has confirmed it on two disks.
+	Parity []dfs.Checksum `json:"parity,omitempty" dfs:"max=3"` // of an audit: the checksums of the verified parity
+	// Apart, of an audit, says that each DataNode with two shards of the stripe has them on different disks.
 	Apart bool `json:"apart,omitempty"`
 
 	// In HeartbeatRequest.Stripes, these name the command in place of ID, and Error stands for Status.
@@ -206,29 +206,31 @@ const (
 	StateHealed   = "healed" // in metrics only: down, and NodeInfo.Healed
 )
 
-// InService is the service of a DataNode that is not to be emptied. The others
-// are StateDraining and StateDrained.
+// InService is the NodeInfo.Service of a DataNode that is not to be emptied. The other values of that field are
+// StateDraining and StateDrained.
 const InService = "in_service"
 
 // NodeInfo is a DataNode as GET /nodes shows it.
 type NodeInfo struct {
-	ID            dfs.NodeID `json:"id"`
-	URL           string     `json:"url"`
-	Rack          string     `json:"rack"`
-	State         string     `json:"state"`   // what is wrong, or else what is wanted of it
-	Service       string     `json:"service"` // what is wanted of it
-	Writable      bool       `json:"writable"`
-	Reason        string     `json:"reason,omitempty"` // why it is not: full, inodes, quota, read_only, silent, broken or reading; known to the leader
-	Capacity      int64      `json:"capacity"`
-	Used          int64      `json:"used"`
-	Free          int64      `json:"free"`
-	SharedFree    int64      `json:"shared_free,omitempty"` // of Free: the share of other DataNodes on the same file system
-	Chunks        int64      `json:"chunks"`
-	Incarnation   uint64     `json:"incarnation"`
-	LastHeartbeat time.Time  `json:"last_heartbeat"`
-	Healed        bool       `json:"healed,omitempty"`  // it is down, and all that it held has its replicas elsewhere
-	Version       string     `json:"version,omitempty"` // as it said when it was dialled last
-	Problem       string     `json:"problem,omitempty"` // a sentence: it cannot be reached, or its clock is wrong
+	ID       dfs.NodeID `json:"id"`
+	URL      string     `json:"url"`
+	Rack     string     `json:"rack"`
+	State    string     `json:"state"`   // one of the State constants; a failure wins over a drain
+	Service  string     `json:"service"` // InService, StateDraining or StateDrained
+	Writable bool       `json:"writable"`
+	// Reason says why it is not writable: full, inodes, quota, read_only, silent, broken or reading. Only the leader
+	// knows it.
+	Reason        string    `json:"reason,omitempty"`
+	Capacity      int64     `json:"capacity"`
+	Used          int64     `json:"used"`
+	Free          int64     `json:"free"`
+	SharedFree    int64     `json:"shared_free,omitempty"` // of Free: the share of other DataNodes on the same file system
+	Chunks        int64     `json:"chunks"`
+	Incarnation   uint64    `json:"incarnation"`
+	LastHeartbeat time.Time `json:"last_heartbeat"`
+	Healed        bool      `json:"healed,omitempty"`  // it is down, and all that it held has its replicas elsewhere
+	Version       string    `json:"version,omitempty"` // its release, as of the leader's last probe
+	Problem       string    `json:"problem,omitempty"` // a sentence: it cannot be reached, or its clock is wrong
 }
 
 // NodesReply answers GET /nodes.
@@ -260,7 +262,7 @@ type Member struct {
 // is null while there is none.
 type LeaderReply struct {
 	ClusterID    dfs.ClusterID `json:"cluster_id"`
-	Generation   uint64        `json:"generation"` // counts before the term
+	Generation   uint64        `json:"generation"` // compared before Term, to tell the newer leader
 	Term         uint64        `json:"term"`
 	NodeID       dfs.NodeID    `json:"node_id"` // who answers
 	AppliedIndex uint64        `json:"applied_index"`
@@ -272,14 +274,16 @@ type LeaderReply struct {
 	ForServers *ServerPlan `json:"for_servers,omitempty"` // only from the leader
 }
 
-// ServerPlan is what the leader tells the servers of its cluster.
+// ServerPlan tells the servers of a cluster which of them are to run a NameNode. A server is a process that runs a
+// DataNode, and also a NameNode while it is a member of the Raft group.
 type ServerPlan struct {
 	Voters   int          `json:"voters"`             // how many the group should have; 0 until that is known
 	Invited  dfs.NodeID   `json:"invited,omitempty"`  // the server that is to start a NameNode and join
-	Replaced []dfs.NodeID `json:"replaced,omitempty"` // the NameNodes that the leader has removed, and no operator
-	// Readmitted are servers that were kept out, and that an operator lets vote again.
+	Replaced []dfs.NodeID `json:"replaced,omitempty"` // NameNodes that the leader has removed on its own
+	// Readmitted are servers that were kept out of the group, and that an operator lets vote again.
 	Readmitted []dfs.NodeID `json:"readmitted,omitempty"`
-	// Config changes whenever the settings of the cluster do. It is "" if they must be fetched to know.
+	// Config is a stamp that changes whenever the settings of the cluster do. If it is "", a server has to fetch the
+	// settings to find out whether they have changed.
 	Config string `json:"config,omitempty"`
 }
 
@@ -289,7 +293,7 @@ func (r *LeaderReply) Leads() bool { return r.Leader != nil && r.Leader.ID == r.
 // JoinRequest is the body of POST /cluster/join.
 type JoinRequest struct {
 	ID       dfs.NodeID `json:"id" dfs:"required"`
-	RaftAddr string     `json:"raft_addr"` // these two are not needed for a server that is kept out
+	RaftAddr string     `json:"raft_addr"` // RaftAddr and URL are not needed to readmit a server
 	URL      string     `json:"url"`
 	// Limit, when above 0, refuses a new member of a group that has so many already. A server
 	// always sends it, and is refused unless the leader has invited it.
@@ -300,7 +304,7 @@ type JoinRequest struct {
 // are answered with the NodeInfo of the DataNode.
 type DrainRequest struct {
 	ID dfs.NodeID `json:"id" dfs:"required"`
-	// Check refuses a drain that cannot end in the cluster as it is.
+	// Check has the request refused if the drain could never finish with the present DataNodes.
 	Check bool `json:"check,omitempty"`
 }
 
@@ -342,13 +346,12 @@ type LastCommitted struct {
 
 // AnnounceReply answers POST /cluster/announce.
 type AnnounceReply struct {
-	// Conflict is a sentence if the leader lacks the committed entry: a majority was rolled back.
+	// Conflict describes the problem if the leader lacks the entry LastCommitted, because a majority was rolled back.
 	Conflict string `json:"conflict,omitempty"`
 }
 
-// SnapshotRequest is the body of POST /cluster/snapshot. The snapshot is not
-// taken before the NameNode has applied the log up to AtLeast, so that those
-// of all members hold what was acknowledged before.
+// SnapshotRequest is the body of POST /cluster/snapshot, which takes a Raft snapshot. The NameNode first waits until
+// it has applied the log up to AtLeast, so that a follower's snapshot also holds all changes acknowledged so far.
 type SnapshotRequest struct {
 	AtLeast uint64 `json:"at_least,omitempty" dfs:"nullable"`
 }

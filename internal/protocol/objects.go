@@ -11,8 +11,8 @@ type LevelReply struct {
 	Level uint64 `json:"level"`
 }
 
-// Bucket is the body of POST /bucket, and answers GET /bucket. There Path is that of the versioned
-// bucket in which the path of the request lies, and "" if there is none.
+// Bucket is the body of POST /bucket, and answers GET /bucket. In that response, Path is the versioned bucket that
+// contains the requested path, or "" if there is none.
 type Bucket struct {
 	Path string `json:"path" dfs:"required"`
 	dfs.BucketConfig
@@ -22,7 +22,7 @@ type Bucket struct {
 type ObjectRef struct {
 	Path      string        `json:"path" dfs:"required"` // of the bucket
 	Key       string        `json:"key" dfs:"required"`
-	VersionID dfs.VersionID `json:"version_id,omitempty"` // else the current one
+	VersionID dfs.VersionID `json:"version_id,omitempty"` // empty for the current version
 }
 
 // DeleteObjectRequest is the body of POST /object/delete. The response is an ObjectReply.
@@ -57,11 +57,11 @@ type Object struct {
 	Latest bool           `json:"latest,omitempty"`
 	Prefix bool           `json:"prefix,omitempty"` // a common prefix, which has only a Name
 	Lock   dfs.ObjectLock `json:"lock,omitzero"`
-	// Modified is S3's Last-Modified, if that is not the MTime: since when the key has had this content.
+	// Modified is when the key got this content, which S3 shows as Last-Modified. It is set only if it is not MTime.
 	Modified time.Time `json:"last_modified,omitzero"`
 	// Stored is when the content was committed, whatever the attribute mtime says. Superseded is when the
-	// version became noncurrent, or the delete marker was made. No batch tells them, only GET /objects
-	// with versions.
+	// version became noncurrent, or the delete marker was made. Only an unbatched GET /objects with QueryVersions
+	// sets these two.
 	Stored     time.Time `json:"stored,omitzero"`
 	Superseded time.Time `json:"superseded,omitzero"`
 	// Content, without its attributes, is there if it was asked for and is short. Otherwise

@@ -7,7 +7,7 @@ import "github.com/dfs-go/dfs-go/internal/dfs"
 
 // PairReport is what a heartbeat says about pairs.
 type PairReport struct {
-	// Slots is 2 if two disks serve large chunks, and else 1.
+	// Slots is how many shards of one stripe the node can keep apart: 2 if two disks serve large chunks, and else 1.
 	Slots int `json:"slots,omitempty"`
 	// PairSpace is how many bytes of pairs fit; see capacity.PairSpace.
 	PairSpace int64 `json:"pair_room,omitempty"`
@@ -23,7 +23,8 @@ type PairReport struct {
 // MaxSharedPairs bounds PairReport.Shared.
 const MaxSharedPairs = 1024
 
-// HeaderPartner, with PUT of a parity chunk, is the ID of its partner. It only saves a later move.
+// HeaderPartner, with PUT of a parity chunk, is the ID of its partner. It lets the DataNode choose
+// another disk at once, and not move the chunk later.
 const HeaderPartner = "X-Dfs-Partner"
 
 // MaxSiblingChunks bounds SiblingsRequest.Chunks.
@@ -36,7 +37,7 @@ type SiblingsRequest struct {
 }
 
 // SiblingsReply lists those of the asked chunks that are in a stripe with at least two parity shards.
-// It is from a state that is not stale.
+// It comes from up-to-date state.
 type SiblingsReply struct {
 	Chunks []Siblings `json:"chunks" dfs:"max=4096"`
 }
@@ -44,8 +45,8 @@ type SiblingsReply struct {
 // Siblings is the other shards of a chunk's stripe.
 type Siblings struct {
 	Chunk dfs.ChunkID `json:"chunk"`
-	// Others is all of them, also those of a replacement of the stripe. The DataNode knows sooner than
-	// the leader which of them it holds.
+	// Others is all other shards of the stripe, and the parity of a stripe that is replacing it. The leader does not
+	// pick out the shards on this DataNode, because its view of what the DataNode holds lags behind.
 	Others []dfs.ChunkID `json:"others" dfs:"max=16"`
 	// Needed says that the stripe relies on different disks: no move may take the chunk to a disk with
 	// one of Others. Without it such a disk is only the last choice.

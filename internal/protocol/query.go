@@ -13,7 +13,7 @@ import (
 // each byte of them escaped.
 const maxQuery = 16 << 10 // bytes
 
-// Query is the parameters of a URL, each there once, and known or empty.
+// Query is the parameters of a URL, as Route.ParseQuery has accepted them. Each name occurs once.
 type Query []parameter
 
 type parameter struct{ name, value string }
@@ -37,7 +37,7 @@ var mayBeEmpty = []string{QueryCursor, QueryLimit, QueryConsistency, QueryRecurs
 // an empty value where that has no meaning. The exceptions are public routes, Metrics and GetLeader. They take no
 // parameters and ignore the query, because probes may add anything to their URLs.
 func (r *Route) ParseQuery(raw string) (Query, error) {
-	if raw == "" || r.Permission == Public || *r == Metrics || *r == GetLeader {
+	if raw == "" || r.ignoresQuery() {
 		return nil, nil
 	}
 	if len(raw) > maxQuery {
@@ -69,14 +69,23 @@ func (r *Route) ParseQuery(raw string) (Query, error) {
 	return query, nil
 }
 
+func (r *Route) ignoresQuery() bool {
+	return r.Permission == Public || *r == Metrics || *r == GetLeader
+}
+
+// parseParameter parses and unescapes one name=value of a query.
 func parseParameter(pair string) (p parameter, err error) {
 	name, value, hasValue := strings.Cut(pair, "=")
-	// A bare "recursive" reads like true, so it must not pass for false.
-	hasValue = hasValue || name != QueryRecursive && slices.Contains(mayBeEmpty, name)
+	// A parameter that may be empty needs no "=". QueryRecursive does need it: a bare "recursive" looks like true,
+	// but its empty value would mean false.
+	if !hasValue && name != QueryRecursive {
+		hasValue = slices.Contains(mayBeEmpty, name)
+	}
 	if !hasValue || strings.Contains(pair, ";") {
 		return p, dfs.Errorf(dfs.Invalid, "the query has %.40q, which is not name=value; a ';' in a value is written %%3B, and an '&' %%26", pair)
 	}
-	if p.name, err = url.QueryUnescape(name); err == nil {
+	p.name, err = url.QueryUnescape(name)
+	if err == nil {
 		p.value, err = url.QueryUnescape(value)
 	}
 	switch {

@@ -9,7 +9,7 @@ import (
 // RotateRequest is the body of POST /cluster/secret/rotate. Each request advances the rotation as
 // far as the servers have come, so the caller repeats it until the step is RotationDone.
 type RotateRequest struct {
-	Old          dfs.Fingerprint `json:"old,omitempty"`           // "" at first, then that of the response
+	Old          dfs.Fingerprint `json:"old,omitempty"`           // "" at first, then RotateReply.Old
 	NewCA        bool            `json:"new_ca,omitempty"`        // the old CA does not sign the new one
 	ExpireOldest bool            `json:"expire_oldest,omitempty"` // the oldest CA may leave the chain
 }
@@ -17,9 +17,9 @@ type RotateRequest struct {
 // The steps of a rotation, in their order.
 const (
 	RotationCheck      = "check"      // every server reports to the leader
-	RotationDistribute = "distribute" // they store the new secret
-	RotationSwitch     = "switch"     // it is in use, and they issue their certificates under it
-	RotationRetire     = "retire"     // the old one is dropped, and they remove it from their files
+	RotationDistribute = "distribute" // the servers store the new secret
+	RotationSwitch     = "switch"     // the new secret is in use, and the servers issue certificates under it
+	RotationRetire     = "retire"     // the old secret is dropped, and the servers remove it from their files
 	RotationDone       = "done"
 )
 
@@ -34,26 +34,27 @@ type RotateReply struct {
 
 // SyncSecretRequest is the body of POST /cluster/secret/sync: a server's report on its secret file.
 type SyncSecretRequest struct {
-	ID       dfs.NodeID        `json:"id" dfs:"required"`  // of its DataNode
-	NameNode dfs.NodeID        `json:"namenode,omitempty"` // while it runs one
-	Held     []dfs.Fingerprint `json:"held" dfs:"max=4"`   // in the file, and loaded
-	Added    dfs.Fingerprint   `json:"added,omitempty"`    // by a rotation that is not over on this server
-	Issuer   dfs.Fingerprint   `json:"issuer,omitempty"`   // of its gateway's certificate
-	Next     dfs.Fingerprint   `json:"next,omitempty"`     // of the last response
+	ID       dfs.NodeID        `json:"id" dfs:"required"`  // of the server's DataNode
+	NameNode dfs.NodeID        `json:"namenode,omitempty"` // of the server's NameNode, if it runs one
+	Held     []dfs.Fingerprint `json:"held" dfs:"max=4"`   // the secrets that are in the file, and loaded
+	Added    dfs.Fingerprint   `json:"added,omitempty"`    // the secret that an unfinished rotation has added here
+	Issuer   dfs.Fingerprint   `json:"issuer,omitempty"`   // the secret behind its gateway's certificate
+	Next     dfs.Fingerprint   `json:"next,omitempty"`     // the last SyncSecretReply.Next
 	Problem  string            `json:"problem,omitempty"`  // why it could not follow that response
 }
 
 // SyncSecretReply is the response to POST /cluster/secret/sync.
 type SyncSecretReply struct {
-	Active  []dfs.Fingerprint `json:"active"`            // used and not dropped; the first is in use
-	Dropped []dfs.Fingerprint `json:"dropped,omitempty"` // of those that the server holds
+	Active  []dfs.Fingerprint `json:"active"`            // the secrets not yet dropped; the first is in use
+	Dropped []dfs.Fingerprint `json:"dropped,omitempty"` // the dropped secrets that the server still holds
 	// Chain leads from the CA in use to earlier ones: each signed by its predecessor, DER in base64.
 	Chain    []string        `json:"chain,omitempty"`
 	Next     dfs.Fingerprint `json:"next,omitempty"`      // the secret that a rotation is about to use
 	NextText string          `json:"next_text,omitempty"` // that secret itself, for a server that lacks it
-	Rotating bool            `json:"rotating,omitempty"`  // a command waits, so report again soon
-	Time     time.Time       `json:"time,omitzero"`       // at which certificates have to be valid, whatever the server's clock says
+	Rotating bool            `json:"rotating,omitempty"`  // a rotation is under way, so report again soon
+	// Time is when the server's certificates have to be valid, whatever its own clock says.
+	Time time.Time `json:"time,omitzero"`
 
-	// ChainEnd is the CA that has signed the last of Chain, likewise. Keys know their cluster by it.
+	// ChainEnd is the CA that has signed the last of Chain, also DER in base64. Users' keys identify the cluster by it.
 	ChainEnd string `json:"chain_end,omitempty"`
 }

@@ -15,15 +15,15 @@ type Permission string
 
 // The permissions.
 const (
-	Public   Permission = "public"   // anyone; the handler tells strangers no more than a status
-	Known    Permission = "known"    // whoever has credentials, or may read something without
-	Read     Permission = "read"     // a user, whom the state machine authorizes by the path; at a DataNode, an access token to read
-	Write    Permission = "write"    // the same for changes
-	Own      Permission = "own"      // a user, whom the state machine authorizes by the keys that are named
+	Public   Permission = "public"   // anyone; without credentials, a caller learns no more than a status
+	Known    Permission = "known"    // any caller with credentials, and anonymous callers if they may read anything
+	Read     Permission = "read"     // a user who may read the path; at a DataNode, an access token to read
+	Write    Permission = "write"    // a user who may change the path; at a DataNode, an access token to write
+	Own      Permission = "own"      // a user who may manage the keys that the request names
 	Monitor  Permission = "metrics"  // a key with the grant metrics
 	Node     Permission = "node"     // a daemon of the cluster, or a key with the grant metrics
-	Joining  Permission = "joining"  // whoever shows a key as that of a DataNode
-	DataNode Permission = "datanode" // a DataNode that has enrolled, for itself
+	Joining  Permission = "joining"  // a DataNode that presents its public key, even before it has enrolled
+	DataNode Permission = "datanode" // an enrolled DataNode, in a request about itself
 	NameNode Permission = "namenode" // a NameNode
 	Admin    Permission = "admin"    // the operator, or a key with the grant admin
 )
@@ -34,7 +34,7 @@ type Rule int
 const (
 	// AnyNode lets every NameNode answer from what it knows.
 	AnyNode Rule = iota
-	// LeaderOnly sends everyone else's callers to the leader.
+	// LeaderOnly is answered by the leader. Other NameNodes redirect the caller there.
 	LeaderOnly
 	// Linearizable is answered by the leader after it has made sure that it
 	// still leads; with ?consistency=stale by any NameNode, without that check.
@@ -65,8 +65,8 @@ type ResponseLimit struct {
 	Elements int    // of that list
 }
 
-// Parameters lists the names that the query of a request may have. Unused elements at the end are "". Its length is
-// part of the released API; see Route.QueryNames.
+// Parameters lists the names that the query of a request may have. Unused elements at the end are "". It is an array
+// so that a Route is comparable. Its length is part of the released API, so Route.QueryNames adds what does not fit.
 type Parameters [6]string
 
 // Traits is a set of flags of a route.
@@ -74,8 +74,8 @@ type Traits uint8
 
 // The traits.
 const (
-	// Short changes may be items of BatchChange. They have its permission, rule and class,
-	// and no wildcard in their pattern.
+	// Short marks a change that may be sent as an item of the route BatchChange. A Short route must have the same
+	// permission, rule and class as BatchChange, and no wildcard in its pattern.
 	Short Traits = 1 << iota
 	// Slow requests wait for other nodes, so the server may be silent for longer than is otherwise allowed.
 	Slow
@@ -110,7 +110,7 @@ type Route struct {
 	Class         Class // for admission control
 	MaxBody       int64 // bytes of the request's body; 0: no body is read
 	ResponseLimit ResponseLimit
-	Query         Parameters // that it accepts
+	Query         Parameters // the query parameters that it accepts
 	Traits        Traits
 }
 
@@ -124,8 +124,8 @@ func (r *Route) Path(args ...string) string {
 	return path
 }
 
-// Mutates tells whether the route changes something, so that a retry needs the
-// request ID of the first attempt.
+// Mutates tells whether the route may change something, so that a retry needs the request ID of the first attempt. It
+// is false for a batch, whose items carry their own request IDs.
 func (r *Route) Mutates() bool { return r.Method != http.MethodGet && !r.Is(Framed) }
 
 // ServedBy tells whether daemons of a role serve the route.
@@ -155,25 +155,24 @@ const (
 	Stale            = "stale"
 	QueryOwn         = "own"     // true: what this NameNode knows itself, also when another leads
 	QueryChunks      = "chunks"  // IDs, comma separated
-	QuerySeconds     = "seconds" // of a profile, like debug: as 'go tool pprof' sends them
+	QuerySeconds     = "seconds" // this and the next two are the parameters of net/http/pprof
 	QueryDebug       = "debug"
 	QueryGC          = "gc"
 	QueryAtLeast     = "at_least"   // a log index that the response must not be behind
-	QueryCompressed  = "compressed" // true: a backup may have format 2, and never a later one
+	QueryCompressed  = "compressed" // true: the caller accepts a backup in format 2 (no later format)
 	QueryLeader      = "leader"     // true: only the leader answers, after it has made sure that it leads
 )
 
-// Headers, spelt as net/http keeps them: to look up any other spelling takes an
-// allocation.
+// Headers. They are in the canonical form of net/http, because looking up any other spelling allocates.
 const (
 	HeaderRequestID     = "X-Dfs-Request-Id"    // of a mutation, the same in every retry
-	HeaderRequestAge    = "X-Dfs-Request-Age"   // milliseconds since the first try of a mutation, with a retry of one that may have been carried out
+	HeaderRequestAge    = "X-Dfs-Request-Age"   // ms since a mutation's first try, if a try may have taken effect
 	HeaderTrace         = "X-Dfs-Trace"         // the trace ID, which only logs look at; see dfs.ParseTrace
 	HeaderLeader        = "X-Dfs-Leader"        // base URL of the leader, with a not_leader response
 	HeaderAppliedIndex  = "X-Dfs-Applied-Index" // the log index that the answering NameNode had applied
 	HeaderChunkSize     = "X-Dfs-Chunk-Size"    // from NameNodes: the setting chunk-size in bytes, unless it is the default
-	HeaderClusterID     = "X-Dfs-Cluster-Id"    // both ways; a mismatch is refused as wrong_cluster
-	HeaderNodeID        = "X-Dfs-Node-Id"       // both ways, to DataNodes: who is meant, who answers
+	HeaderClusterID     = "X-Dfs-Cluster-Id"    // in requests and responses; a mismatch is refused as wrong_cluster
+	HeaderNodeID        = "X-Dfs-Node-Id"       // in a request, the DataNode that is meant; in a response, who answers
 	HeaderChecksum      = "X-Dfs-Crc32c"        // of a whole chunk: required with PUT, sent with GET
 	HeaderPipeline      = "X-Dfs-Pipeline"      // node IDs, comma separated, to forward a PUT to, in order
 	HeaderBackground    = "X-Dfs-Background"    // "1" with a read for a repair: the DataNode does not count it as a client's
@@ -189,10 +188,10 @@ const (
 	HeaderAuthorization = "Authorization"       // to NameNodes: "Bearer " and the key of a user
 )
 
-// Headers of a range of a chunk that is verified without its blocks.
+// Headers for reading a range of a chunk that need not be whole blocks; see package byterange.
 const (
-	HeaderExactRange     = "X-Dfs-Exact-Range"  // the bytes of the Range that are needed, in the same form
-	HeaderOuterChecksums = "X-Dfs-Outer-Crc32c" // with a response that has only those: of all bytes before them, and after them
+	HeaderExactRange     = "X-Dfs-Exact-Range"  // the part of the header Range that is needed, in its syntax
+	HeaderOuterChecksums = "X-Dfs-Outer-Crc32c" // the checksums of the bytes before and after that part
 )
 
 // PlainText is the content type of a response that is for people.

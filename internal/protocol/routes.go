@@ -18,11 +18,11 @@ const (
 	smallBody     = 64 << 10       // a path or two and some numbers
 	siblingsBody  = 128 << 10      // MaxSiblingChunks IDs
 	attributeBody = 512 << 10      // dfs.MaxAttributeBytes, each escaped
-	batchBody     = 1<<20 + 16<<10 // 64 chunks of 16 KiB, and what is said of them
-	commitBody    = 32 << 20       // MaxChunksPerFile chunks with 16 node IDs each do not fit; with 3 they do
+	batchBody     = 1<<20 + 16<<10 // 64 chunks of 16 KiB, and their metadata
+	commitBody    = 32 << 20       // fits MaxChunksPerFile chunks with 3 node IDs each, but not with 16
 	scrubBody     = 2 << 20        // MaxScrubChunks IDs
 	heartbeatBody = 8 << 20        // MaxChunksPerReport IDs in each list
-	inventoryBody = 64 << 20       // the short heartbeat: a full inventory in one list
+	inventoryBody = 64 << 20       // a heartbeat in the short form, which has a full inventory
 )
 
 var (
@@ -30,7 +30,7 @@ var (
 	usualResponse = ResponseLimit{Bytes: 1 << 20}
 	largeResponse = ResponseLimit{Bytes: 8 << 20}  // a list of all DataNodes, commands of MaxCommandChunks, or MaxChunksPerReport chunks
 	longResponse  = ResponseLimit{Bytes: 32 << 20} // all DataNodes with their disks, or all events
-	rawResponse   = ResponseLimit{}                // no JSON: whoever reads it knows how long it may be
+	rawResponse   = ResponseLimit{}                // not JSON: the reader applies its own limit
 
 	noQuery    = Parameters{}
 	staleQuery = Parameters{QueryConsistency}
@@ -40,7 +40,8 @@ var (
 
 // The table of all routes; route.go explains the fields. The columns are: method, pattern, the role that serves it,
 // permission, which NameNode may respond, admission class, limit of the request body, limit of the response, query
-// parameters, and traits (0 for none). A ResponseLimit is bytes, the name of the long list, and its most elements.
+// parameters, and traits (0 for none). A ResponseLimit has the maximum of bytes, the JSON name of the response's long
+// list, and the maximum length of that list. add registers a row for Routes, and returns the row.
 var (
 	CreateFile     = add(Route{post, "/files", nameNode, Write, LeaderOnly, ClientClass, smallBody, largeResponse, noQuery, Short | Harmless})
 	PutFile        = add(Route{put, "/files", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualResponse, noQuery, Slow})
@@ -116,12 +117,12 @@ var (
 	SetWebhook       = add(Route{post, "/webhooks", nameNode, Admin, LeaderOnly, ClientClass, smallBody, usualResponse, noQuery, 0})
 	RemoveWebhook    = add(Route{post, "/webhooks/remove", nameNode, Admin, LeaderOnly, ClientClass, smallBody, usualResponse, noQuery, 0})
 	SkipEvent        = add(Route{post, "/webhooks/skip", nameNode, Admin, LeaderOnly, ClientClass, smallBody, usualResponse, noQuery, 0})
-	// Events is a stream of server-sent events. NextEvents is the same in pages, and waits a second for one.
+	// Events is a stream of server-sent events. NextEvents returns pages, and waits up to a second for an event.
 	Events     = add(Route{get, "/events", nameNode, Read, LeaderOnly, ClientClass, noBody, rawResponse, Parameters{QueryPath, QuerySince}, 0})
 	NextEvents = add(Route{get, "/events/page", nameNode, Read, LeaderOnly, ClientClass, noBody, ResponseLimit{8 << 20, "events", MaxEvents}, Events.Query, 0})
 	// NextRecords is NextEvents for the events of S3.
 	NextRecords = add(Route{get, "/events/s3", nameNode, Read, LeaderOnly, ClientClass, noBody, ResponseLimit{8 << 20, "records", MaxEvents}, Parameters{QueryPath, QueryBucket, QueryPrefix, QuerySuffix, QueryEvents, QuerySince}, 0})
-	// These serve mounts. They name things by the inode of a directory.
+	// These serve mounts. They name a file relative to the inode of a directory.
 	GetInode      = add(Route{get, "/inodes", nameNode, Read, Linearizable, ClientClass, noBody, usualResponse, Parameters{QueryDir, QueryPath, QueryInode, QueryConsistency}, 0})
 	ListInodes    = add(Route{get, "/inodes/list", nameNode, Read, Linearizable, ClientClass, noBody, ResponseLimit{8 << 20, "inodes", MaxListLimit}, Parameters{QueryDir, QueryPath, QueryCursor, QueryConsistency}, 0})
 	Invalidations = add(Route{get, "/inodes/changes", nameNode, Read, Linearizable, ClientClass, noBody, ResponseLimit{8 << 20, "changes", MaxInvalidations}, Parameters{QueryDir, QuerySince, QueryWait, QueryConsistency}, 0})
@@ -196,13 +197,13 @@ var (
 	RemoveProvider = add(Route{post, "/oidc/providers/remove", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualResponse, noQuery, Slow})
 	ChangeRule     = add(Route{post, "/oidc/rules", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualResponse, noQuery, Slow})
 	CheckToken     = add(Route{post, "/oidc/check", nameNode, Admin, LeaderOnly, ClientClass, smallBody, usualResponse, noQuery, Slow | Harmless})
-	// The handlers of these authenticate the user, by what the provider has signed.
+	// These are Public because their handlers authenticate the user, by what the identity provider has signed.
 	GetLoginOptions = add(Route{get, "/login", nameNode, Public, AnyNode, ClientClass, noBody, smallResponse, noQuery, 0})
 	BeginLogin      = add(Route{post, "/login/authorize", nameNode, Public, LeaderOnly, ClientClass, smallBody, smallResponse, noQuery, Slow | Harmless})
 	LoginWithCode   = add(Route{post, "/login/code", nameNode, Public, LeaderOnly, ClientClass, smallBody, usualResponse, noQuery, Slow | Harmless})
 	LoginWithToken  = add(Route{post, "/login/token", nameNode, Public, LeaderOnly, ClientClass, smallBody, usualResponse, noQuery, Slow | Harmless})
 
-	// Enroll is authorized by its handler: by the key of the connection, and the join string.
+	// Enroll is authorized by its handler: by the public key of the TLS connection, and the join string.
 	Enroll         = add(Route{post, "/cluster/enroll", nameNode, Joining, LeaderOnly, ProbeClass, smallBody, usualResponse, noQuery, Lenient | Harmless})
 	AllowNode      = add(Route{post, "/nodes/allow", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualResponse, noQuery, Slow})
 	RevokeNode     = add(Route{post, "/nodes/revoke", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualResponse, noQuery, Slow})
@@ -219,11 +220,11 @@ var (
 	// RedeemToken is authorized by its handler, by the token in its body.
 	RedeemToken = add(Route{post, "/cluster/tokens/redeem", nameNode, Public, LeaderOnly, WaitingClass, 1 << 10, usualResponse, noQuery, Lenient | Harmless})
 	CheckStop   = add(Route{get, "/cluster/stop-check", nameNode, Admin, Linearizable, WaitingClass, noBody, usualResponse, Parameters{QueryNodes, QueryDown, QueryConsistency}, Slow | Scans})
-	// NodeMetrics and NodeHealth ask a DataNode for the holder of a key: DataNodes know no keys.
+	// With NodeMetrics and NodeHealth a NameNode asks a DataNode on a user's behalf, because DataNodes know no keys.
 	NodeMetrics = add(Route{get, "/nodes/{id}/metrics", nameNode, Monitor, AnyNode, WaitingClass, noBody, ResponseLimit{Bytes: 4 << 20}, noQuery, 0})
 	NodeHealth  = add(Route{get, "/nodes/{id}/health", nameNode, Monitor, AnyNode, WaitingClass, noBody, smallResponse, noQuery, 0})
 
-	// PutChunk has the chunk as its body; its own limits hold.
+	// PutChunk has the chunk as its body. It says noBody because its handler reads and limits the body itself.
 	PutChunk = add(Route{put, "/chunks/{id}", dataNode, Write, AnyNode, ClientClass, noBody, smallResponse, noQuery, Proven})
 	// GetChunk also answers HEAD.
 	GetChunk = add(Route{get, "/chunks/{id}", dataNode, Read, AnyNode, ClientClass, noBody, rawResponse, noQuery, 0})
@@ -274,7 +275,7 @@ var (
 	FindPlaces   = add(Route{post, "/places", dataNode, Admin, AnyNode, WaitingClass, smallBody, ResponseLimit{Bytes: 4 << 20}, noQuery, Harmless | Proven})
 	AddDisk      = add(Route{post, "/disks/add", dataNode, Admin, AnyNode, WaitingClass, smallBody, usualResponse, noQuery, Harmless | Proven})
 	RemoveDisk   = add(Route{post, "/disks/remove", dataNode, Admin, AnyNode, WaitingClass, smallBody, usualResponse, noQuery, Harmless | Proven})
-	// A NameNode passes these on to a DataNode, as the routes above.
+	// A NameNode forwards each of these to the DataNode {id}, as a request to one of the routes above.
 	NodeGetLogLevel = relayed(GetLogLevel)
 	NodeSetLogLevel = relayed(SetLogLevel)
 	NodeAbout       = relayed(About)
@@ -293,7 +294,9 @@ var Unknown = Route{Method: "*", Pattern: "unknown", Permission: Public, Rule: A
 
 // relayed returns the route by which a NameNode forwards a request to a DataNode for its caller.
 func relayed(r Route) Route {
-	r.Pattern, r.Server, r.Traits = "/nodes/{id}"+r.Pattern, nameNode, r.Traits&^Proven
+	r.Pattern = "/nodes/{id}" + r.Pattern
+	r.Server = nameNode
+	r.Traits &^= Proven // only DataNodes sign their responses
 	return add(r)
 }
 

@@ -23,12 +23,13 @@ const (
 )
 
 const (
-	// HeaderOnBehalf has a request authorized as that of another key. It is the text of a Behalf.
+	// HeaderOnBehalf makes a NameNode authorize a gateway's request with the rights of one of the gateway's users.
+	// Its value is the text of a Behalf.
 	HeaderOnBehalf = "X-Dfs-On-Behalf"
-	// OnBehalfMark must end the query of such a request. A NameNode refuses it without the header,
+	// OnBehalfMark must end the query of such a request. A NameNode refuses the mark without the header,
 	// so a request that has lost the header is not served with the rights of the gateway.
 	OnBehalfMark = "on_behalf=true"
-	// HeaderRelayed is "1" when the connection is not that of the user, so that its address says nothing.
+	// HeaderRelayed is "1" in a request that is made for a remote user, so that its source address is not the user's.
 	HeaderRelayed = "X-Dfs-Relayed"
 )
 
@@ -40,7 +41,7 @@ type Behalf struct {
 	Context    string // an iam.Context
 }
 
-// String writes the fields with commas between them, so a Context can be appended.
+// String joins the fields with commas. Context comes last, so a gateway can append it to S3Signer.Behalf.
 func (b Behalf) String() string {
 	return string(b.Key) + "," + strconv.FormatUint(b.Generation, 10) + "," + b.Credential + "," + b.Context
 }
@@ -49,12 +50,14 @@ func (b Behalf) String() string {
 func ParseBehalf(text string) (b Behalf, err error) {
 	key, rest, _ := strings.Cut(text, ",")
 	generation, rest, _ := strings.Cut(rest, ",")
-	var whole bool
-	b.Credential, b.Context, whole = strings.Cut(rest, ",")
-	if b.Key, err = dfs.ParseKeyID(key); err == nil {
+	var hasAllFields bool
+	b.Credential, b.Context, hasAllFields = strings.Cut(rest, ",")
+	b.Key, err = dfs.ParseKeyID(key)
+	if err == nil {
 		b.Generation, err = strconv.ParseUint(generation, 10, 64)
 	}
-	if err != nil || !whole || strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
+	notVisibleASCII := func(r rune) bool { return r <= ' ' || r > '~' }
+	if err != nil || !hasAllFields || strings.ContainsFunc(text, notVisibleASCII) {
 		return Behalf{}, dfs.Errorf(dfs.Invalid, "the header %s must be KEY,GENERATION,CREDENTIAL,CONTEXT in ASCII", HeaderOnBehalf)
 	}
 	return b, nil
@@ -90,10 +93,10 @@ type BucketAccessReply struct {
 // ImportRequest is the body of POST /keys/import. It gives a key an S3 policy and access key pairs from another store.
 type ImportRequest struct {
 	ID          dfs.KeyID            `json:"id" dfs:"required"`
-	Create      bool                 `json:"create,omitempty"`              // the key, if there is none,
-	Grants      []string             `json:"grants,omitempty" dfs:"max=64"` // with these
+	Create      bool                 `json:"create,omitempty"`              // create the key if it does not exist
+	Grants      []string             `json:"grants,omitempty" dfs:"max=64"` // for a key that is created
 	Buckets     string               `json:"buckets,omitempty"`             // the directory of the buckets that the policies name
-	Policy      *string              `json:"policy,omitempty"`              // replaces that of the key; "" removes it
+	Policy      *string              `json:"policy,omitempty"`              // replaces the key's policy; "" removes it
 	Credentials []ImportedCredential `json:"credentials,omitempty" dfs:"max=4"`
 }
 
@@ -101,7 +104,7 @@ type ImportRequest struct {
 type ImportedCredential struct {
 	ID      string    `json:"id" dfs:"required"`
 	Secret  string    `json:"secret" dfs:"required"`
-	Session string    `json:"session_policy,omitempty"`
+	Session string    `json:"session_policy,omitempty"` // a session policy, which narrows the key's rights
 	Expires time.Time `json:"expires,omitzero"`
 }
 
@@ -115,9 +118,9 @@ type KeyPolicyReply struct {
 type Credential struct {
 	ID      string    `json:"id"`
 	Key     dfs.KeyID `json:"key"`
-	Session bool      `json:"session_policy,omitempty"`
+	Session bool      `json:"session_policy,omitempty"` // it has a session policy
 	Expires time.Time `json:"expires,omitzero"`
-	Lost    bool      `json:"lost,omitempty"` // encrypted with a cluster secret that is gone: it has to be imported again
+	Lost    bool      `json:"lost,omitempty"` // import it again: the cluster secret that encrypted it is gone
 }
 
 // CredentialsReply answers GET /credentials.
@@ -130,16 +133,17 @@ type NameRequest struct {
 	Name string `json:"name" dfs:"required"`
 }
 
-// S3Signer is a secret that may have signed for an access key ID. A gateway verifies signatures with it.
+// S3Signer is an S3 secret that belongs to an access key ID, and the user whom it stands for. A gateway verifies the
+// signatures of S3 requests with it. One access key ID may have several signers.
 type S3Signer struct {
 	Secret string    `json:"secret"`
 	Key    dfs.KeyID `json:"key"`
 	Behalf string    `json:"on_behalf"` // a Behalf without a Context
 
-	Token       string    `json:"session_token,omitempty"` // that a request must carry
+	Token       string    `json:"session_token,omitempty"` // the session token that a request must carry
 	Expires     time.Time `json:"expires,omitzero"`
-	Credential  string    `json:"credential,omitempty"` // its ID, unless the key itself signs
-	Issuer      string    `json:"issuer,omitempty"`
+	Credential  string    `json:"credential,omitempty"` // the credential's ID; "" if the key itself signs
+	Issuer      string    `json:"issuer,omitempty"`     // with Subject, the identity provider's user, if any
 	Subject     string    `json:"sub,omitempty"`
 	SessionName string    `json:"session_name,omitempty"`
 }
@@ -165,7 +169,7 @@ type Webhook struct {
 	Dropped uint64 `json:"dropped"`           // events that it never got
 	Problem string `json:"problem,omitempty"` // why the last delivery failed
 
-	Blocking WebhookEvent `json:"blocking,omitzero"` // the event of that delivery
+	Blocking WebhookEvent `json:"blocking,omitzero"` // the event whose delivery has failed
 
 	Unchanged bool `json:"unchanged,omitempty"` // in the response to a change: it had this URL and token already
 }
@@ -185,7 +189,7 @@ type WebhooksReply struct {
 	Webhooks []Webhook `json:"webhooks"`
 }
 
-// RecordPage answers GET /events/s3. Position is the since of the next request.
+// RecordPage answers GET /events/s3. The next request passes Position as QuerySince.
 type RecordPage struct {
 	Records  []json.RawMessage `json:"records"`
 	Position string            `json:"position"`

@@ -15,7 +15,8 @@ const (
 )
 
 // scanner makes the checks that Decode lists, before encoding/json sees the text. It is a recursive-descent parser
-// that compares the text with the shape of the target type (shape.go). It makes one pass, and builds no values.
+// that compares the text with the shape of the target type (shape.go). It makes one pass, and builds no values. Each
+// method that is named after a part of JSON checks that part, and advances past it.
 type scanner struct {
 	data   []byte
 	at     int // the next byte of data
@@ -24,7 +25,7 @@ type scanner struct {
 }
 
 // fault is an error in the JSON text. Its path, like "chunks[2].id", is built from the inside out as the scanner
-// returns; see in.
+// returns; see fault.in.
 type fault struct {
 	code   dfs.Code
 	path   string
@@ -65,24 +66,27 @@ func (s *scanner) document(shape *shape) error {
 }
 
 func (s *scanner) whole(shape *shape) *fault {
-	c := s.next()
-	if c == 0 && s.at >= len(s.data) {
+	c := s.peek()
+	if s.atEnd() {
 		return faultf("it is empty; JSON is needed")
 	}
-	if c == 'n' && !shape.mayBeNull() { // null would leave everything as it is
+	if c == 'n' && !shape.mayBeNull() { // encoding/json would accept null, and fill in nothing
 		return faultf("it has to begin with { and not with %.20q", s.data[s.at:])
 	}
 	if f := s.value(shape); f != nil {
 		return f
 	}
-	if s.next(); s.at < len(s.data) {
+	s.peek() // skips trailing white space
+	if !s.atEnd() {
 		return faultf("there is something after the JSON value")
 	}
 	return nil
 }
 
-// next passes over white space and returns what follows, 0 at the end.
-func (s *scanner) next() byte {
+func (s *scanner) atEnd() bool { return s.at >= len(s.data) }
+
+// peek skips white space, and returns the next byte without consuming it, or 0 at the end.
+func (s *scanner) peek() byte {
 	for s.at < len(s.data) {
 		switch c := s.data[s.at]; c {
 		case ' ', '\t', '\n', '\r':
@@ -94,9 +98,9 @@ func (s *scanner) next() byte {
 	return 0
 }
 
-// take passes over white space and c, if that follows.
+// take skips white space. If the next byte is c, which must not be 0, it consumes that byte and returns true.
 func (s *scanner) take(c byte) bool {
-	if s.next() != c || s.at >= len(s.data) {
+	if s.peek() != c {
 		return false
 	}
 	s.at++
@@ -105,9 +109,10 @@ func (s *scanner) take(c byte) bool {
 
 // value checks one value, and advances past it.
 func (s *scanner) value(shape *shape) *fault {
-	switch c := s.next(); {
+	switch c := s.peek(); {
 	case c == '{' || c == '[':
-		if s.depth++; s.depth > maxDepth {
+		s.depth++
+		if s.depth > maxDepth {
 			return faultf("there are more than %d lists and objects in one another", maxDepth)
 		}
 		s.at++
@@ -125,24 +130,25 @@ func (s *scanner) value(shape *shape) *fault {
 	case c == '-' || c >= '0' && c <= '9':
 		return s.number()
 	case c == 't':
-		return s.word("true")
+		return s.literal("true")
 	case c == 'f':
-		return s.word("false")
+		return s.literal("false")
 	case c == 'n':
-		return s.word("null")
+		return s.literal("null")
 	}
-	return s.broken()
+	return s.syntaxFault()
 }
 
+// object checks the rest of an object, after its opening brace.
 func (s *scanner) object(shape *shape) *fault {
+	var seen uint64 // a bit for each field of shape
 	if s.take('}') {
-		return s.complete(shape, 0)
+		return s.checkRequired(shape, seen)
 	}
-	var seen uint64 // a bit for each field
-	next := 0       // field that is likely to come
+	hint := 0 // the index of the field that is likely to come next
 	for {
-		if s.next() != '"' {
-			return s.broken()
+		if s.peek() != '"' {
+			return s.syntaxFault()
 		}
 		name, escaped, f := s.text()
 		if f != nil {
@@ -152,33 +158,34 @@ func (s *scanner) object(shape *shape) *fault {
 			name = unescape(name)
 		}
 		if !s.take(':') {
-			return s.broken()
+			return s.syntaxFault()
 		}
-		if next, f = s.field(shape, name, next, &seen); f != nil {
+		if hint, f = s.field(shape, name, hint, &seen); f != nil {
 			return f
 		}
 		if s.take(',') {
 			continue
 		}
 		if !s.take('}') {
-			return s.broken()
+			return s.syntaxFault()
 		}
-		return s.complete(shape, seen)
+		return s.checkRequired(shape, seen)
 	}
 }
 
-// field checks the value of the named field, and sets the field's bit in seen. next is the index of the field that
-// is expected, as a hint for shape.find. The result is the hint for the following field.
-func (s *scanner) field(shape *shape, name []byte, next int, seen *uint64) (int, *fault) {
-	if shape.fields == nil { // not looked into, or encoding/json refuses it
+// field checks the value of the named field, and sets the field's bit in seen. hint is passed to shape.find, and
+// nextHint is the hint for the following field.
+func (s *scanner) field(shape *shape, name []byte, hint int, seen *uint64) (nextHint int, f *fault) {
+	// The target is no struct. Either it takes any object, or encoding/json will report the wrong type.
+	if shape.fields == nil {
 		return 0, s.value(anything)
 	}
-	i := shape.find(name, next)
+	i := shape.find(name, hint)
 	if i < 0 {
 		if s.strict {
 			return 0, faultf("the field %.40q is not known here", name)
 		}
-		return next, s.value(anything)
+		return hint, s.value(anything)
 	}
 	known := &shape.fields[i]
 	bit := uint64(1) << i
@@ -186,7 +193,8 @@ func (s *scanner) field(shape *shape, name []byte, next int, seen *uint64) (int,
 		return 0, faultf("the field %q is there twice", known.name)
 	}
 	*seen |= bit
-	if s.next() == 'n' { // null
+	if s.peek() == 'n' {
+		// null is never accepted for a required field, and in strict mode only for a nullable field.
 		if s.strict && !known.nullable || shape.required&bit != 0 {
 			return 0, faultf("it cannot be null").in(known.name)
 		}
@@ -197,14 +205,15 @@ func (s *scanner) field(shape *shape, name []byte, next int, seen *uint64) (int,
 	return i + 1, s.value(known.shape).in(known.name)
 }
 
-// complete checks at the end of an object that all required fields were seen.
-func (s *scanner) complete(shape *shape, seen uint64) *fault {
+// checkRequired checks at the end of an object that all required fields were seen.
+func (s *scanner) checkRequired(shape *shape, seen uint64) *fault {
 	if name := shape.missing(seen); name != "" {
 		return faultf("the field %q is missing", name)
 	}
 	return nil
 }
 
+// list checks the rest of a list, after its opening bracket.
 func (s *scanner) list(shape *shape) *fault {
 	if s.take(']') {
 		return nil
@@ -217,7 +226,7 @@ func (s *scanner) list(shape *shape) *fault {
 		if shape.most > 0 && count >= shape.most {
 			return &fault{code: dfs.TooLarge, reason: fmt.Sprintf("at most %d are allowed", shape.most)}
 		}
-		if s.next() == 'n' && shape.element != nil {
+		if s.peek() == 'n' && shape.element != nil { // a Go slice takes no null
 			return faultf("it cannot be null").in("[" + strconv.Itoa(count) + "]")
 		}
 		if f := s.value(element); f != nil {
@@ -227,16 +236,16 @@ func (s *scanner) list(shape *shape) *fault {
 			continue
 		}
 		if !s.take(']') {
-			return s.broken()
+			return s.syntaxFault()
 		}
 		return nil
 	}
 }
 
-// text passes over a string and returns what is between its quotes, and whether
+// text skips a string and returns what is between its quotes, and whether
 // something in it is escaped.
 func (s *scanner) text() (content []byte, escaped bool, f *fault) {
-	s.at++
+	s.at++ // the opening quote
 	begin := s.at
 	for s.at < len(s.data) {
 		switch c := s.data[s.at]; {
@@ -254,52 +263,55 @@ func (s *scanner) text() (content []byte, escaped bool, f *fault) {
 			s.at++
 		}
 	}
-	return nil, false, s.broken()
+	return nil, false, s.syntaxFault()
 }
 
-// escape passes over what begins with a backslash.
+// escape checks and skips the escape sequence that begins at the current backslash.
 func (s *scanner) escape() *fault {
 	if s.at+1 >= len(s.data) {
 		s.at = len(s.data)
-		return s.broken()
+		return s.syntaxFault()
 	}
 	switch s.data[s.at+1] {
 	case '"', '\\', '/', 'b', 'f', 'n', 'r', 't':
 		s.at += 2
 		return nil
 	case 'u':
-		high, ok := s.unit()
+		high, ok := s.unicodeEscape()
 		if !ok {
-			return s.broken()
+			return s.syntaxFault()
 		}
 		if high < 0xd800 || high > 0xdfff { // no surrogate, so a whole character
 			return nil
 		}
 		// A high surrogate (d800 to dbff) must be followed by a low one (dc00 to dfff).
-		if low, ok := s.unit(); !ok || high > 0xdbff || low < 0xdc00 || low > 0xdfff {
+		low, ok := s.unicodeEscape()
+		isHigh := high <= 0xdbff
+		lowFollows := ok && 0xdc00 <= low && low <= 0xdfff
+		if !isHigh || !lowFollows {
 			return faultf("\\u%04x is half of a character, and the other half is not beside it", high)
 		}
 		return nil
 	}
-	return s.broken()
+	return s.syntaxFault()
 }
 
-const unitLength = len(`\u0000`)
+const unicodeEscapeLength = len(`\u0000`)
 
-// unit passes over \u and four hexadecimal digits, if those come next.
-func (s *scanner) unit() (rune, bool) {
-	r, ok := unitOf(s.data[s.at:])
+// unicodeEscape consumes \u and four hexadecimal digits, if those come next, and returns their UTF-16 code unit.
+func (s *scanner) unicodeEscape() (rune, bool) {
+	r, ok := parseUnicodeEscape(s.data[s.at:])
 	if ok {
-		s.at += unitLength
+		s.at += unicodeEscapeLength
 	}
 	return r, ok
 }
 
-func unitOf(text []byte) (r rune, ok bool) {
-	if len(text) < unitLength || text[0] != '\\' || text[1] != 'u' {
+func parseUnicodeEscape(text []byte) (r rune, ok bool) {
+	if len(text) < unicodeEscapeLength || text[0] != '\\' || text[1] != 'u' {
 		return 0, false
 	}
-	for _, c := range text[2:unitLength] {
+	for _, c := range text[2:unicodeEscapeLength] {
 		switch {
 		case c >= '0' && c <= '9':
 			r = r<<4 | rune(c-'0')
@@ -314,7 +326,7 @@ func unitOf(text []byte) (r rune, ok bool) {
 	return r, true
 }
 
-// unescape decodes the \u escapes in a field name that text has accepted. It need not be fast, because normal names
+// unescape decodes the \u escapes in a field name that the scanner has accepted. It need not be fast: normal names
 // have no escapes. It decodes neither surrogate pairs nor escapes like \n, because no known name has those
 // characters.
 func unescape(name []byte) []byte {
@@ -324,24 +336,25 @@ func unescape(name []byte) []byte {
 			plain = append(plain, name[i])
 			continue
 		}
-		if r, ok := unitOf(name[i:]); ok {
+		if r, ok := parseUnicodeEscape(name[i:]); ok {
 			plain = utf8.AppendRune(plain, r)
-			i += unitLength - 1
+			i += unicodeEscapeLength - 1
 			continue
 		}
-		i++
+		i++ // another escape: keep both of its bytes
 		plain = append(plain, '\\', name[i])
 	}
 	return plain
 }
 
-// number passes over a number. Whether it is one is left to encoding/json.
+// number skips the characters of a number, and checks only their count. encoding/json checks the syntax.
 func (s *scanner) number() *fault {
 	begin := s.at
 	for s.at < len(s.data) {
 		switch c := s.data[s.at]; {
 		case c >= '0' && c <= '9', c == '-', c == '+', c == '.', c == 'e', c == 'E':
-			if s.at++; s.at-begin > maxNumber {
+			s.at++
+			if s.at-begin > maxNumber {
 				return faultf("a number of more than %d characters is not possible", maxNumber)
 			}
 		default:
@@ -351,16 +364,17 @@ func (s *scanner) number() *fault {
 	return nil
 }
 
-func (s *scanner) word(want string) *fault {
+// literal consumes want, which is true, false or null.
+func (s *scanner) literal(want string) *fault {
 	if len(s.data)-s.at < len(want) || string(s.data[s.at:s.at+len(want)]) != want {
-		return s.broken()
+		return s.syntaxFault()
 	}
 	s.at += len(want)
 	return nil
 }
 
-// broken returns the fault for a syntax error at the current position.
-func (s *scanner) broken() *fault {
+// syntaxFault returns the fault for a syntax error at the current position.
+func (s *scanner) syntaxFault() *fault {
 	if s.at >= len(s.data) {
 		return faultf("it ends in the middle of the JSON")
 	}

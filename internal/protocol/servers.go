@@ -9,7 +9,8 @@ import (
 // MaxTokenLife bounds TokenRequest.Seconds.
 const MaxTokenLife = 30 * 24 * time.Hour
 
-// TokenRequest is the body of POST /cluster/tokens. The caller makes the secret of the token.
+// TokenRequest is the body of POST /cluster/tokens. It registers a join token, which a new server can redeem for the
+// cluster secret. The caller generates the token's secret, and sends only its hash.
 type TokenRequest struct {
 	Hash    dfs.Fingerprint `json:"hash" dfs:"required"` // SHA-256 of the secret
 	Seconds int64           `json:"seconds" dfs:"required"`
@@ -56,8 +57,8 @@ type StopCheckReply struct {
 // MaintenanceRequest is the body of POST /nodes/maintenance.
 type MaintenanceRequest struct {
 	ID      dfs.NodeID `json:"id" dfs:"required"`
-	Seconds int64      `json:"seconds" dfs:"required"` // from now; 0 ends it
-	Restart bool       `json:"restart,omitempty"`      // the server is stopping: it ends with its next start
+	Seconds int64      `json:"seconds" dfs:"required"` // how long repair waits for the node; 0 ends maintenance
+	Restart bool       `json:"restart,omitempty"`      // the maintenance also ends when the node starts again
 }
 
 // MaintenanceReply is the response to POST /nodes/maintenance.

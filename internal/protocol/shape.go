@@ -18,17 +18,17 @@ type shape struct {
 	fields   []field // of an object; nil for all else
 	required uint64  // which fields must be there, a bit for each: a type has at most 64
 	element  *shape  // of a list; nil for all else
-	most     int     // elements of the list, 0: as many as fit
+	most     int     // the maximum length of the list; 0 for no limit
 }
 
 type field struct {
 	name     string
-	nonempty bool // "" is not the same as nothing, and refused
-	nullable bool // null is the same as nothing, also for a strict reader
+	nonempty bool // "" is refused
+	nullable bool // null means the same as a missing field, even in strict decoding
 	shape    *shape
 }
 
-// anything is the shape of values that have nothing to be looked into.
+// anything is the shape without rules: the scanner checks only the syntax of such a value.
 var anything = &shape{}
 
 // tagName is the key of the struct tag with the rules that encoding/json lacks, separated by commas:
@@ -41,10 +41,10 @@ var anything = &shape{}
 // Make no new field nullable: a condition that is null by mistake must not make a change unconditional.
 const tagName = "dfs"
 
-// shapes is the shape of each type that was met, made once.
+// shapes caches the results of shapeOf.
 var shapes sync.Map // reflect.Type to *shape
 
-// shapeOf returns the shape of what a pointer of type t leads to.
+// shapeOf returns the shape of type t, or of the type that t points to.
 func shapeOf(t reflect.Type) *shape {
 	if known, ok := shapes.Load(t); ok {
 		return known.(*shape)
@@ -58,20 +58,20 @@ var (
 	textUnmarshaler = reflect.TypeFor[encoding.TextUnmarshaler]()
 )
 
-// makeShape follows a type all the way down: none of those that are sent
-// contains itself.
+// makeShape builds the shape of a type recursively. The recursion ends because no message type contains itself.
 func makeShape(t reflect.Type) *shape {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	if at := reflect.PointerTo(t); at.Implements(unmarshaler) || at.Implements(textUnmarshaler) { // it decodes itself
+	pointer := reflect.PointerTo(t)
+	if pointer.Implements(unmarshaler) || pointer.Implements(textUnmarshaler) { // the type decodes itself
 		return anything
 	}
 	switch t.Kind() {
 	case reflect.Struct:
-		made := &shape{fields: []field{}}
-		made.add(t)
-		return made
+		s := &shape{fields: []field{}} // not nil, so that even an empty struct counts as an object
+		s.add(t)
+		return s
 	case reflect.Slice:
 		return &shape{element: makeShape(t.Elem())}
 	}
@@ -80,42 +80,40 @@ func makeShape(t reflect.Type) *shape {
 
 // add adds the fields of a struct, and those of the structs that it embeds.
 func (s *shape) add(t reflect.Type) {
-	for of := range t.Fields() {
-		of := of
-		name, _, _ := strings.Cut(of.Tag.Get("json"), ",")
+	for goField := range t.Fields() {
+		name, _, _ := strings.Cut(goField.Tag.Get("json"), ",")
 		switch {
-		case of.Anonymous && name == "" && of.Type.Kind() == reflect.Struct:
-			s.add(of.Type)
+		case goField.Anonymous && name == "" && goField.Type.Kind() == reflect.Struct:
+			s.add(goField.Type)
 			continue
-		case !of.IsExported() || name == "-":
+		case !goField.IsExported() || name == "-":
 			continue
 		case name == "":
-			name = of.Name
+			name = goField.Name
 		}
-		made, nonempty, nullable := makeShape(of.Type), false, false
-		for rule := range strings.SplitSeq(of.Tag.Get(tagName), ",") {
+		f := field{name: name, shape: makeShape(goField.Type)}
+		for rule := range strings.SplitSeq(goField.Tag.Get(tagName), ",") {
 			switch rule {
 			case "required":
-				s.required |= 1 << len(s.fields)
+				s.required |= 1 << len(s.fields) // the index that f is about to get
 			case "nonempty":
-				nonempty = true
+				f.nonempty = true
 			case "nullable":
-				nullable = true
+				f.nullable = true
 			}
 			if most, ok := strings.CutPrefix(rule, "max="); ok {
-				made.most, _ = strconv.Atoi(most) // TestTags checks that every tag is well formed
+				f.shape.most, _ = strconv.Atoi(most) // TestTags checks that every tag is well formed
 			}
 		}
-		s.fields = append(s.fields, field{name, nonempty, nullable, made})
+		s.fields = append(s.fields, f)
 	}
 }
 
-// find returns which field a name belongs to, -1 for none. It ignores case, as
-// encoding/json does. Names mostly come in the order of the fields, so it tries the one
-// after the last first.
-func (s *shape) find(name []byte, next int) int {
-	if next < len(s.fields) && s.fields[next].name == string(name) {
-		return next
+// find returns the index of the field with that name, or -1. It ignores case, as encoding/json does. It tries the
+// index hint first: names mostly come in the order of the fields, so the caller can guess the next one.
+func (s *shape) find(name []byte, hint int) int {
+	if hint < len(s.fields) && s.fields[hint].name == string(name) {
+		return hint
 	}
 	for i := range s.fields {
 		if strings.EqualFold(s.fields[i].name, string(name)) {
@@ -125,12 +123,12 @@ func (s *shape) find(name []byte, next int) int {
 	return -1
 }
 
-// mayBeNull tells whether the value has fields, and each of them is nullable.
+// mayBeNull tells whether a whole body of this shape may be null. It may if it has fields, and all are nullable.
 func (s *shape) mayBeNull() bool {
 	return len(s.fields) > 0 && !slices.ContainsFunc(s.fields, func(f field) bool { return !f.nullable })
 }
 
-// missing returns the first name that is required and was not seen, "" for none.
+// missing returns the name of the first required field whose bit is not set in seen, or "".
 func (s *shape) missing(seen uint64) string {
 	if lacking := s.required &^ seen; lacking != 0 {
 		return s.fields[bits.TrailingZeros64(lacking)].name

@@ -6,8 +6,8 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 )
 
-// MemberStatusReply answers GET /status/member: how one NameNode is, and what its history has
-// since the time that was asked for.
+// MemberStatusReply answers GET /status/member: the status of one NameNode, and its history since the time
+// in QuerySince.
 type MemberStatusReply struct {
 	NameNode health.NameNode `json:"namenode"`
 	History  health.History  `json:"history"`

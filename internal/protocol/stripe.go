@@ -43,7 +43,7 @@ type Shard struct {
 // MaxShardHolders bounds Shard.Holders.
 const MaxShardHolders = 3
 
-// ID returns that of the stripe, which is that of its first parity chunk.
+// ID returns the ID of the stripe, which is the ID of its first parity chunk.
 func (s *Stripe) ID() dfs.ChunkID { return s.Shards[s.Data].ID }
 
 // StripeRequest is the body of POST /stripes, by which a DataNode that holds parity asks for the stripe
@@ -51,5 +51,5 @@ func (s *Stripe) ID() dfs.ChunkID { return s.Shards[s.Data].ID }
 type StripeRequest struct {
 	ID      dfs.NodeID  `json:"id" dfs:"required"`
 	Chunk   dfs.ChunkID `json:"chunk" dfs:"required"`
-	Voucher string      `json:"voucher,omitempty"` // from the reader's chunk access token
+	Voucher string      `json:"voucher,omitempty"` // from the reader's access token: proves that it may read Chunk
 }

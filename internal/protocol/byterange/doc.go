@@ -1,4 +1,4 @@
-// Package byterange is what is read of one chunk: which bytes are requested, and how the response of a
+// Package byterange describes a read of a part of one chunk: which bytes are requested, and how the response of a
 // DataNode is verified against the checksum in the namespace. It sends nothing itself.
 //
 // CRCs combine. So a reader who has some bytes of a chunk, the CRC of all bytes before them and the

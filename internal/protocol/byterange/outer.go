@@ -22,28 +22,30 @@ func parseOuter(text string) (Outer, error) {
 	return Outer{before, after}, nil
 }
 
-// Outer computes the checksums around the range from those of the chunk's blocks, and from the
-// bytes of the at most two blocks that the range has only in part. It never derives one from the
-// other, so a reader notices damage in those blocks too.
+// Outer computes the checksums of the bytes before and after the range. For the blocks that lie wholly outside the
+// range, it combines their stored checksums, which are in blocks. If the range begins or ends inside a block, it gets
+// that block from readBlock, and sums the bytes outside the range. It does not use the stored checksum of such a
+// block, so a reader notices damage anywhere in it.
 func (p Range) Outer(blocks []dfs.Checksum, readBlock func(index int) ([]byte, error)) (Outer, error) {
 	wide := p.Blocks()
 	around := outerOfBlocks(blocks, wide)
 	first, last := int(p.From/dfs.BlockSize), int((p.To-1)/dfs.BlockSize)
 	var block []byte
 	var err error
-	if p.From > wide.From {
+	if p.From > wide.From { // the range begins inside a block
 		if block, err = readBlock(first); err != nil {
 			return Outer{}, err
 		}
 		around.Before = around.Before.Update(block[:p.From-wide.From])
 	}
-	if p.To < wide.To {
-		if block == nil || last != first {
+	if p.To < wide.To { // the range ends inside a block
+		if block == nil || last != first { // else that block was read above
 			if block, err = readBlock(last); err != nil {
 				return Outer{}, err
 			}
 		}
-		around.After = dfs.Combine(dfs.ChecksumOf(block[p.To%dfs.BlockSize:]), around.After, p.Size-wide.To)
+		restOfBlock := dfs.ChecksumOf(block[p.To%dfs.BlockSize:])
+		around.After = dfs.Combine(restOfBlock, around.After, p.Size-wide.To)
 	}
 	return around, nil
 }

@@ -15,7 +15,7 @@ const readStep = 256 << 10
 // Range is a range of one chunk.
 type Range struct {
 	protocol.LocatedChunk
-	From, To int64 // bytes from the start of the chunk
+	From, To int64 // offsets in the chunk; To is exclusive
 	At       int64 // the offset of the range in its file
 }
 
@@ -58,9 +58,11 @@ func (p Range) Read(response *http.Response, fill func([]byte) error, buffer []b
 	if err != nil {
 		return err
 	}
-	sum := around.Before
 	// If whole blocks were sent, the bytes before and after the range are read only for the checksum.
-	for _, part := range [][]byte{make([]byte, p.From-sent.From), buffer, make([]byte, sent.To-p.To)} {
+	leading := make([]byte, p.From-sent.From)
+	trailing := make([]byte, sent.To-p.To)
+	sum := around.Before
+	for _, part := range [][]byte{leading, buffer, trailing} {
 		for step := range slices.Chunk(part, readStep) {
 			if err := fill(step); err != nil {
 				return err
@@ -74,21 +76,25 @@ func (p Range) Read(response *http.Response, fill func([]byte) error, buffer []b
 	return nil
 }
 
-// accept reads the head of a response: which bytes follow, and the checksums of all others.
+// accept checks the headers of a response. It returns the range that the body has, and the checksums around that range.
 func (p Range) accept(response *http.Response) (sent Range, around Outer, err error) {
 	if p.Whole() {
 		return p, Outer{}, p.expect(response, http.StatusOK, "")
 	}
-	exact := response.Header.Get(protocol.HeaderOuterChecksums)
+	// The DataNode sends either the exact range with the checksums around it, or whole blocks with the checksums of all
+	// blocks.
+	outerChecksums := response.Header.Get(protocol.HeaderOuterChecksums)
+	isExact := outerChecksums != ""
 	sent = p
-	if exact == "" { // the DataNode has sent whole blocks, with their checksums
+	if !isExact {
 		sent = p.Blocks()
 	}
-	if err := sent.expect(response, http.StatusPartialContent, fmt.Sprintf("bytes %d-%d/%d", sent.From, sent.To-1, p.Size)); err != nil {
+	contentRange := fmt.Sprintf("bytes %d-%d/%d", sent.From, sent.To-1, p.Size)
+	if err := sent.expect(response, http.StatusPartialContent, contentRange); err != nil {
 		return sent, around, err
 	}
-	if exact != "" {
-		around, err = parseOuter(exact)
+	if isExact {
+		around, err = parseOuter(outerChecksums)
 		return sent, around, err
 	}
 	blocks, err := protocol.ParseBlocks(response.Header.Get(protocol.HeaderBlocks), p.Size)
@@ -99,11 +105,11 @@ func (p Range) accept(response *http.Response) (sent Range, around Outer, err er
 }
 
 // expect refuses a response about other bytes than were requested.
-func (p Range) expect(response *http.Response, status int, place string) error {
+func (p Range) expect(response *http.Response, status int, contentRange string) error {
 	if response.ContentLength >= 0 && response.ContentLength != p.Length() {
 		return dfs.Errorf(dfs.Corrupt, "it sends %d bytes of its replica, not %d", response.ContentLength, p.Length())
 	}
-	if got := response.Header.Get("Content-Range"); response.StatusCode != status || got != place {
+	if got := response.Header.Get("Content-Range"); response.StatusCode != status || got != contentRange {
 		return dfs.Errorf(dfs.Corrupt, "it responded %d with the range %.60q, which was not requested", response.StatusCode, got)
 	}
 	return nil

@@ -20,7 +20,8 @@ type Verifier struct {
 	read   func(p []byte, offset int64) error
 }
 
-// NewVerifier takes the checksums of a replica's blocks, and the function that reads it. Errors: Corrupt.
+// NewVerifier returns a Verifier for a replica of the range's chunk, given the replica's block checksums and a
+// function that reads the replica. It fails with dfs.Corrupt unless those checksums combine to the chunk's.
 func (p Range) NewVerifier(blocks []dfs.Checksum, read func(p []byte, offset int64) error) (Verifier, error) {
 	if want := (p.Size + dfs.BlockSize - 1) / dfs.BlockSize; int64(len(blocks)) != want {
 		return Verifier{}, dfs.Errorf(dfs.Corrupt, "its replica has %d blocks, not %d", len(blocks), want)
@@ -40,7 +41,7 @@ func (p Range) NewVerifier(blocks []dfs.Checksum, read func(p []byte, offset int
 func (v Verifier) Step(buffer []byte, offset int64) (int, error) {
 	skip := offset % dfs.BlockSize
 	length := min(int64(len(buffer)), ReplicaStep)
-	if offset+length < v.size {
+	if offset+length < v.size { // round down to whole blocks; only the chunk's last block may be shorter
 		length -= length % dfs.BlockSize
 	}
 	if skip == 0 && length > 0 {

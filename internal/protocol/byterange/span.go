@@ -28,7 +28,8 @@ func Join(ranges []Range, gap int64) (spans []Span) {
 	return spans
 }
 
-// Scatter copies the parts from the bytes of the span into those of their file, which begin at an offset.
+// Scatter copies each part from data, which has the bytes of the span, to its place in file, which has the bytes of
+// the file from offset on.
 func (s Span) Scatter(data, file []byte, offset int64) {
 	for _, p := range s.Parts {
 		copy(file[p.At-offset:], data[p.From-s.From:p.To-s.From])

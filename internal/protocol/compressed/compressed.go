@@ -22,7 +22,7 @@ const (
 	retryEvery  = 8
 )
 
-// Neither starts a goroutine, and both are safe for concurrent use.
+// The shared zstd encoder and decoder start no goroutines, and are safe for concurrent use.
 var (
 	sharedEncoder = sync.OnceValues(func() (*zstd.Encoder, error) {
 		return zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false), zstd.WithWindowSize(dfs.BlockSize),
@@ -36,22 +36,28 @@ var (
 // Compress returns the compressed chunk for content, or nil if that would save less than a tenth.
 func Compress(content []byte) []byte {
 	encoder, err := sharedEncoder()
-	if err != nil { // only of its options, which are constants; a plain chunk is always right
+	if err != nil { // only bad options could cause it, and storing the chunk uncompressed is always correct
 		return nil
 	}
 	var frames [][]byte
-	// misses counts the blocks in a row that are stored uncompressed. A block must shrink by more than an eighth.
-	size, misses := trailerSize, 0
+	size := trailerSize                                             // of the compressed chunk
+	misses := 0                                                     // the blocks in a row that are stored uncompressed
 	scratch := make([]byte, 0, min(len(content), dfs.BlockSize)+64) // with room for zstd's own headers
 	for block := range slices.Chunk(content, dfs.BlockSize) {
-		frame := block
+		shrinks := false // by more than an eighth
 		if misses < giveUpAfter || misses%retryEvery == 0 {
-			if scratch = encoder.EncodeAll(block, scratch[:0]); len(scratch) < len(block)-len(block)/8 {
-				frame, misses = slices.Clone(scratch), -1 // 0 after the increment below
-			}
+			scratch = encoder.EncodeAll(block, scratch[:0])
+			shrinks = len(scratch) < len(block)-len(block)/8
 		}
-		misses++
-		frames, size = append(frames, frame), size+len(frame)+entrySize
+		frame := block
+		if shrinks {
+			frame = slices.Clone(scratch)
+			misses = 0
+		} else {
+			misses++
+		}
+		frames = append(frames, frame)
+		size += len(frame) + entrySize
 	}
 	if size >= len(content)-len(content)/10 {
 		return nil
@@ -60,12 +66,13 @@ func Compress(content []byte) []byte {
 	for _, frame := range frames {
 		chunk = append(chunk, frame...)
 	}
-	for block := range slices.Chunk(content, dfs.BlockSize) {
+	for block := range slices.Chunk(content, dfs.BlockSize) { // the table; frames[0] is the frame of this block
 		chunk = binary.LittleEndian.AppendUint32(chunk, uint32(len(frames[0])))
 		chunk = binary.LittleEndian.AppendUint32(chunk, uint32(dfs.ChecksumOf(block)))
 		frames = frames[1:]
 	}
-	return append(binary.LittleEndian.AppendUint32(chunk, uint32(len(content))), magic...)
+	chunk = binary.LittleEndian.AppendUint32(chunk, uint32(len(content)))
+	return append(chunk, magic...)
 }
 
 // Memory is how many bytes a Reader needs at most, whatever the chunk claims: a frame, a block, and three times
@@ -74,12 +81,12 @@ const Memory = 2*dfs.BlockSize + 3*entrySize*dfs.MaxChunkSize/dfs.BlockSize
 
 // Reader gives the content of a compressed chunk. It is not safe for concurrent use.
 type Reader struct {
-	Length   int64
+	Length   int64          // of the content
 	Checksum dfs.Checksum   // of the content, as the table has it
-	Blocks   []dfs.Checksum // likewise
+	Blocks   []dfs.Checksum // the checksum of each block of the content, as the table has it
 
 	source       io.ReaderAt
-	starts       []int64 // of the frames, and their end
+	starts       []int64 // the offset of each frame in the chunk, and then the end of the last frame
 	frame, block []byte  // buffers that are reused
 }
 
@@ -106,11 +113,14 @@ func NewReader(source io.ReaderAt, size int64) (*Reader, error) {
 		return nil, err
 	}
 	for i := range int(count) {
-		length, sum := int64(binary.LittleEndian.Uint32(table[i*entrySize:])), dfs.Checksum(binary.LittleEndian.Uint32(table[i*entrySize+4:]))
+		entry := table[i*entrySize:]
+		length := int64(binary.LittleEndian.Uint32(entry))
+		sum := dfs.Checksum(binary.LittleEndian.Uint32(entry[4:]))
 		if length < 1 || length > r.blockLength(i) {
 			return nil, malformed("frame %d claims %d bytes", i, length)
 		}
-		r.starts, r.Blocks = append(r.starts, r.starts[i]+length), append(r.Blocks, sum)
+		r.starts = append(r.starts, r.starts[i]+length)
+		r.Blocks = append(r.Blocks, sum)
 		r.Checksum = dfs.Combine(r.Checksum, sum, r.blockLength(i))
 	}
 	if r.starts[count] != tableAt {
@@ -145,17 +155,19 @@ func (r *Reader) Fill(content []byte) error {
 	return nil
 }
 
+// decode reads frame i, and puts its verified content into block, which has the length of that content.
 func (r *Reader) decode(i int, block []byte) error {
 	frame := block // a frame that is not compressed is read straight into block
 	length := int(r.starts[i+1] - r.starts[i])
-	if length < len(block) {
+	isCompressed := length < len(block)
+	if isCompressed {
 		r.frame = slices.Grow(r.frame[:0], length)[:length]
 		frame = r.frame
 	}
 	if err := readAt(r.source, frame, r.starts[i]); err != nil {
 		return err
 	}
-	if length < len(block) {
+	if isCompressed {
 		decoder, err := sharedDecoder()
 		if err != nil {
 			return dfs.Errorf(dfs.Internal, "there is no zstd decoder: %w", err)
@@ -167,7 +179,7 @@ func (r *Reader) decode(i int, block []byte) error {
 		if len(decoded) != len(block) {
 			return malformed("frame %d holds %d bytes, not %d", i, len(decoded), len(block))
 		}
-		if &decoded[0] != &block[0] {
+		if &decoded[0] != &block[0] { // the decoder has used another buffer
 			copy(block, decoded)
 		}
 	}
@@ -177,6 +189,7 @@ func (r *Reader) decode(i int, block []byte) error {
 	return nil
 }
 
+// readAt fills p. It ignores the io.EOF that an io.ReaderAt may return together with the last bytes.
 func readAt(source io.ReaderAt, p []byte, offset int64) error {
 	if n, err := source.ReadAt(p, offset); n < len(p) {
 		return err

@@ -15,7 +15,7 @@ import (
 const (
 	// ContentType is that of a batch and of its response.
 	ContentType = "application/x-dfs-batch"
-	// HeaderReasons, with the value 1, says that the sender of a batch reads results that have a reason.
+	// HeaderReasons, with the value 1, says that the sender of a batch can decode errors that have a dfs.Reason.
 	HeaderReasons = "X-DFS-Reasons"
 	// MaxItems is how many items a frame has at most.
 	MaxItems = 64
@@ -45,7 +45,7 @@ func Failed[A any](count int, err error) []Result[A] {
 // both encode and decode, depending on the direction of the codec.Coder.
 type Kind[Q, A any] struct {
 	Route    protocol.Route
-	Alone    protocol.Route // the plain route that an item stands for; zero for IDs, which has none, and Changes, whose items name it
+	Alone    protocol.Route // the plain route that an item stands for; zero for the kinds IDs and Changes
 	request  func(*Q, *codec.Coder)
 	response func(*A, *codec.Coder)
 	earlier  *Kind[Q, A] // the version before this one; nil for version 1
@@ -58,12 +58,13 @@ func (k *Kind[Q, A]) version() byte {
 	return k.earlier.version() + 1
 }
 
-// next returns the next version of a kind.
-func (k Kind[Q, A]) next(request func(*Q, *codec.Coder), respond func(*A, *codec.Coder)) Kind[Q, A] {
-	return Kind[Q, A]{k.Route, k.Alone, request, respond, &k}
+// next returns the next version of a kind, which codes its items with the given functions.
+func (k Kind[Q, A]) next(request func(*Q, *codec.Coder), response func(*A, *codec.Coder)) Kind[Q, A] {
+	return Kind[Q, A]{Route: k.Route, Alone: k.Alone, request: request, response: response, earlier: &k}
 }
 
-// Of returns the version of the kind that a frame is in, to read it and to answer it.
+// Of returns the version of k that the first byte of a frame names. A server decodes and answers the frame with that
+// version. If there is no such version, the result's Decode refuses the frame.
 func (k *Kind[Q, A]) Of(data []byte) *Kind[Q, A] {
 	if len(data) > 0 && data[0] < k.version() && k.earlier != nil {
 		return k.earlier.Of(data)
@@ -79,15 +80,17 @@ func (k *Kind[Q, A]) Decode(data []byte) ([]Q, error) { return decode(k.version(
 
 // EncodeResults makes the frame that answers a batch. Errors lose their reasons.
 func (k *Kind[Q, A]) EncodeResults(results []Result[A]) []byte {
-	return encode(k.version(), results, k.result)
+	return encode(k.version(), results, k.codeResult)
 }
 
 // EncodeWithReasons is EncodeResults for a batch with HeaderReasons.
 func (k *Kind[Q, A]) EncodeWithReasons(results []Result[A]) []byte {
-	return encode(k.version(), results, func(o *Result[A], x *codec.Coder) { k.resultWith(dfs.ReasonOf(o.Err), o, x) })
+	return encode(k.version(), results, func(result *Result[A], x *codec.Coder) {
+		k.codeResultWith(dfs.ReasonOf(result.Err), result, x)
+	})
 }
 
-// ReadResults reads the response to count requests, which has length bytes. Errors: those
+// ReadResults reads a response of length bytes, which must have count results. Errors: those
 // of body, and dfs.Invalid.
 func (k *Kind[Q, A]) ReadResults(body io.Reader, length int64, count int) ([]Result[A], error) {
 	if length < 0 || length > k.Route.ResponseLimit.Bytes {
@@ -97,7 +100,7 @@ func (k *Kind[Q, A]) ReadResults(body io.Reader, length int64, count int) ([]Res
 	if _, err := io.ReadFull(body, data); err != nil {
 		return nil, err
 	}
-	results, err := decode(k.version(), data, k.result)
+	results, err := decode(k.version(), data, k.codeResult)
 	if err == nil && len(results) != count {
 		return nil, dfs.Errorf(dfs.Invalid, "the response to a batch of %d items has %d results", count, len(results))
 	}
@@ -112,45 +115,52 @@ const (
 	refusedWithReason
 )
 
-func (k *Kind[Q, A]) result(o *Result[A], x *codec.Coder) { k.resultWith("", o, x) }
+// codeResult encodes a result without its reason, or decodes any result.
+func (k *Kind[Q, A]) codeResult(result *Result[A], x *codec.Coder) { k.codeResultWith("", result, x) }
 
-// resultWith encodes or decodes one result. When encoding, reason is sent with an error unless it is "". When
+// codeResultWith encodes or decodes one result. When encoding, reason is sent with an error unless it is "". When
 // decoding, the argument is ignored.
-func (k *Kind[Q, A]) resultWith(reason dfs.Reason, o *Result[A], x *codec.Coder) {
-	state, rejection := done, protocol.ErrorBody{}
+func (k *Kind[Q, A]) codeResultWith(reason dfs.Reason, result *Result[A], x *codec.Coder) {
+	// Work out what to encode. When decoding, result is still zero, and x overwrites state and rejection below.
+	state := done
+	var rejection protocol.ErrorBody
 	switch {
-	case errors.Is(o.Err, ErrAlone):
+	case errors.Is(result.Err, ErrAlone):
 		state = alone
-	case o.Err != nil:
-		state, rejection = refused, protocol.BodyOf(o.Err)
+	case result.Err != nil:
+		state = refused
+		rejection = protocol.BodyOf(result.Err)
 		limit := maxMessage
 		if reason != "" {
-			state, limit = refusedWithReason, maxMessage-1-dfs.MaxReasonLength // room for the reason and its length
+			state = refusedWithReason
+			limit -= 1 + dfs.MaxReasonLength // room for the reason and its length
 		}
 		rejection.Message = strings.ToValidUTF8(rejection.Message[:min(len(rejection.Message), limit)], "")
 	}
-	var read error
-	switch codec.UpTo(x, &state, uint64(refusedWithReason)); state {
+	codec.UpTo(x, &state, uint64(refusedWithReason))
+	var decodedErr error
+	switch state {
 	case done:
-		k.response(&o.Response, x)
+		k.response(&result.Response, x)
 	case refused, refusedWithReason:
 		codec.Text(x, &rejection.Code, maxCode)
 		codec.Text(x, &rejection.Message, maxMessage)
 		if state == refusedWithReason {
 			codec.Text(x, &rejection.Reason, dfs.MaxReasonLength)
 		}
-		rejection.Code = cmp.Or(rejection.Code, dfs.Internal) // the empty code means success
-		read = rejection.Err()
+		rejection.Code = cmp.Or(rejection.Code, dfs.Internal) // an empty code would pass for success
+		decodedErr = rejection.Err()
 	case alone:
-		read = ErrAlone
+		decodedErr = ErrAlone
 	}
 	if x.Reads() {
-		o.Err = read
+		result.Err = decodedErr
 	}
 }
 
+// encode returns a frame: the version byte, and then the list of items.
 func encode[T any](version byte, items []T, code func(*T, *codec.Coder)) []byte {
-	size := usualItem * len(items)
+	size := usualItem * len(items) // an estimate, so that the buffer seldom grows
 	for i := range items {
 		switch item := any(&items[i]).(type) {
 		case *Chunk:
@@ -169,7 +179,8 @@ func decode[T any](version byte, data []byte, code func(*T, *codec.Coder)) (item
 		return nil, dfs.Errorf(dfs.Invalid, "this is not a batch of version %d; docs/dev/internal-api.md describes the format", version)
 	}
 	x := codec.Reader(data[1:])
-	if codec.ListUpTo(x, &items, MaxItems, code); !x.Done() || len(items) == 0 {
+	codec.ListUpTo(x, &items, MaxItems, code)
+	if !x.Done() || len(items) == 0 {
 		return nil, dfs.Errorf(dfs.Invalid, "the batch is damaged, or does not have 1 to %d items; docs/dev/internal-api.md describes the format", MaxItems)
 	}
 	return items, nil

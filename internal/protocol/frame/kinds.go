@@ -9,8 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// The kinds of batches. Each lists its batch route, the equivalent plain route, and the functions that code a
-// request and a response in version 1 of the format. Each call of next adds a later version with its two functions.
+// The kinds of batches. Each literal is version 1 of a kind: its batch route, the equivalent plain route, the
+// functions that code a request and a response, and nil for no earlier version. Each call of next adds a later version
+// with its two functions.
 var (
 	// IDs reserves chunk IDs and DataNodes at the leader, for small files that are yet to be written. A request is
 	// the replication, 0 for the default.
@@ -18,17 +19,25 @@ var (
 	// Chunks stores chunks on a DataNode. A response says what it holds durably.
 	Chunks = Kind[Chunk, protocol.ChunkInfo]{protocol.BatchChunks, protocol.PutChunk, (*Chunk).code, codeChunkInfo, nil}
 	// Put makes files whose chunks are stored.
-	Put = Kind[File, protocol.PutReply]{protocol.BatchPut, protocol.PutFile, (*File).code, codePutReply, nil}.next(codeFile2, codePutReply2)
+	Put = Kind[File, protocol.PutReply]{protocol.BatchPut, protocol.PutFile, (*File).code, codePutReply, nil}.
+		next(codeFile2, codePutReply2)
 	// Get asks for the chunks of files, by their paths.
-	Get = Kind[string, protocol.File]{protocol.BatchGet, protocol.GetFile, codePath, codeLayout, nil}.next(codePath, codeLayout2).next(codePath, codeLayout3)
+	Get = Kind[string, protocol.File]{protocol.BatchGet, protocol.GetFile, codePath, codeLayout, nil}.
+		next(codePath, codeLayout2).
+		next(codePath, codeLayout3)
 	// Read fetches whole chunks from a DataNode.
 	Read = Kind[Wanted, []byte]{protocol.BatchRead, protocol.GetChunk, (*Wanted).code, codeData, nil}
-	// Stat asks what stands at paths.
-	Stat = Kind[string, protocol.Entry]{protocol.BatchStat, protocol.Stat, codePath, codeEntry, nil}.next(codePath, codeEntry2).next(codePath, codeEntry3)
+	// Stat asks for the entries at paths.
+	Stat = Kind[string, protocol.Entry]{protocol.BatchStat, protocol.Stat, codePath, codeEntry, nil}.
+		next(codePath, codeEntry2).
+		next(codePath, codeEntry3)
 	// List asks for pages of directories.
-	List = Kind[Page, protocol.Listing]{protocol.BatchList, protocol.List, (*Page).code, listingOf(codeEntry), nil}.next((*Page).code, listingOf(codeEntry2)).next((*Page).code, listingOf(codeEntry3))
+	List = Kind[Page, protocol.Listing]{protocol.BatchList, protocol.List, (*Page).code, listingOf(codeEntry), nil}.
+		next((*Page).code, listingOf(codeEntry2)).
+		next((*Page).code, listingOf(codeEntry3))
 	// Tree asks for pages of all that lies below directories.
-	Tree = Kind[Keys, protocol.Listing]{protocol.BatchTree, protocol.ListTree, (*Keys).code, keyedOf(codeLevel4), nil}.next((*Keys).code, keyedOf(codeLevel6))
+	Tree = Kind[Keys, protocol.Listing]{protocol.BatchTree, protocol.ListTree, (*Keys).code, treePageOf(codeLevel4), nil}.
+		next((*Keys).code, treePageOf(codeLevel6))
 	// Changes makes namespace changes. A response is the JSON that the plain request is answered with.
 	Changes = Kind[Change, []byte]{protocol.BatchChange, protocol.Route{}, (*Change).code, codeData, nil}
 )
@@ -67,7 +76,7 @@ func (r *Reserved) code(x *codec.Coder) {
 	codeReplication(&r.Replication, x)
 }
 
-// Wanted names a chunk to a DataNode.
+// Wanted names a chunk in a request to a DataNode, with the proof that the caller may read or store it.
 type Wanted struct {
 	ID    dfs.ChunkID
 	Proof string // of accesstoken.Prove; "" in an open cluster
@@ -91,8 +100,8 @@ func (c *Chunk) code(x *codec.Coder) {
 	codeData(&c.Data, x)
 }
 
-// File is a file to be made. PUT /files with the same ID and the same fields, as
-// encoding/json writes them, is the same request, and is carried out once.
+// File is a file to be made. It can be retried as a plain PUT /files with the same request ID, and with the PutRequest
+// as encoding/json writes it. The leader recognizes that as the same request, and carries it out only once.
 type File struct {
 	RequestID dfs.RequestID
 	protocol.PutRequest
@@ -112,14 +121,15 @@ func (f *File) code(x *codec.Coder) {
 		codeSizeAndForm(c, x)
 		x.Uint32((*uint32)(&c.CRC32C))
 		codec.ListUpTo(x, &c.Nodes, dfs.MaxReplication, func(id *dfs.NodeID, x *codec.Coder) { x.NodeID(id) })
-		if x.Reads() && c.ID == 0 { // it would spoil a request to a DataNode that others share
+		// The leader asks a DataNode about the chunks of many files at once, and an invalid ID would fail them all.
+		if x.Reads() && c.ID == 0 {
 			x.Fail()
 		}
 	})
 }
 
-// Change is a request to a Short route. The plain request with the same ID, target and body is
-// the same request, and is carried out once.
+// Change is a request to a route with the trait protocol.Short. It can be retried as a plain request with the same ID,
+// target and body, and is carried out only once.
 type Change struct {
 	RequestID dfs.RequestID
 	Method    string
@@ -131,7 +141,8 @@ func (c *Change) code(x *codec.Coder) {
 	x.RequestID(&c.RequestID)
 	codec.Text(x, &c.Method, maxWord)
 	codec.Text(x, &c.Target, MaxChange)
-	if x.Raw(&c.Body); x.Reads() && len(c.Target)+len(c.Body) > MaxChange {
+	x.Raw(&c.Body)
+	if x.Reads() && len(c.Target)+len(c.Body) > MaxChange {
 		x.Fail()
 	}
 }
@@ -144,7 +155,8 @@ func (p *Page) code(x *codec.Coder) {
 	codec.Text(x, &p.Cursor, dfs.MaxNameLength)
 }
 
-// Keys names a page of a tree. Limit is 1 to protocol.MaxListLimit.
+// Keys names a page of the entries below the directory Path. As in S3, an entry's key is its path relative to that
+// directory. Limit is 1 to protocol.MaxListLimit.
 type Keys struct {
 	Path, Prefix, Cursor string
 	Shallow              bool // as with the delimiter "/" of S3
@@ -156,13 +168,15 @@ func (k *Keys) code(x *codec.Coder) {
 	codePath(&k.Prefix, x)
 	codePath(&k.Cursor, x)
 	x.Bool(&k.Shallow)
-	if codec.UpTo(x, &k.Limit, protocol.MaxListLimit); x.Reads() && k.Limit < 1 {
+	codec.UpTo(x, &k.Limit, protocol.MaxListLimit)
+	if x.Reads() && k.Limit < 1 {
 		x.Fail()
 	}
 }
 
-// keyedOf is for entries whose name is a key, which can be as long as a path.
-func keyedOf(rest func(*protocol.Entry, *codec.Coder)) func(*protocol.Listing, *codec.Coder) {
+// treePageOf returns the function that codes a response of Tree. There, the names and the cursor are keys, which can
+// be as long as a path. rest codes the fields of an entry that follow its name.
+func treePageOf(rest func(*protocol.Entry, *codec.Coder)) func(*protocol.Listing, *codec.Coder) {
 	return func(l *protocol.Listing, x *codec.Coder) {
 		codec.ListUpTo(x, &l.Entries, protocol.MaxListLimit, func(e *protocol.Entry, x *codec.Coder) {
 			codeHead(e, x)
@@ -173,6 +187,7 @@ func keyedOf(rest func(*protocol.Entry, *codec.Coder)) func(*protocol.Listing, *
 	}
 }
 
+// listingOf returns the function that codes a response of List, given the function that codes one entry.
 func listingOf(entry func(*protocol.Entry, *codec.Coder)) func(*protocol.Listing, *codec.Coder) {
 	return func(l *protocol.Listing, x *codec.Coder) {
 		codec.ListUpTo(x, &l.Entries, protocol.DefaultListLimit, entry)
@@ -185,14 +200,16 @@ func codeReplication(v *int, x *codec.Coder) { codec.UpTo(x, v, dfs.MaxReplicati
 func codePath(v *string, x *codec.Coder) { codec.Text(x, v, dfs.MaxPathLength) }
 
 func codeData(v *[]byte, x *codec.Coder) {
-	if x.Raw(v); x.Reads() && len(*v) > MaxChunk {
+	x.Raw(v)
+	if x.Reads() && len(*v) > MaxChunk {
 		x.Fail()
 	}
 }
 
 func codeTime(v *time.Time, x *codec.Coder) {
 	milliseconds := v.UnixMilli()
-	if x.Int(&milliseconds); x.Reads() {
+	x.Int(&milliseconds)
+	if x.Reads() {
 		*v = time.UnixMilli(milliseconds).UTC()
 	}
 }
@@ -237,6 +254,7 @@ func codeEntry(e *protocol.Entry, x *codec.Coder) {
 	codec.Text(x, &e.Name, dfs.MaxNameLength)
 }
 
+// codeHead codes the fields of an entry that come before its name.
 func codeHead(e *protocol.Entry, x *codec.Coder) {
 	codePath(&e.Path, x)
 	codec.Text(x, &e.Type, maxWord)
@@ -277,7 +295,8 @@ func codeLevel4(e *protocol.Entry, x *codec.Coder) {
 	x.Bool(&e.Implicit)
 }
 
-// Version 3 of an item, and 2 of a tree, adds what came with level 6.
+// Version 3 of an item adds the fields that came with feature level 6. Tree began with the fields of level 4, so it
+// gets these in its version 2.
 
 func codeLayout3(f *protocol.File, x *codec.Coder) {
 	codeLayout2(f, x)
@@ -307,10 +326,11 @@ func codeSizeAndForm(c *protocol.CommittedChunk, x *codec.Coder) {
 	const shift = 32
 	forms := [...]protocol.Form{"", protocol.FormPlain, protocol.FormCompressed, protocol.FormClaimed}
 	both := c.Size | int64(max(0, slices.Index(forms[:], c.Form)))<<shift
-	if x.Int(&both); !x.Reads() {
+	x.Int(&both)
+	if !x.Reads() {
 		return
 	}
-	c.Size = both
+	c.Size = both // stays whole if there is no form, or an unknown one
 	if form := both >> shift; 0 < form && form < int64(len(forms)) {
 		c.Size, c.Form = both&(1<<shift-1), forms[form]
 	}

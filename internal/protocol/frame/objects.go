@@ -13,9 +13,11 @@ var (
 	// PutObject is Put, and its responses have the version ID.
 	PutObject = Kind[File, protocol.PutReply]{protocol.BatchPutObject, protocol.PutFile, Put.request, codeObjectPut, nil}
 	// Object asks for versions of objects.
-	Object = Kind[WantedObject, protocol.Object]{protocol.BatchObject, protocol.GetObject, (*WantedObject).code, codeObject, nil}.next((*WantedObject).code, codeObject2)
+	Object = Kind[WantedObject, protocol.Object]{protocol.BatchObject, protocol.GetObject, (*WantedObject).code, codeObject, nil}.
+		next((*WantedObject).code, codeObject2)
 	// Objects asks for pages of buckets.
-	Objects = Kind[ObjectQuery, protocol.ObjectPage]{protocol.BatchObjects, protocol.ListObjects, (*ObjectQuery).code, objectPageOf(codeObject), nil}.next((*ObjectQuery).code, objectPageOf(codeObject2))
+	Objects = Kind[ObjectQuery, protocol.ObjectPage]{protocol.BatchObjects, protocol.ListObjects, (*ObjectQuery).code, objectPageOf(codeObject), nil}.
+		next((*ObjectQuery).code, objectPageOf(codeObject2))
 )
 
 // WantedObject names a version, and says whether its chunks are wanted.
@@ -47,7 +49,8 @@ func (q *ObjectQuery) code(x *codec.Coder) {
 	x.Bool(&q.Versions)
 	codePath(&q.AfterKey, x)
 	x.VersionID(&q.AfterVersion)
-	if codec.UpTo(x, &q.Limit, protocol.MaxListLimit); x.Reads() && q.Limit < 1 {
+	codec.UpTo(x, &q.Limit, protocol.MaxListLimit)
+	if x.Reads() && q.Limit < 1 {
 		x.Fail()
 	}
 }
@@ -59,12 +62,15 @@ func codeObjectPut(r *protocol.PutReply, x *codec.Coder) {
 
 func codeObject(o *protocol.Object, x *codec.Coder) {
 	codePath(&o.Name, x)
-	if x.Bool(&o.Prefix); o.Prefix { // a common prefix has only its name
+	x.Bool(&o.Prefix)
+	if o.Prefix { // a common prefix has only its name
 		return
 	}
-	nameless := o.Entry // a key can be longer than a name
+	// Code the entry as Stat does, but without its Name. That is a key, coded above, and may be too long for Stat.
+	nameless := o.Entry
 	nameless.Name = ""
-	if Stat.response(&nameless, x); x.Reads() {
+	Stat.response(&nameless, x)
+	if x.Reads() {
 		nameless.Name = o.Name
 		o.Entry = nameless
 	}
@@ -75,17 +81,20 @@ func codeObject(o *protocol.Object, x *codec.Coder) {
 	codec.Optional(x, &o.Content, func(x *codec.Coder, f *protocol.File) { Get.response(f, x) })
 }
 
-// codeObject2 adds the time that S3 shows, as 0 if there is none.
+// codeObject2 is codeObject followed by Modified, which is 0 for the zero time.
 func codeObject2(o *protocol.Object, x *codec.Coder) {
-	if codeObject(o, x); o.Prefix {
+	codeObject(o, x)
+	if o.Prefix {
 		return
 	}
 	milliseconds := dfs.MillisOf(o.Modified)
-	if x.Int(&milliseconds); x.Reads() && milliseconds != 0 {
+	x.Int(&milliseconds)
+	if x.Reads() && milliseconds != 0 {
 		o.Modified = time.UnixMilli(milliseconds).UTC()
 	}
 }
 
+// objectPageOf returns the function that codes a response of Objects, given the function that codes one object.
 func objectPageOf(object func(*protocol.Object, *codec.Coder)) func(*protocol.ObjectPage, *codec.Coder) {
 	return func(p *protocol.ObjectPage, x *codec.Coder) {
 		codec.ListUpTo(x, &p.Objects, protocol.MaxListLimit, object)
