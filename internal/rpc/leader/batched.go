@@ -13,13 +13,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
 
-// Batched makes calls of one kind whose first try goes to the last leader in a batch. All
-// further tries are those of Caller.Do, so there is one way to follow a leader and to fail.
-// It is an interface so that its users' importers do not compile it again; see fsm/internal/ordered.
+// Batched makes calls with requests of type Q and responses of type A. The first try of a call shares a batch with
+// concurrent calls, and goes to the last known leader. All further tries are plain requests, as in Caller.Do.
+//
+// Batched is an interface only to save build time: a generic struct would be compiled again in every package that
+// imports one of its users.
 type Batched[Q, A any] interface {
-	// Do is Caller.Do for a request that may join a batch. If the batch gives no final result, Do calls alone for
-	// the same request in its unbatched form. That Request has no Out, and keeps the request ID, if there is one.
-	Do(ctx context.Context, request Q, alone func() Request) (A, error)
+	// Do is Caller.Do for a request that may join a batch. If the batch gives no final result, Do retries with the
+	// Request that unbatched returns. That Request must have no Out, and the same request ID, if there is one.
+	Do(ctx context.Context, request Q, unbatched func() Request) (A, error)
 	// Carry sends the requests as one batch, without queueing or retries; see batch.Lane.Carry.
 	Carry(ctx context.Context, requests []Q) []frame.Result[A]
 }
@@ -59,25 +61,27 @@ func newBatched[Q, A any](c *Caller, crew *batch.Crew, kind *frame.Kind[Q, A]) *
 	return b
 }
 
-func (b *batched[Q, A]) Do(ctx context.Context, req Q, alone func() Request) (A, error) {
-	begun, leader := time.Now(), b.caller.known.lastLeader()
-	response, first := b.Ask(ctx, itemOf(ctx, req))
-	if settled(first) {
-		return response, first
+func (b *batched[Q, A]) Do(ctx context.Context, request Q, unbatched func() Request) (A, error) {
+	begun := time.Now()
+	leader := b.caller.known.lastLeader()
+	response, batchErr := b.Ask(ctx, itemOf(ctx, request))
+	if isFinal(batchErr) {
+		return response, batchErr
 	}
-	request, out := alone(), new(A)
-	request.Out = out
-	t, err := b.caller.newTask(ctx, b.kind.Alone, request)
+	plain := unbatched()
+	out := new(A)
+	plain.Out = out
+	t, err := b.caller.newTask(ctx, b.kind.Alone, plain)
 	if err != nil {
 		return response, err
 	}
 	t.begun = begun // the batch was the first try
-	err = b.retry(ctx, t, leader, first)
+	err = b.retry(ctx, t, leader, batchErr)
 	return *out, err
 }
 
-// settled tells whether the result of an item is final, because the state machine has accepted or refused it.
-func settled(result error) bool {
+// isFinal tells whether the result of an item is final, because the state machine has accepted or refused it.
+func isFinal(result error) bool {
 	switch dfs.CodeOf(result) {
 	case "", dfs.NotFound, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.NotEmpty, dfs.IsSymlink, dfs.Forbidden, dfs.Conflict,
 		dfs.ACLsDisabled, dfs.CrossDevice, dfs.Retained, dfs.NoSuchBucket, dfs.NoSuchKey, dfs.NoSuchVersion:
@@ -86,22 +90,25 @@ func settled(result error) bool {
 	return false
 }
 
-// retry continues with plain requests after the first try, in a batch to leader, has failed.
-func (b *batched[Q, A]) retry(ctx context.Context, t *task, leader string, first error) error {
+// retry records batchErr as the failure of the task's first try, and continues the call with plain requests. leader
+// is the address that the batch went to.
+func (b *batched[Q, A]) retry(ctx context.Context, t *task, leader string, batchErr error) error {
 	var lost *lostBatch
-	switch code := dfs.CodeOf(first); {
-	case errors.Is(first, frame.ErrAlone): // the item was not processed, so there is no failure to record
-	case errors.As(first, &lost): // the whole batch has failed
-		t.failed(lost.baseURL, lost.verdict)
-	case errors.Is(first, ctx.Err()): // the caller's time is over, and the batch may still take effect
-		t.failed(leader, verdict{err: dfs.Errorf(dfs.Timeout, "no response yet"), maybe: true})
+	switch {
+	case errors.Is(batchErr, frame.ErrAlone): // the item was not processed, so there is no failure to record
+	case errors.As(batchErr, &lost): // the whole batch has failed
+		t.recordFailure(lost.baseURL, lost.verdict)
+	case errors.Is(batchErr, ctx.Err()): // the caller's time is over, and the batch may still take effect
+		t.recordFailure(leader, verdict{err: dfs.Errorf(dfs.Timeout, "no response yet"), mayHaveApplied: true})
 	default: // the NameNode has rejected this item
-		t.failed(leader, verdict{err: first, spoken: true, maybe: code == dfs.UnknownOutcome || code == dfs.Timeout})
+		code := dfs.CodeOf(batchErr)
+		mayHaveApplied := code == dfs.UnknownOutcome || code == dfs.Timeout
+		t.recordFailure(leader, verdict{err: batchErr, rejected: true, mayHaveApplied: mayHaveApplied})
 	}
 	return b.caller.do(ctx, t)
 }
 
-// lostBatch is the result of all items of a batch that got no response.
+// lostBatch is the result of each item of a batch that has failed as a whole.
 type lostBatch struct{ failure }
 
 func (l *lostBatch) Error() string { return l.reason() }
@@ -109,7 +116,7 @@ func (l *lostBatch) Error() string { return l.reason() }
 // sendAll splits the items by user, and sends one batch for each user concurrently, because a NameNode authorizes a
 // whole batch as the request of one user.
 func (b *batched[Q, A]) sendAll(ctx context.Context, items []item[Q]) []frame.Result[A] {
-	of := func(behalf string) []Q {
+	requestsOf := func(behalf string) []Q {
 		requests := make([]Q, 0, len(items))
 		for i := range items {
 			if items[i].behalf == behalf {
@@ -118,7 +125,7 @@ func (b *batched[Q, A]) sendAll(ctx context.Context, items []item[Q]) []frame.Re
 		}
 		return requests
 	}
-	if requests := of(items[0].behalf); len(requests) == len(items) {
+	if requests := requestsOf(items[0].behalf); len(requests) == len(items) { // there is only one user
 		return b.send(ctx, items[0].behalf, requests)
 	}
 	results := frame.Failed[A](len(items), frame.ErrAlone)
@@ -129,10 +136,12 @@ func (b *batched[Q, A]) sendAll(ctx context.Context, items []item[Q]) []frame.Re
 			continue // this user's batch is on its way already
 		}
 		sending.Go(func() {
-			some := b.send(ctx, behalf, of(behalf))
-			for i := first; i < len(items) && len(some) > 0; i++ {
+			// Put each result at the index of its item. If send returns nil, the items keep frame.ErrAlone.
+			remaining := b.send(ctx, behalf, requestsOf(behalf))
+			for i := first; i < len(items) && len(remaining) > 0; i++ {
 				if items[i].behalf == behalf {
-					results[i], some = some[0], some[1:]
+					results[i] = remaining[0]
+					remaining = remaining[1:]
 				}
 			}
 		})
@@ -149,25 +158,30 @@ func (b *batched[Q, A]) send(ctx context.Context, behalf string, requests []Q) (
 	if leader == "" {
 		return frame.Failed[A](len(requests), frame.ErrAlone)
 	}
-	t := &task{route: route, body: b.kind.Encode(requests), timeout: c.timeoutOf(route), setting: c.setting, behalf: behalf, relayed: c.relayed, failsOver: true, batch: true}
-	responded := false
+	t := &task{
+		route: route, body: b.kind.Encode(requests), timeout: c.timeoutOf(route), setting: c.setting,
+		behalf: behalf, relayed: c.relayed, failsOver: true, batch: true,
+	}
+	accepted := false // a 2xx response has begun
 	t.read = func(body io.Reader, length int64) (err error) {
-		responded = true
+		accepted = true
 		results, err = b.kind.ReadResults(body, length, len(requests))
 		return err
 	}
-	// See verdict in try.go: spoken is a NameNode's own rejection, and maybe means that the batch may have taken
-	// effect.
 	v := c.try(ctx, t, leader)
-	v.maybe = v.maybe || responded || dfs.CodeOf(v.err) == dfs.Internal
-	switch {
-	case v.err == nil:
-		c.leads(ctx, leader)
+	if v.err == nil {
+		c.recordLeader(ctx, leader)
 		return results
-	case dfs.CodeOf(v.err) == dfs.OverLimit: // overload is no reason to pause batching: only these items fail, below
-	case v.spoken && !v.maybe && behalf != "": // nor is one user's rejection
+	}
+	if accepted || dfs.CodeOf(v.err) == dfs.Internal {
+		v.mayHaveApplied = true
+	}
+	switch {
+	case v.mayHaveApplied: // the retries must know that, so the items get the verdict
+	case dfs.CodeOf(v.err) == dfs.OverLimit: // overload is no reason to pause batching
+	case v.rejected && behalf != "": // the rejection of one user must not pause batching for all users
 		return frame.Failed[A](len(requests), frame.ErrAlone)
-	case (v.spoken || v.stranger) && !v.maybe: // refused as a whole
+	case v.rejected || v.foreign:
 		return nil
 	}
 	return frame.Failed[A](len(requests), &lostBatch{failure{leader, v}})

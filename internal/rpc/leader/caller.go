@@ -21,14 +21,17 @@ const (
 	maxHops        = 3   // hints followed from one endpoint before the next is asked
 	maxConnections = 256 // kept for each NameNode, so that as many calls at once need not dial
 	dialTimeout    = time.Second
-	firstPause     = 25 * time.Millisecond  // between two rounds; it doubles up to longestPause
-	longestPause   = 150 * time.Millisecond // while an election may be under way
-	outagePause    = time.Second            // the longest of all; see Caller.pauseAfter
-	outageShare    = 16                     // in an outage, the pause grows to 1/16 of its length so far
+
+	// The pause between two rounds doubles from firstBackoff to maxBackoff, which suits an election. In a longer
+	// outage it is the outage's length so far divided by outageDivisor, up to maxOutagePause.
+	firstBackoff   = 25 * time.Millisecond
+	maxBackoff     = 150 * time.Millisecond
+	outageDivisor  = 16
+	maxOutagePause = time.Second
 
 	defaultSetting    = "the addresses of the NameNodes"
 	defaultTryTimeout = 3 * time.Second
-	slowTryTimeout    = 30 * time.Second       // also the limit of the doubling in attemptTimeout
+	slowTryTimeout    = 30 * time.Second       // also the limit of the doubling in nextTryTimeout
 	noticeAfter       = 2 * time.Second        // see Config.Notice
 	learnTimeout      = 500 * time.Millisecond // of the requests that the Caller makes for itself
 	learnInterval     = 10 * time.Second       // between two requests for the members
@@ -75,10 +78,10 @@ type Request struct {
 	// last such rejection, having changed nothing. A call does not end this way if one of its tries may have been
 	// carried out. 0 means that only the context ends the call.
 	UnavailableTimeout time.Duration
-	// Revise, unless nil, is called when a call that may have been carried out has been refused for
-	// UnavailableTimeout. It corrects Body in place, which is then sent under a new request ID. The NameNodes cannot
-	// recognize that as a retry. So use Revise only for a request that takes effect at most once whatever its ID,
-	// and have Revise fail once the request has taken effect.
+	// Revise, unless nil, is called when UnavailableTimeout is over but the call cannot end, because one of its tries
+	// may have been carried out. Revise corrects Body in place, and the Caller sends the new Body under a new request
+	// ID, which the NameNodes cannot recognize as a retry. So use Revise only for a request that takes effect at most
+	// once whatever its ID, and have Revise fail once the request has taken effect.
 	Revise func(context.Context) error
 	// Early sends protocol.HeaderEarly. Such a call goes into no batch.
 	Early bool
@@ -100,8 +103,8 @@ type Caller struct {
 	pins       atomic.Bool  // see PinsOpenFiles
 	chunkSize  atomic.Int64 // see ChunkSize
 	probes     probes       // see failover.go
-	// failing is the time since which calls for the leader have been failing; nil while they get responses.
-	failing atomic.Pointer[time.Time]
+	// failingSince is when calls that need the leader began to fail; nil while they get responses.
+	failingSince atomic.Pointer[time.Time]
 }
 
 // New makes a Caller. It does not call anybody yet. Errors: dfs.Invalid.
@@ -109,12 +112,13 @@ func New(config Config) (*Caller, error) {
 	if config.Setting == "" {
 		config.Setting = defaultSetting
 	}
-	var known *endpoints
+	var known *endpoints // set below: peers and known need each other
 	peers := peer.New(peer.Config{
 		DialTimeout: dialTimeout, IdlePerHost: maxConnections, TLSIdentity: config.TLSIdentity, Network: config.Network,
 		ClusterID: func() dfs.ClusterID { return known.clusterID() },
 	})
-	known, err := newEndpoints(config, peers.ParseURL)
+	var err error
+	known, err = newEndpoints(config, peers.ParseURL)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +147,7 @@ func (c *Caller) Close() { c.peers.Close() }
 // Endpoints returns the base URLs of all NameNodes known: the configured ones,
 // then those learnt.
 func (c *Caller) Endpoints() []string {
-	c.known.recall()
+	c.known.addRemembered()
 	return c.known.all()
 }
 
@@ -167,23 +171,25 @@ func (c *Caller) Do(ctx context.Context, route protocol.Route, request Request) 
 // do makes rounds until a verdict (see try.go) is final, or ctx ends.
 func (c *Caller) do(ctx context.Context, t *task) error {
 	t.failsOver = true
-	defer c.watch(t)()
-	for backoff := firstPause; ; backoff = min(2*backoff, longestPause) {
+	stopNotice := c.scheduleNotice(t)
+	defer stopNotice()
+	for backoff := firstBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		if v := c.round(ctx, t); v.final {
-			if t.needsLeader() && c.failing.Load() != nil {
-				c.failing.Store(nil)
+			if t.needsLeader() && c.failingSince.Load() != nil {
+				c.failingSince.Store(nil) // the outage is over
 			}
 			return v.err
 		}
 		pause := c.pauseAfter(t, backoff)
-		c.known.recall() // Config.Remembered may know new addresses
-		if t.refusedFor() > t.unavailableTimeout {
-			if v := c.endRejections(ctx, t); v.final {
+		c.known.addRemembered() // Config.Remembered may know new addresses
+		if t.unavailableFor() > t.unavailableTimeout {
+			if v := c.endUnavailable(ctx, t); v.final {
 				return v.err
 			}
 		}
-		if t.onlyStrangers(c.known.all()) { // other programs respond at all addresses
-			return t.withReason(dfs.Errorf(dfs.CodeOf(t.failures[0].err), "%s", t.reasons()))
+		if t.allForeign(c.known.all()) { // other programs respond at all addresses
+			code := dfs.CodeOf(t.failures[0].err)
+			return t.withReason(dfs.Errorf(code, "%s", t.reasons()))
 		}
 		select {
 		case <-ctx.Done():
@@ -193,46 +199,49 @@ func (c *Caller) do(ctx context.Context, t *task) error {
 	}
 }
 
-// pauseAfter returns how long a call waits after a round that has failed. Once no leader has responded for longer than
-// an election takes, all calls slow down, new ones too: their retries may be what keeps the NameNodes from electing
-// one. The first such call sets c.failing.
+// pauseAfter returns how long a call waits after a round that has failed: backoff, or longer in a long outage.
+//
+// Calls that need the leader share the start of the outage, c.failingSince, which the first of them sets here. So new
+// calls slow down too, because a flood of retries may be what keeps the NameNodes from electing a leader.
 func (c *Caller) pauseAfter(t *task, backoff time.Duration) time.Duration {
-	if !t.needsLeader() {
-		return max(backoff, min(time.Since(t.begun)/outageShare, outagePause))
+	outage := time.Since(t.begun)
+	if t.needsLeader() {
+		now := time.Now()
+		c.failingSince.CompareAndSwap(nil, &now)
+		since := c.failingSince.Load()
+		if since == nil { // another call has just reached the leader
+			return backoff
+		}
+		outage = now.Sub(*since)
 	}
-	now := time.Now()
-	c.failing.CompareAndSwap(nil, &now)
-	since := c.failing.Load()
-	if since == nil {
-		return backoff
-	}
-	return max(backoff, min(now.Sub(*since)/outageShare, outagePause))
+	return max(backoff, min(outage/outageDivisor, maxOutagePause))
 }
 
-// endRejections handles a call that has been refused for its UnavailableTimeout. If no try can have been carried
+// endUnavailable handles a call that has been refused for its UnavailableTimeout. If no try can have been carried
 // out, the call ends with the last rejection. Otherwise the revised request is sent, if there is a Request.Revise. A
-// verdict that is not final has the original call go on.
-func (c *Caller) endRejections(ctx context.Context, t *task) verdict {
+// verdict that is not final means that the original call goes on.
+func (c *Caller) endUnavailable(ctx context.Context, t *task) verdict {
 	if !t.maybe { // no try can have been carried out
-		return verdict{err: t.rejection, final: true}
+		return verdict{err: t.lastUnavailable, final: true}
 	}
-	t.rejection = nil // its UnavailableTimeout begins anew
-	request := t.revisable
-	if request == nil || !c.revise(ctx, t) {
+	t.lastUnavailable = nil // its UnavailableTimeout begins anew
+	if t.revisable == nil || !c.revise(ctx, t) {
 		return verdict{}
 	}
-	err := c.Do(ctx, t.route, *request)
+	err := c.Do(ctx, t.route, *t.revisable)
 	switch dfs.CodeOf(err) {
-	case "", dfs.UnknownOutcome:
+	case "", dfs.UnknownOutcome: // the revised request has taken effect, or may have
 		return verdict{err: err, final: true}
 	case dfs.Unavailable, dfs.Timeout:
 		return verdict{}
 	}
-	// The revised request may have been rejected because an earlier try has taken effect after all. Revise fails in
-	// that case, and the original call goes on to fetch the result of that try.
-	return verdict{err: err, final: c.revise(ctx, t)}
+	// The revised request was rejected, perhaps because a try of the original has taken effect after all. Call Revise
+	// again to find out: it fails in that case, and the original call goes on to fetch the result of that try.
+	originalHadNoEffect := c.revise(ctx, t)
+	return verdict{err: err, final: originalHadNoEffect}
 }
 
+// revise calls Request.Revise, and logs its failure.
 func (c *Caller) revise(ctx context.Context, t *task) (succeeded bool) {
 	err := t.revisable.Revise(ctx)
 	if err != nil {
@@ -241,19 +250,20 @@ func (c *Caller) revise(ctx context.Context, t *task) (succeeded bool) {
 	return err == nil
 }
 
-// watch calls Config.Notice if the call takes long. After stop has returned, no call of Notice is under way.
-func (c *Caller) watch(t *task) (stop func()) {
+// scheduleNotice calls Config.Notice if the call takes long. After stop has returned, no call of Notice is under way.
+func (c *Caller) scheduleNotice(t *task) (stop func()) {
 	if c.notice == nil {
 		return func() {}
 	}
-	told := make(chan struct{})
+	noticed := make(chan struct{})
 	timer := time.AfterFunc(noticeAfter-time.Since(t.begun), func() {
-		defer close(told)
-		c.notice(t.reasonsSoFar(len(c.known.all()), c.advice))
+		defer close(noticed)
+		addresses := len(c.known.all())
+		c.notice(t.reasonsSoFar(addresses, c.advice))
 	})
 	return func() {
 		if !timer.Stop() {
-			<-told
+			<-noticed
 		}
 	}
 }
@@ -272,10 +282,10 @@ func (c *Caller) DoAt(ctx context.Context, baseURL string, route protocol.Route,
 	}
 	t.failsOver = request.Query.Has(protocol.QueryLeader)
 	v := c.try(ctx, t, baseURL)
-	if v.final || v.spoken { // spoken: the NameNode's own rejection
+	if v.final || v.rejected {
 		return v.err
 	}
-	t.failed(baseURL, v)
+	t.recordFailure(baseURL, v)
 	return t.givenUp(ctx)
 }
 
@@ -290,7 +300,7 @@ func (c *Caller) Leader(ctx context.Context) (protocol.LeaderReply, error) {
 	return reply, err
 }
 
-// round asks every endpoint once, hints included.
+// round tries each endpoint at most once, hints included, until a verdict is final.
 func (c *Caller) round(ctx context.Context, t *task) verdict {
 	var v verdict
 	visited := make(map[string]bool)
@@ -302,8 +312,8 @@ func (c *Caller) round(ctx context.Context, t *task) verdict {
 	return v
 }
 
-// follow asks baseURL and goes where the responses point to. Nobody is asked
-// twice in a round, so hints that go in a circle end.
+// follow tries baseURL, and then the hints that the responses give, and returns the last verdict. It stops at an
+// address that this round has visited, so hints that go in a circle end.
 func (c *Caller) follow(ctx context.Context, t *task, baseURL string, visited map[string]bool) verdict {
 	var v verdict
 	for range 1 + maxHops {
@@ -312,17 +322,22 @@ func (c *Caller) follow(ctx context.Context, t *task, baseURL string, visited ma
 		}
 		visited[baseURL] = true
 		v = c.try(ctx, t, baseURL)
-		// A rejection does not end the call while an earlier try may still take effect.
-		v.final = v.final && !(v.spoken && t.inDoubt(v.err))
+		if v.rejected && t.inDoubt(v.err) { // an earlier try may still take effect, so the call must go on
+			v.final = false
+		}
 		if v.final {
-			if (v.err == nil || v.spoken) && t.needsLeader() {
-				c.leads(ctx, baseURL)
+			nameNodeAnswered := v.err == nil || v.rejected
+			if nameNodeAnswered && t.needsLeader() {
+				c.recordLeader(ctx, baseURL)
 			}
 			return v
 		}
-		t.failed(baseURL, v)
+		t.recordFailure(baseURL, v)
 		c.log.Debug("trying on", "route", t.route.Pattern, "at", baseURL, "because", v.err)
-		if v.hint == "" || !c.confirmed(ctx, v, baseURL) || !c.known.accept(v.hint, time.Now()) {
+		if v.hint == "" || !c.trustsHint(ctx, v, baseURL) {
+			return v
+		}
+		if !c.known.acceptHint(v.hint, time.Now()) { // a try at that address has just timed out
 			return v
 		}
 		if v.failedOver {
@@ -333,14 +348,14 @@ func (c *Caller) follow(ctx context.Context, t *task, baseURL string, visited ma
 	return v
 }
 
-// confirmed tells whether a hint may be followed. That needs care, because the hinted address gets the whole
-// request. A known address is always accepted. A new address is accepted only from a NameNode, and only if TLS will
-// verify the address or that NameNode lists it as a member.
-func (c *Caller) confirmed(ctx context.Context, v verdict, baseURL string) bool {
+// trustsHint tells whether v.hint, which came from baseURL, may be followed. That needs care, because the hinted
+// address gets the whole request. A known address is always trusted. A new address is trusted only from a NameNode,
+// and only if TLS will verify the address or that NameNode lists it as a member.
+func (c *Caller) trustsHint(ctx context.Context, v verdict, baseURL string) bool {
 	if c.known.has(v.hint) {
 		return true
 	}
-	if v.stranger { // the hint is not from a NameNode
+	if v.foreign { // the hint is not from a NameNode
 		return false
 	}
 	if c.peers.Verifies() {
@@ -348,7 +363,7 @@ func (c *Caller) confirmed(ctx context.Context, v verdict, baseURL string) bool 
 		// fail here: a follower does not list them to a caller whom it does not know yet.
 		return true
 	}
-	reply, err := c.group(ctx, baseURL)
+	reply, err := c.askMembers(ctx, baseURL)
 	if err != nil {
 		c.log.Debug("cannot learn whether a hint is good", "at", baseURL, "hint", v.hint, "error", err)
 		return false
@@ -357,8 +372,8 @@ func (c *Caller) confirmed(ctx context.Context, v verdict, baseURL string) bool 
 	return c.known.has(v.hint)
 }
 
-// group asks one NameNode for the members.
-func (c *Caller) group(ctx context.Context, baseURL string) (reply protocol.LeaderReply, err error) {
+// askMembers asks one NameNode for the members.
+func (c *Caller) askMembers(ctx context.Context, baseURL string) (reply protocol.LeaderReply, err error) {
 	err = c.askBriefly(ctx, baseURL, protocol.GetLeader, Request{Out: &reply}).err
 	return reply, err
 }
@@ -374,14 +389,14 @@ func (c *Caller) askBriefly(ctx context.Context, baseURL string, route protocol.
 	return c.try(ctx, t, baseURL)
 }
 
-// leads records baseURL as the leader. Every learnInterval it also asks the leader for the members, so that they are
-// known when the leader dies. It does so synchronously, because one small request every 10 s is cheaper than
+// recordLeader records baseURL as the leader. Every learnInterval it also asks the leader for the members, so that
+// they are known when the leader dies. It does so synchronously, because one small request every 10 s is cheaper than
 // managing a goroutine.
-func (c *Caller) leads(ctx context.Context, baseURL string) {
-	if !c.known.leads(baseURL, time.Now()) {
+func (c *Caller) recordLeader(ctx context.Context, baseURL string) {
+	if membersDue := c.known.recordLeader(baseURL, time.Now()); !membersDue {
 		return
 	}
-	reply, err := c.group(ctx, baseURL)
+	reply, err := c.askMembers(ctx, baseURL)
 	if err != nil {
 		c.log.Debug("cannot learn the members", "at", baseURL, "error", err)
 		return

@@ -32,16 +32,21 @@ func (c changes) Do(ctx context.Context, route protocol.Route, request Request) 
 	if err != nil {
 		return err
 	}
-	if request.Early || request.FileSize != 0 || !route.Is(protocol.Short) || len(t.target)+len(t.body) > frame.MaxChange {
+	needsOwnHeaders := request.Early || request.FileSize != 0
+	tooLong := len(t.target)+len(t.body) > frame.MaxChange
+	if !route.Is(protocol.Short) || needsOwnHeaders || tooLong {
 		return caller.do(ctx, t)
 	}
-	if c.lane.Directly(func() { err = caller.do(ctx, t) }) {
+	// Directly runs the function only if there are no concurrent requests to share a batch with.
+	if sent := c.lane.Directly(func() { err = caller.do(ctx, t) }); sent {
 		return err
 	}
 	leader := caller.known.lastLeader()
-	response, err := c.lane.Submit(ctx, itemOf(ctx, frame.Change{RequestID: t.requestID, Method: route.Method, Target: t.target, Body: t.body}))()
+	change := frame.Change{RequestID: t.requestID, Method: route.Method, Target: t.target, Body: t.body}
+	wait := c.lane.Submit(ctx, itemOf(ctx, change))
+	response, err := wait()
 	switch {
-	case !settled(err):
+	case !isFinal(err):
 		return c.lane.retry(ctx, t, leader, err)
 	case err != nil:
 		return err

@@ -9,7 +9,7 @@ import (
 // ChunkSize returns the setting chunk-size as of the last response, and the default before the first.
 func (c *Caller) ChunkSize() int64 { return max(c.chunkSize.Load(), dfs.DefaultChunkSize) }
 
-// recordChunkSize takes the value of protocol.HeaderChunkSize. One that no cluster can have counts as none.
+// recordChunkSize stores the value of protocol.HeaderChunkSize. A missing or invalid value restores the default.
 func (c *Caller) recordChunkSize(text string) {
 	var size int64
 	if text != "" {

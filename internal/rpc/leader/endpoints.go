@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	maxEndpoints = 64 // configured at most
-	maxLearnt    = 32 // learnt at most; a group is much smaller
+	maxEndpoints = 64 // bounds the configured addresses
+	maxLearnt    = 32 // bounds the learnt addresses; a Raft group is much smaller
 
-	// suspicion is how long an endpoint is skipped after a try at it has timed out. It is a little longer than an
+	// suspectFor is how long an endpoint is skipped after a try at it has timed out. It is a little longer than an
 	// election, so that by its end the other NameNodes no longer point to a dead leader.
-	suspicion = 2 * time.Second
+	suspectFor = 2 * time.Second
 )
 
 // endpoints holds the addresses of the NameNodes, and which of them leads. Configured addresses are kept for ever.
@@ -28,18 +28,22 @@ type endpoints struct {
 	parse      func(string) (string, error) // validates an address, and returns its base URL
 	remembered func() []string              // may be nil
 
-	mu          sync.Mutex
-	learnt      []string             // guarded by mu
-	leader      string               // who led last, or ""; guarded by mu
-	led         time.Time            // when it last showed that; guarded by mu
-	suspects    map[string]time.Time // until when each is skipped; guarded by mu
-	cluster     dfs.ClusterID        // guarded by mu
-	told        string               // who told the cluster ID; guarded by mu
-	requestedAt time.Time            // when the members were asked for; guarded by mu
+	mu             sync.Mutex
+	learnt         []string             // guarded by mu
+	leader         string               // the last known leader, or ""; guarded by mu
+	ledAt          time.Time            // when leader last responded as the leader; guarded by mu
+	suspects       map[string]time.Time // addresses that have timed out, and until when each is skipped; guarded by mu
+	cluster        dfs.ClusterID        // guarded by mu
+	clusterSource  string               // who gave the cluster ID, for error messages; guarded by mu
+	membersAskedAt time.Time            // when the members were asked for; guarded by mu
 }
 
 func newEndpoints(config Config, parse func(string) (string, error)) (*endpoints, error) {
-	e := &endpoints{cluster: config.ClusterID, told: "this node", setting: config.Setting, parse: parse, remembered: config.Remembered, requestedAt: time.Now(), suspects: make(map[string]time.Time)}
+	e := &endpoints{
+		setting: config.Setting, parse: parse, remembered: config.Remembered,
+		cluster: config.ClusterID, clusterSource: "this node",
+		membersAskedAt: time.Now(), suspects: make(map[string]time.Time),
+	}
 	for _, text := range config.Endpoints {
 		baseURL, err := e.parseEndpoint(text)
 		if err != nil {
@@ -52,12 +56,12 @@ func newEndpoints(config Config, parse func(string) (string, error)) (*endpoints
 	if len(e.configured) == 0 || len(e.configured) > maxEndpoints {
 		return nil, dfs.Errorf(dfs.Invalid, "%d addresses of NameNodes are given: name 1 to %d, like http://host:8000", len(e.configured), maxEndpoints)
 	}
-	e.recall()
+	e.addRemembered()
 	return e, nil
 }
 
-// recall adds the addresses from Config.Remembered.
-func (e *endpoints) recall() {
+// addRemembered adds the addresses from Config.Remembered.
+func (e *endpoints) addRemembered() {
 	if e.remembered == nil {
 		return
 	}
@@ -74,8 +78,9 @@ func (e *endpoints) recall() {
 // parseEndpoint is parse with a clearer error for the most common mistake, a missing "http://".
 func (e *endpoints) parseEndpoint(text string) (string, error) {
 	baseURL, err := e.parse(text)
-	if err != nil && strings.Contains(text, ":") && !strings.Contains(text, "://") {
-		if _, otherwise := e.parse("http://" + text); otherwise == nil {
+	isHostAndPort := strings.Contains(text, ":") && !strings.Contains(text, "://")
+	if err != nil && isHostAndPort {
+		if _, errWithScheme := e.parse("http://" + text); errWithScheme == nil {
 			return "", dfs.Errorf(dfs.Invalid, "%.120q is not the address of a daemon: http:// is missing; write http://%s", text, text)
 		}
 	}
@@ -107,7 +112,7 @@ func (e *endpoints) order(now time.Time) []string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	all := slices.Concat(e.configured, e.learnt)
-	if i := slices.Index(all, e.leader); i > 0 {
+	if i := slices.Index(all, e.leader); i > 0 { // move the leader to the front
 		all = slices.Concat(all[i:i+1], all[:i], all[i+1:])
 	}
 	maps.DeleteFunc(e.suspects, func(_ string, until time.Time) bool { return until.Before(now) })
@@ -121,15 +126,16 @@ func (e *endpoints) order(now time.Time) []string {
 	return good
 }
 
-// accept tells whether a hint should be followed now, and remembers the
-// address. Only NameNodes that are themselves known give hints.
-func (e *endpoints) accept(baseURL string, now time.Time) bool {
+// acceptHint learns the address of a hint that the Caller trusts, and tells whether to follow the hint now. It
+// returns false while the address is a suspect.
+func (e *endpoints) acceptHint(baseURL string, now time.Time) (follow bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.add(baseURL)
 	return !e.suspects[baseURL].After(now)
 }
 
+// add learns an address, and drops the oldest learnt address if there are too many. The caller holds mu.
 func (e *endpoints) add(baseURL string) {
 	if slices.Contains(e.configured, baseURL) || slices.Contains(e.learnt, baseURL) {
 		return
@@ -140,30 +146,31 @@ func (e *endpoints) add(baseURL string) {
 	e.learnt = append(e.learnt, baseURL)
 }
 
-// unresponsive notes that a try at baseURL has timed out, and makes baseURL a suspect; see suspicion.
-func (e *endpoints) unresponsive(baseURL string, now time.Time) {
+// recordTimeout notes that a try at baseURL has timed out, and makes baseURL a suspect; see suspectFor.
+func (e *endpoints) recordTimeout(baseURL string, now time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.suspects[baseURL] = now.Add(suspicion)
-	e.unlead(baseURL)
+	e.suspects[baseURL] = now.Add(suspectFor)
+	e.clearLeader(baseURL)
 }
 
-// down notes that baseURL could not be talked to at all.
-func (e *endpoints) down(baseURL string) {
+// recordDown notes that no NameNode could be reached at baseURL. The address does not become a suspect.
+func (e *endpoints) recordDown(baseURL string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.unlead(baseURL)
+	e.clearLeader(baseURL)
 }
 
-func (e *endpoints) unlead(baseURL string) {
+// clearLeader forgets who leads, if that is baseURL. The caller holds mu.
+func (e *endpoints) clearLeader(baseURL string) {
 	if e.leader == baseURL {
 		e.leader = ""
 	}
 }
 
-// responded notes a sign of life, with the cluster ID that came with it ("" when
-// none did), and refuses the response of another cluster.
-func (e *endpoints) responded(baseURL, cluster string) error {
+// recordResponse notes that baseURL has responded, so that it is no longer a suspect. cluster is the cluster ID in
+// the response, or "". It returns dfs.WrongCluster if that ID differs from the known one.
+func (e *endpoints) recordResponse(baseURL, cluster string) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.suspects, baseURL)
@@ -172,12 +179,12 @@ func (e *endpoints) responded(baseURL, cluster string) error {
 	}
 	id, err := dfs.ParseClusterID(cluster)
 	switch {
-	case err != nil: // a proxy, or a NameNode that waits to be let in
+	case err != nil: // no ID: a proxy, or a NameNode that has not joined a cluster yet
 		return nil
 	case e.cluster == "": // the first response decides the cluster
-		e.cluster, e.told = id, baseURL
+		e.cluster, e.clusterSource = id, baseURL
 	case e.cluster != id:
-		return dfs.Errorf(dfs.WrongCluster, "%s belongs to cluster %s, %s to cluster %s: they cannot both be right; fix %s", e.told, e.cluster, baseURL, id, e.setting)
+		return dfs.Errorf(dfs.WrongCluster, "%s belongs to cluster %s, %s to cluster %s: they cannot both be right; fix %s", e.clusterSource, e.cluster, baseURL, id, e.setting)
 	}
 	return nil
 }
@@ -191,19 +198,20 @@ func (e *endpoints) forget(baseURL string) bool {
 		return false
 	}
 	e.learnt = slices.Delete(e.learnt, i, i+1)
-	e.unlead(baseURL)
+	e.clearLeader(baseURL)
 	return true
 }
 
-// leads notes who leads, and tells whether the members should be asked for.
-func (e *endpoints) leads(baseURL string, now time.Time) bool {
+// recordLeader notes that baseURL leads. Once in each learnInterval it returns true, and the caller should then ask
+// for the members.
+func (e *endpoints) recordLeader(baseURL string, now time.Time) (membersDue bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.leader, e.led = baseURL, now
-	if now.Sub(e.requestedAt) < learnInterval {
+	e.leader, e.ledAt = baseURL, now
+	if now.Sub(e.membersAskedAt) < learnInterval {
 		return false
 	}
-	e.requestedAt = now
+	e.membersAskedAt = now
 	return true
 }
 
@@ -211,7 +219,7 @@ func (e *endpoints) leads(baseURL string, now time.Time) bool {
 func (e *endpoints) ledSince(baseURL string, moment time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.leader == baseURL && e.led.After(moment)
+	return e.leader == baseURL && e.ledAt.After(moment)
 }
 
 // has tells whether an address is configured or learnt.
@@ -226,7 +234,7 @@ func (e *endpoints) has(baseURL string) bool {
 func (e *endpoints) learn(reply protocol.LeaderReply) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if reply.Leader != nil && reply.Leader.ID == reply.NodeID {
+	if reply.Leads() {
 		e.learnt = nil
 	}
 	named := make([]string, 0, 1+len(reply.Members))

@@ -13,7 +13,8 @@ import (
 // This file words the error of a call that has not succeeded. A task is that call, and its failures hold the last
 // verdict of each address; see try.go.
 
-// givenUp is the error of a call whose context ended before anybody answered.
+// givenUp returns the error of a call that ends without a final verdict: its context has ended, or the single try of
+// DoAt has failed.
 func (t *task) givenUp(ctx context.Context) error {
 	err := t.withReason(t.unanswered(ctx))
 	if t.freeing {
@@ -22,6 +23,7 @@ func (t *task) givenUp(ctx context.Context) error {
 	return err
 }
 
+// stillFreeing marks an error for StillFreeing.
 type stillFreeing struct{ error }
 
 func (e stillFreeing) Unwrap() error { return e.error }
@@ -43,7 +45,12 @@ func (t *task) withReason(err error) error {
 
 // foundNoNameNode tells whether each address that was tried refuses connections, or has another program.
 func (t *task) foundNoNameNode() bool {
-	return len(t.failures) > 0 && !slices.ContainsFunc(t.failures, func(f failure) bool { return !f.noNameNode })
+	for _, f := range t.failures {
+		if !f.noNameNode {
+			return false
+		}
+	}
+	return len(t.failures) > 0
 }
 
 // unanswered words the error of givenUp.
@@ -52,8 +59,9 @@ func (t *task) unanswered(ctx context.Context) error {
 	if tried == "" {
 		tried = "no NameNode was contacted"
 	}
-	unfinished := slices.ContainsFunc(t.failures, func(f failure) bool { return f.over }) // the caller's context has ended a try
-	if unfinished && t.route.Is(protocol.Scans) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	interrupted := slices.ContainsFunc(t.failures, func(f failure) bool { return f.interrupted })
+	scanInterrupted := interrupted && t.route.Is(protocol.Scans)
+	if scanInterrupted && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		tried += "; this request goes through the whole namespace, and may need a longer --timeout"
 	}
 	switch cause := ctx.Err(); {
@@ -90,9 +98,16 @@ func (t *task) reasons() string {
 	return strings.Join(reasons, "; ")
 }
 
-// onlyStrangers tells whether a program other than a NameNode has responded at every known address, so that waiting
+// allForeign tells whether a program other than a NameNode has responded at every known address, so that waiting
 // cannot help. It is false after a 5xx response, which may come from a proxy whose NameNode will be back.
-func (t *task) onlyStrangers(known []string) bool {
-	return !t.maybe && len(t.failures) >= len(known) &&
-		!slices.ContainsFunc(t.failures, func(f failure) bool { return !f.stranger || f.maybe })
+func (t *task) allForeign(known []string) bool {
+	if t.maybe { // a try may have been carried out, so the call must wait for its result
+		return false
+	}
+	for _, f := range t.failures {
+		if !f.foreign || f.mayHaveApplied { // a 5xx response sets mayHaveApplied
+			return false
+		}
+	}
+	return len(t.failures) >= len(known)
 }

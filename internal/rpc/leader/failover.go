@@ -19,30 +19,31 @@ import (
 const (
 	// overdueAfter is how long a try waits before the first probe. No election is shorter.
 	overdueAfter = 500 * time.Millisecond
-	// longPoll is how long a NameNode holds a request that waits for news, at most.
-	longPoll = time.Second
+	// maxLongPoll is how long a NameNode may hold a request that waits for events.
+	// A try of such a request is overdue that much later.
+	maxLongPoll = time.Second
 	// probeInterval is the pause between two probes of a NameNode, however many tries wait for it.
 	probeInterval = 250 * time.Millisecond
-	// A probe without a response costs a connection. After promptProbes of them in a row, which
-	// outlast an election, the NameNodes are taken for overloaded, and the pause doubles up to slowestProbes.
-	promptProbes  = 6
-	slowestProbes = 4 * time.Second
+	// A probe that finds nobody is a miss, and costs a connection. toleratedMisses in a row last longer than an
+	// election. After that the NameNodes are taken for overloaded, and the pause doubles up to maxProbeInterval.
+	toleratedMisses  = 6
+	maxProbeInterval = 4 * time.Second
 	// stepDownGrace is how long a former leader that still responds has to finish its requests.
 	// One of them may be the transfer of its leadership.
 	stepDownGrace = time.Second
 )
 
-// failedOver is the cause with which a try is ended in favour of another NameNode.
-type failedOver struct{ to string }
+// failoverCause is the cause with which a try is ended in favour of another NameNode.
+type failoverCause struct{ to string }
 
-func (f *failedOver) Error() string { return "no response, and " + f.to + " has taken over" }
+func (f *failoverCause) Error() string { return "no response, and " + f.to + " has taken over" }
 
 // failoverWatch ends one try when the leadership has moved.
 type failoverWatch struct {
 	exchange   *peer.Exchange
-	timer      *time.Timer // nil if the try is not watched
-	running    sync.WaitGroup
-	responding atomic.Bool // the response has begun
+	timer      *time.Timer    // nil if the try is not watched
+	running    sync.WaitGroup // waits for the timer's function, if the timer has fired
+	responding atomic.Bool    // the response has begun
 }
 
 // watchFailover watches a try at baseURL. The caller must call stop.
@@ -55,7 +56,7 @@ func (c *Caller) watchFailover(t *task, baseURL string, x *peer.Exchange) *failo
 	w.timer = time.AfterFunc(t.longPoll+overdueAfter, func() {
 		defer w.running.Done()
 		if successor := c.awaitSuccessor(x.Context(), t, baseURL, w); successor != "" {
-			x.Guard.Abort(&failedOver{to: successor})
+			x.Guard.Abort(&failoverCause{to: successor})
 		}
 	})
 	return w
@@ -73,7 +74,8 @@ func (w *failoverWatch) stop() {
 // once ctx has ended. A former leader that is silent is given up at once. One that still responds gets
 // stepDownGrace, and is not given up at all if its response has begun or the route needs no leader.
 func (c *Caller) awaitSuccessor(ctx context.Context, t *task, baseURL string, w *failoverWatch) string {
-	target := probeTarget{baseURL: baseURL, anonymous: t.route.Permission == protocol.Public || t.route.Permission == protocol.Joining}
+	anonymous := t.route.Permission == protocol.Public || t.route.Permission == protocol.Joining
+	target := probeTarget{baseURL: baseURL, anonymous: anonymous}
 	var steppedDown time.Time
 	for {
 		switch found := c.probeShared(ctx, target); {
@@ -81,7 +83,7 @@ func (c *Caller) awaitSuccessor(ctx context.Context, t *task, baseURL string, w 
 			steppedDown = time.Time{}
 		case !found.responds: // the old leader is gone
 			return found.successor
-		case w.responding.Load() || !t.needsLeader(): // a follower can finish that
+		case w.responding.Load() || !t.needsLeader(): // the old leader can finish this try as a follower
 		case steppedDown.IsZero(): // stepDownGrace begins
 			steppedDown = time.Now()
 		case time.Since(steppedDown) >= stepDownGrace:
@@ -133,11 +135,11 @@ func (c *Caller) probeShared(ctx context.Context, target probeTarget) probeResul
 	if c.known.ledSince(target.baseURL, time.Now().Add(-overdueAfter)) {
 		return probeResult{responds: true}
 	}
-	if time.Since(c.probes.last) > 2*slowestProbes { // no try has been overdue for a while
+	if time.Since(c.probes.last) > 2*maxProbeInterval { // no try has been overdue for a while
 		c.probes.misses = 0
 	}
-	// Double the interval for each miss beyond promptProbes. The 8 only bounds the shift.
-	interval := min(probeInterval<<min(max(0, c.probes.misses-promptProbes), 8), slowestProbes)
+	doublings := max(0, c.probes.misses-toleratedMisses)
+	interval := min(probeInterval<<min(doublings, 8), maxProbeInterval) // the 8 keeps the shift from overflowing
 	maps.DeleteFunc(c.probes.recent, func(_ probeTarget, r probeResult) bool { return time.Since(r.at) >= interval })
 	if result, ok := c.probes.recent[target]; ok {
 		return result
@@ -149,9 +151,10 @@ func (c *Caller) probeShared(ctx context.Context, target probeTarget) probeResul
 	result.at = time.Now()
 	c.probes.recent[target] = result
 	c.probes.last = result.at
-	c.probes.misses++
 	if result.responds || result.successor != "" {
 		c.probes.misses = 0
+	} else {
+		c.probes.misses++
 	}
 	return result
 }
@@ -183,15 +186,17 @@ func (c *Caller) probe(ctx context.Context, target probeTarget) probeResult {
 	return result
 }
 
-// askRole asks the NameNode at baseURL whether it leads, in a probe of target.
+// askRole asks the NameNode at baseURL whether it leads, in a probe of target, and records the members and the leader
+// that it learns. For an anonymous target it asks only for health, and takes a healthy NameNode for the leader.
 func (c *Caller) askRole(ctx context.Context, target probeTarget, baseURL string) (responds, leads bool) {
 	if target.anonymous {
 		v := c.askBriefly(ctx, baseURL, protocol.Health, Request{})
-		return v.err == nil || v.spoken, v.err == nil
+		healthy := v.err == nil
+		return healthy || v.rejected, healthy
 	}
 	var reply protocol.LeaderReply
 	if v := c.askBriefly(ctx, baseURL, protocol.GetLeader, Request{Out: &reply}); v.err != nil {
-		return v.spoken, false
+		return v.rejected, false // a rejection is a response too
 	}
 	c.known.learn(reply)
 	if !reply.Leads() {
@@ -200,6 +205,6 @@ func (c *Caller) askRole(ctx context.Context, target probeTarget, baseURL string
 	if baseURL != target.baseURL && reply.Leader.URL == target.baseURL {
 		return true, false // the target itself, at another address
 	}
-	c.known.leads(baseURL, time.Now())
+	c.known.recordLeader(baseURL, time.Now())
 	return true, true
 }

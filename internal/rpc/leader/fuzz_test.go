@@ -75,7 +75,7 @@ func FuzzAnswer(f *testing.F) {
 			t.Fatalf("%v left %+v", v.err, reply)
 		}
 		if v.hint != "" {
-			c.known.accept(v.hint, time.Now())
+			c.known.acceptHint(v.hint, time.Now())
 		}
 		for _, known := range c.known.all() {
 			if again, err := dfs.ParseBaseURL(known); err != nil || again != known {
@@ -85,7 +85,7 @@ func FuzzAnswer(f *testing.F) {
 		if len(c.known.learnt) > maxLearnt || c.ClusterID() != here {
 			t.Fatalf("%d addresses of cluster %s", len(c.known.learnt), c.ClusterID())
 		}
-		task.failed("http://nn1:8000", verdict{err: io.EOF})
+		task.recordFailure("http://nn1:8000", verdict{err: io.EOF})
 		if task.givenUp(t.Context()) == nil {
 			t.Fatal("a call that was given up has no error")
 		}

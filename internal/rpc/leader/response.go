@@ -15,19 +15,23 @@ import (
 
 const (
 	maxElement = 128 << 10 // bytes of one list element, and of all other fields together
-	readAtOnce = 64 << 10  // bytes of a response that are decoded in one piece
+	readAtOnce = 64 << 10  // a response of up to so many bytes is decoded in one piece
 
 	firstElements = 256 // initial capacity of a long list
+
+	lenient = false // the argument strict of protocol.DecodeJSON: a later version may send unknown fields
 )
 
 // decodeResponse decodes a JSON response into out. Its length is in bytes, or -1 if unknown. If the route's response
 // has a list (bound.List) and may be long, the list is decoded element by element, so that decoding stops as soon as
 // the list exceeds its limit.
 func decodeResponse(body io.Reader, length int64, bound protocol.ResponseLimit, out any) error {
-	if bound.List == "" || length >= 0 && length <= readAtOnce {
-		return protocol.DecodeJSON(body, bound.Bytes, false, out)
+	knownToBeShort := length >= 0 && length <= readAtOnce
+	if bound.List == "" || knownToBeShort {
+		return protocol.DecodeJSON(body, bound.Bytes, lenient, out)
 	}
-	d := longDecoder{ResponseLimit: bound, source: &measured{r: bufio.NewReaderSize(body, readAtOnce), left: bound.Bytes}, out: out}
+	source := &limitedReader{r: bufio.NewReaderSize(body, readAtOnce), left: bound.Bytes}
+	d := longDecoder{ResponseLimit: bound, source: source, out: out}
 	list, ok := fieldOf(reflect.ValueOf(out).Elem(), bound.List)
 	if !ok {
 		return dfs.Errorf(dfs.Internal, "%T has no list of %s", out, bound.List)
@@ -36,35 +40,36 @@ func decodeResponse(body io.Reader, length int64, bound protocol.ResponseLimit, 
 	return d.decode()
 }
 
-// measured is a reader with two limits: left bounds the whole response, and atOnce the next JSON value or token.
-type measured struct {
-	r      io.Reader
-	left   int64
-	atOnce int64
+// limitedReader fails with dfs.TooLarge once either of its two limits is used up.
+type limitedReader struct {
+	r           io.Reader
+	left        int64 // bytes that the rest of the response may have
+	leftInValue int64 // bytes that the current JSON value or token may still take; longDecoder resets it for each
 }
 
-func (m *measured) Read(p []byte) (int, error) {
+func (l *limitedReader) Read(p []byte) (int, error) {
 	switch {
-	case m.left <= 0:
+	case l.left <= 0:
 		return 0, dfs.Errorf(dfs.TooLarge, "the response exceeds the maximum size")
-	case m.atOnce <= 0:
+	case l.leftInValue <= 0:
 		return 0, dfs.Errorf(dfs.TooLarge, "a part of the response is longer than %d bytes", maxElement)
 	}
-	n, err := m.r.Read(p[:min(int64(len(p)), m.left, m.atOnce)])
-	m.left, m.atOnce = m.left-int64(n), m.atOnce-int64(n)
+	n, err := l.r.Read(p[:min(int64(len(p)), l.left, l.leftInValue)])
+	l.left -= int64(n)
+	l.leftInValue -= int64(n)
 	return n, err
 }
 
-// longDecoder decodes a JSON object that has one long list. It decodes the list's elements one by one into made, and
-// collects the other fields in others, which it decodes at the end.
+// longDecoder decodes a JSON object that has one long list. It decodes the list's elements one by one into d.made.
+// It collects the text of the other fields in d.others, and decodes that text into d.out at the end.
 type longDecoder struct {
 	protocol.ResponseLimit
-	source *measured
+	source *limitedReader
 	json   *json.Decoder
 	out    any           // points to a struct
-	into   reflect.Value // the field of it that gets the list
-	others bytes.Buffer  // the object without the elements
-	made   reflect.Value // the list; the zero Value before it came
+	into   reflect.Value // the field of that struct that gets the list
+	others bytes.Buffer  // the JSON of the object, with the list left empty
+	made   reflect.Value // the slice of decoded elements; invalid until the list begins
 }
 
 func (d *longDecoder) decode() error {
@@ -85,7 +90,7 @@ func (d *longDecoder) decode() error {
 		return notJSON("there is something after it")
 	}
 	d.others.WriteByte('}')
-	if err := protocol.DecodeJSON(&d.others, maxElement, false, d.out); err != nil {
+	if err := protocol.DecodeJSON(&d.others, maxElement, lenient, d.out); err != nil {
 		return err
 	}
 	if d.made.IsValid() {
@@ -101,17 +106,17 @@ func (d *longDecoder) field() error {
 		return jsonError(err)
 	}
 	if name == d.List {
-		return d.elementsOf()
+		return d.readList()
 	}
 	var value json.RawMessage
-	if err := d.next(&value); err != nil {
+	if err := d.readValue(&value); err != nil {
 		return err
 	}
-	return d.other(name, value)
+	return d.appendOther(name, value)
 }
 
-// other appends a field to d.others.
-func (d *longDecoder) other(name any, value []byte) error {
+// appendOther appends a field to d.others.
+func (d *longDecoder) appendOther(name any, value []byte) error {
 	key, err := json.Marshal(name)
 	if err != nil {
 		return notJSON(err.Error())
@@ -128,16 +133,19 @@ func (d *longDecoder) other(name any, value []byte) error {
 	return nil
 }
 
-// elementsOf reads the list.
-func (d *longDecoder) elementsOf() error {
+// readList decodes the long list into d.made. In d.others it leaves an empty list or null, so that
+// protocol.DecodeJSON still sees the field.
+func (d *longDecoder) readList() error {
 	if d.made.IsValid() {
 		return notJSON("it has two lists of " + d.List)
 	}
-	if begin, err := d.token(); err != nil || begin != json.Delim('[') {
-		if err == nil && begin == nil { // the list is null
-			return d.other(d.List, []byte("null"))
-		}
+	switch begin, err := d.token(); {
+	case err != nil:
 		return jsonError(err)
+	case begin == nil:
+		return d.appendOther(d.List, []byte("null"))
+	case begin != json.Delim('['): // not a list: the token is skipped, and the field stays empty
+		return nil
 	}
 	d.made = reflect.New(d.into.Type()).Elem()
 	d.made.Grow(firstElements)
@@ -149,17 +157,18 @@ func (d *longDecoder) elementsOf() error {
 			d.made.Grow(min(i, d.Elements-i)) // double the capacity, up to the limit
 		}
 		d.made.SetLen(i + 1)
-		if err := d.next(d.made.Index(i).Addr().Interface()); err != nil {
+		element := d.made.Index(i).Addr().Interface()
+		if err := d.readValue(element); err != nil {
 			return err
 		}
 	}
 	if err := d.expect(json.Delim(']')); err != nil {
 		return err
 	}
-	return d.other(d.List, []byte("[]"))
+	return d.appendOther(d.List, []byte("[]"))
 }
 
-// fieldOf returns the field of a struct that has a JSON name.
+// fieldOf returns the field of the struct v whose JSON name is name.
 func fieldOf(v reflect.Value, name string) (reflect.Value, bool) {
 	for i := range v.NumField() {
 		if tag, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("json"), ","); tag == name {
@@ -169,13 +178,13 @@ func fieldOf(v reflect.Value, name string) (reflect.Value, bool) {
 	return reflect.Value{}, false
 }
 
-func (d *longDecoder) next(value any) error {
-	d.source.atOnce = maxElement
+func (d *longDecoder) readValue(value any) error {
+	d.source.leftInValue = maxElement
 	return jsonError(d.json.Decode(value))
 }
 
 func (d *longDecoder) token() (json.Token, error) {
-	d.source.atOnce = maxElement
+	d.source.leftInValue = maxElement
 	return d.json.Token()
 }
 
@@ -190,6 +199,7 @@ func (d *longDecoder) expect(want json.Delim) error {
 	return nil
 }
 
+// jsonError turns an error of the json.Decoder into dfs.Invalid. It passes on nil and dfs.TooLarge.
 func jsonError(err error) error {
 	switch err {
 	case nil:

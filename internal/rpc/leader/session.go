@@ -12,15 +12,15 @@ import (
 // its session (a lease), and the generation of the namespace, which changes with a restore or a recovery.
 type ownSession struct {
 	mu         sync.Mutex
-	named      dfs.Session
-	bound      bool          // to a generation
+	named      dfs.Session   // the session that requests name; its Token is 0 for none
+	bound      bool          // BindToGeneration has been called
 	generation string        // "" until a leader has told it
 	fenced     chan struct{} // see BindToGeneration; nil once it is closed
 }
 
-// BindToGeneration has all later tries name the generation that a leader reports next. After a restore or
-// a recovery of the namespace every call fails with dfs.Fenced, and fenced is closed at the first.
-// It is also closed when a NameNode first refuses a change because an exclusive session has ended.
+// BindToGeneration makes all later tries name the generation that a leader reports next. So after a restore or a
+// recovery of the namespace, every call fails with dfs.Fenced. The returned channel is closed when the first call
+// fails with dfs.Fenced, either for that reason or because an exclusive session has ended.
 func (c *Caller) BindToGeneration() (fenced <-chan struct{}) {
 	s := &c.session
 	s.mu.Lock()
@@ -68,6 +68,7 @@ func (c *Caller) SetSession(session dfs.Session) (ok bool) {
 // PinsOpenFiles has all later tries send protocol.HeaderPins.
 func (c *Caller) PinsOpenFiles() { c.pins.Store(true) }
 
+// recordFenced closes the channel that BindToGeneration has returned, if it is open.
 func (s *ownSession) recordFenced() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -24,21 +24,21 @@ import (
 
 const (
 	maxErrorResponse = 64 << 10 // bytes
-	pace             = 4 << 10  // bytes of a response that must come within the timeout of a try
+	minProgress      = 4 << 10  // bytes of a response that restart the timeout of a try; slower responses stall
 )
 
 // verdict is what one try means for the call. A verdict that is not final has the call go on.
 type verdict struct {
-	err    error
-	final  bool   // the call is over: done when err is nil, refused otherwise
-	spoken bool   // err is a NameNode's own rejection, with its error code
-	maybe  bool   // a mutation may have been carried out all the same
-	hint   string // base URL of the leader, or ""
+	err            error
+	final          bool   // the call is over: done when err is nil, refused otherwise
+	rejected       bool   // err is a NameNode's own rejection, with its error code
+	mayHaveApplied bool   // the request may have been carried out despite err
+	hint           string // base URL of the leader, or ""
 
-	stranger   bool // what answered is not a NameNode
-	noNameNode bool // the connection was refused, or another program has responded
-	over       bool // the caller's context ended the try
-	failedOver bool // the try was ended because hint has taken over
+	foreign     bool // the server that responded is not a NameNode, or is not trusted
+	noNameNode  bool // the connection was refused, or another program has responded
+	interrupted bool // the caller's context ended the try
+	failedOver  bool // the try was ended because the NameNode at hint has taken over
 }
 
 // try sends the task to one NameNode and evaluates the response.
@@ -56,24 +56,28 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 	response, err := x.Send()
 	if err != nil {
 		v := c.noResponse(ctx, t, baseURL, x, err)
-		v.maybe = !peer.NotSent(err)
+		v.mayHaveApplied = !peer.NotSent(err)
 		return v
 	}
 	defer response.Body.Close()
-	x.Guard.Moved()
+	x.Guard.Moved() // restart the timeout
 	watch.responding.Store(true)
 	if !fromNameNode(response) {
-		return c.stranger(t, baseURL, response)
+		return c.foreignResponse(t, baseURL, response)
 	}
-	if err := c.known.responded(baseURL, response.Header.Get(protocol.HeaderClusterID)); err != nil {
-		// A configured address is the operator's to fix. One that was learnt may
-		// have passed on to another cluster long ago.
-		return verdict{err: err, final: !c.known.forget(baseURL)}
+	if err := c.known.recordResponse(baseURL, response.Header.Get(protocol.HeaderClusterID)); err != nil {
+		// The NameNode belongs to another cluster. A learnt address may just be outdated, so drop it and go on. A
+		// configured address ends the call, because the operator has to fix it.
+		wasLearnt := c.known.forget(baseURL)
+		return verdict{err: err, final: !wasLearnt}
 	}
 	if response.StatusCode/100 != 2 {
 		v := c.rejection(response)
-		t.freeing = t.freeing || dfs.ReasonOf(v.err) == dfs.Freeing
-		if t.maybe && !t.route.Is(protocol.Harmless) && dfs.CodeOf(v.err) == dfs.Unauthenticated {
+		if dfs.ReasonOf(v.err) == dfs.Freeing {
+			t.freeing = true
+		}
+		// Without valid credentials, the caller can never learn the result of an earlier try.
+		if t.needsOutcome() && dfs.CodeOf(v.err) == dfs.Unauthenticated {
 			v.err = dfs.Errorf(dfs.UnknownOutcome, "it may have happened, and no NameNode can confirm it any more: %w", v.err)
 		}
 		return v
@@ -82,14 +86,14 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 	if t.needsLeader() {
 		c.session.recordGeneration(response.Header.Get(protocol.HeaderGeneration))
 	}
-	body := &watchedBody{r: x.Guard.Paced(response.Body, pace)}
+	body := &watchedBody{r: x.Guard.Paced(response.Body, minProgress)}
 	err = t.decode(body, response.ContentLength)
 	switch {
 	case err == nil:
 		return verdict{final: true}
 	case body.err != nil: // the response was cut off; asking again gives the whole of it
 		v := c.noResponse(ctx, t, baseURL, x, body.err)
-		v.maybe = true
+		v.mayHaveApplied = true
 		return v
 	}
 	return verdict{err: t.notUnderstood(baseURL, err), final: true}
@@ -101,83 +105,90 @@ func fromNameNode(response *http.Response) bool {
 	return response.Header.Get(protocol.HeaderNodeID) != "" && response.Header.Get(protocol.HeaderAppliedIndex) != ""
 }
 
-// stranger evaluates the response of a program that is not a NameNode: a proxy that cannot reach one, or a server
-// that the address names by mistake. Its status is never taken for the result of the call. Only a redirect is used,
-// as a hint.
-func (c *Caller) stranger(t *task, baseURL string, response *http.Response) verdict {
-	c.known.down(baseURL)
-	v := verdict{err: dfs.Errorf(dfs.Unavailable, "is not a NameNode (it responded %s); check %s", protocol.StatusText(response.StatusCode), t.setting), stranger: true, noNameNode: true}
+// foreignResponse evaluates the response of a program that is not a NameNode: a proxy that cannot reach one, or a
+// server that the address names by mistake. Its status is never taken for the result of the call. Only a redirect is
+// used, as a hint.
+func (c *Caller) foreignResponse(t *task, baseURL string, response *http.Response) verdict {
+	c.known.recordDown(baseURL)
+	status := protocol.StatusText(response.StatusCode)
+	err := dfs.Errorf(dfs.Unavailable, "is not a NameNode (it responded %s); check %s", status, t.setting)
+	v := verdict{err: err, foreign: true, noNameNode: true}
 	if response.StatusCode/100 == 3 {
 		v.hint = c.hintOf(response.Header)
 	}
-	v.maybe = response.StatusCode >= 500 // the NameNode behind a proxy may have carried it out
+	v.mayHaveApplied = response.StatusCode >= 500 // the NameNode behind a proxy may have carried it out
 	return v
 }
 
 // noResponse evaluates a try that ended without a whole response.
 func (c *Caller) noResponse(ctx context.Context, t *task, baseURL string, x *peer.Exchange, err error) verdict {
-	var failover *failedOver
+	var failover *failoverCause
 	switch {
 	case ctx.Err() != nil: // the caller's time was over; that says nothing about the NameNode
-		return verdict{err: dfs.Errorf(dfs.Timeout, "no response yet"), over: true}
+		return verdict{err: dfs.Errorf(dfs.Timeout, "no response yet"), interrupted: true}
 	case errors.As(context.Cause(x.Context()), &failover):
-		c.known.unresponsive(baseURL, time.Now())
+		c.known.recordTimeout(baseURL, time.Now())
 		return verdict{err: dfs.Errorf(dfs.Timeout, "%s", failover), hint: failover.to, failedOver: true}
-	case x.Stalled():
-		c.known.unresponsive(baseURL, time.Now())
-		err = dfs.Errorf(dfs.Timeout, "no response within %s", t.attemptTimeout())
+	case x.Stalled(): // the timeout of this try is over
+		c.known.recordTimeout(baseURL, time.Now())
+		err = dfs.Errorf(dfs.Timeout, "no response within %s", t.nextTryTimeout())
 		t.timedOutTries++
 		return verdict{err: err}
-	case dfs.CodeOf(err) == dfs.Unauthenticated:
-		c.known.down(baseURL)
-		return verdict{err: dfs.Errorf(dfs.Unauthenticated, "is not trusted: %w", err), stranger: true}
+	case dfs.CodeOf(err) == dfs.Unauthenticated: // the server has not proved that it is a NameNode of the cluster
+		c.known.recordDown(baseURL)
+		return verdict{err: dfs.Errorf(dfs.Unauthenticated, "is not trusted: %w", err), foreign: true}
 	case peer.TimedOut(err): // the dial ran out of time: packets vanish
-		c.known.unresponsive(baseURL, time.Now())
+		c.known.recordTimeout(baseURL, time.Now())
 	default:
-		c.known.down(baseURL)
+		c.known.recordDown(baseURL)
 	}
-	return verdict{err: dfs.Errorf(dfs.Unavailable, "%s", peer.Reason(err)), noNameNode: errors.Is(err, syscall.ECONNREFUSED)}
+	nobodyListens := errors.Is(err, syscall.ECONNREFUSED)
+	return verdict{err: dfs.Errorf(dfs.Unavailable, "%s", peer.Reason(err)), noNameNode: nobodyListens}
 }
 
-// rejection evaluates a response that is not 2xx.
+// rejection evaluates a NameNode's response that is not 2xx. If the error is dfs.Fenced, it also closes the channel of
+// BindToGeneration.
 func (c *Caller) rejection(response *http.Response) verdict {
-	err, spoken := readRejection(response)
-	v := verdict{err: err, spoken: spoken}
+	err, hasErrorBody := readRejection(response)
+	v := verdict{err: err, rejected: hasErrorBody}
 	retryLater := response.Header.Get("Retry-After") != ""
 	switch dfs.CodeOf(err) {
 	case dfs.NotLeader:
 		v.hint = c.hintOf(response.Header)
 	case dfs.UnknownOutcome:
-		v.final = spoken && !retryLater // the cluster has forgotten the result of an earlier try
-		v.maybe = true
+		// Without Retry-After, the cluster has forgotten the result of an earlier try, so retries cannot find it out.
+		v.final = hasErrorBody && !retryLater
+		v.mayHaveApplied = true
 	case dfs.Timeout: // not final, and it may have been carried out
-		v.maybe = true
-	case dfs.Fenced: // the session is over for good; an item of a batch gets here with its retry
+		v.mayHaveApplied = true
+	case dfs.Fenced: // the session is over for good; a fenced item of a batch is retried alone, and then gets here
 		v.final = true
 		c.session.recordFenced()
 	case dfs.Unavailable, dfs.OverLimit:
-		// Without Retry-After nothing will be different soon: too few
-		// DataNodes, say.
-		v.final = spoken && !retryLater
-		v.maybe = !spoken
+		// Without Retry-After, the cause will not pass soon. For example, there are too few DataNodes.
+		v.final = hasErrorBody && !retryLater
+		v.mayHaveApplied = !hasErrorBody // the status alone does not prove that nothing was done
 		if v.final && dfs.CodeOf(err) == dfs.OverLimit {
 			v.err = dfs.TableFull("%s", dfs.MessageOf(err)) // a limit that waiting does not lift
 		}
 	default:
-		v.final = spoken
+		v.final = hasErrorBody
 	}
 	return v
 }
 
 // readRejection returns the error of a response, and whether the response had the JSON error body that every
 // rejection of a NameNode has.
-func readRejection(response *http.Response) (err error, spoken bool) {
+func readRejection(response *http.Response) (err error, hasErrorBody bool) {
 	var reply protocol.ErrorReply
-	if protocol.DecodeJSON(response.Body, maxErrorResponse, false, &reply) != nil || reply.Error.Code == "" {
-		return protocol.ReadError(response), false // by the status alone
+	decodeErr := protocol.DecodeJSON(response.Body, maxErrorResponse, lenient, &reply)
+	if decodeErr != nil || reply.Error.Code == "" {
+		return protocol.ReadError(response), false // the body is used up, so the error comes from the status
 	}
 	err = reply.Error.Err()
-	if dfs.ReasonOf(err) == dfs.BadKey { // a retry would hide that from a mount, whose commit would then land late
+	// A NameNode throttles a client that keeps showing an invalid key, with dfs.OverLimit, which would be retried.
+	// Report the invalid key instead. Otherwise a mount would not learn of it, and its commit could take effect late.
+	if dfs.ReasonOf(err) == dfs.BadKey {
 		return dfs.Errorf(dfs.Unauthenticated, "%s", dfs.MessageOf(err)), true
 	}
 	return err, true
@@ -215,37 +226,37 @@ func (b *watchedBody) Read(p []byte) (int, error) {
 // task is a call under way, through all its tries.
 type task struct {
 	route         protocol.Route
-	target        string // path and query
+	target        string // path and query; "" for a batch, which goes to the route's pattern
 	body          []byte // nil: none
 	out           any
 	read          func(body io.Reader, length int64) error // instead of out
 	requestID     dfs.RequestID
 	begun         time.Time     // when the call began; no try is older
 	timeout       time.Duration // of one try
-	longPoll      time.Duration // how long the NameNode may wait for news before it responds
+	longPoll      time.Duration // how long the NameNode may wait for events before it responds
 	failsOver     bool          // a try ends when another NameNode has taken over
-	setting       string        // where the address comes from
+	setting       string        // see Request.Setting
 	stale         bool          // it accepts a stale read, so any NameNode may respond
-	behalf        string        // for whom it is made; "" for the caller itself
+	behalf        string        // the user on whose behalf a gateway calls; "" for the caller itself
 	relayed       bool          // see Config.Relayed
 	early         bool          // see Request.Early
 	fileSize      int64         // see Request.FileSize
 	batch         bool          // the body is a batch; see batched.go
-	timedOutTries int           // how many tries have timed out; see attemptTimeout
+	timedOutTries int           // how many tries have timed out; see nextTryTimeout
 
-	failures []failure // the last one of each endpoint
-	maybe    bool      // some try may have been carried out
-
-	freeing bool // some try was told that the leader is freeing space for it
+	failures []failure // the last failure at each address
+	maybe    bool      // the call is a mutation, and a failed try may have carried it out; see recordFailure
+	freeing  bool      // some try was told that the leader is freeing space for it
 
 	unavailableTimeout time.Duration // from the Request; math.MaxInt64 for none
-	rejection          error         // the last dfs.Unavailable that a NameNode gave
-	refusedAt          time.Time     // when the first one came
-	revisable          *Request      // nil unless it has Revise
+	lastUnavailable    error         // the last dfs.Unavailable that a NameNode gave
+	unavailableSince   time.Time     // when the first such rejection came
+	revisable          *Request      // the Request without its ID, to be sent again; nil unless it has Revise
 
-	mu sync.Mutex // is held to change failures, and by the notice to read them
+	mu sync.Mutex // held to change failures, and to read them from another goroutine; see reasonsSoFar
 }
 
+// failure is the verdict of a try that has not ended the call, and the address of that try.
 type failure struct {
 	baseURL string
 	verdict
@@ -253,25 +264,29 @@ type failure struct {
 
 // reason describes the failure, with its address.
 func (f failure) reason() string {
-	if f.stranger {
+	if f.foreign { // the message continues the sentence: "URL is not a NameNode"
 		return f.baseURL + " " + f.err.Error()
 	}
 	return f.baseURL + ": " + f.err.Error()
 }
 
-// reasonsSoFar may be called while the task is under way. It adds the advice if none of the known
-// addresses has a NameNode.
-func (t *task) reasonsSoFar(known int, advice string) string {
+// reasonsSoFar lists the failures for Config.Notice, and is safe to call while the task is under way. It appends advice
+// if every known address has been tried and none has a NameNode.
+func (t *task) reasonsSoFar(knownAddresses int, advice string) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if advice != "" && len(t.failures) >= known && t.foundNoNameNode() {
+	triedAll := len(t.failures) >= knownAddresses
+	if advice != "" && triedAll && t.foundNoNameNode() {
 		return t.reasons() + "; " + advice
 	}
 	return cmp.Or(t.reasons(), "no response yet")
 }
 
 func (c *Caller) newTask(ctx context.Context, route protocol.Route, request Request) (*task, error) {
-	t := &task{route: route, target: route.Path(request.Args...), out: request.Out, early: request.Early, fileSize: request.FileSize, begun: time.Now()}
+	t := &task{
+		route: route, target: route.Path(request.Args...), out: request.Out,
+		early: request.Early, fileSize: request.FileSize, relayed: c.relayed, begun: time.Now(),
+	}
 	if request.Read != nil {
 		t.read = func(body io.Reader, _ int64) error { return request.Read(body) }
 	}
@@ -279,8 +294,9 @@ func (c *Caller) newTask(ctx context.Context, route protocol.Route, request Requ
 		t.target += "?" + request.Query.Encode()
 	}
 	t.stale = request.Query.Get(protocol.QueryConsistency) == protocol.Stale
-	if request.Query.Has(protocol.QueryWait) || route == protocol.NextEvents || route == protocol.NextRecords {
-		t.longPoll = longPoll
+	waitsForEvents := route == protocol.NextEvents || route == protocol.NextRecords
+	if waitsForEvents || request.Query.Has(protocol.QueryWait) {
+		t.longPoll = maxLongPoll
 	}
 	if request.Body != nil {
 		body, err := json.Marshal(request.Body)
@@ -295,7 +311,9 @@ func (c *Caller) newTask(ctx context.Context, route protocol.Route, request Requ
 			t.requestID = dfs.RequestIDIn(ctx)
 		}
 	}
-	if t.relayed = c.relayed; route != protocol.GetLeader && route != protocol.GetLevel && route != protocol.Health { // the caller asks those for itself
+	// A gateway asks about the cluster itself in its own name, never on behalf of a user.
+	aboutCluster := route == protocol.GetLeader || route == protocol.GetLevel || route == protocol.Health
+	if !aboutCluster {
 		t.behalf = dfs.BehalfIn(ctx)
 	}
 	t.setting = cmp.Or(request.Setting, c.setting)
@@ -325,21 +343,27 @@ func (c *Caller) timeoutOf(route protocol.Route) time.Duration {
 	return c.tryTimeout
 }
 
-// attemptTimeout doubles with each try that has timed out, so that a leader that is slow but alive gets to answer. It
-// stops at slowTryTimeout; the 10 only bounds the shift.
-func (t *task) attemptTimeout() time.Duration {
-	return max(t.timeout, min(t.timeout<<min(t.timedOutTries, 10), slowTryTimeout))
+// nextTryTimeout returns t.timeout, doubled for each try that has timed out, so that a leader that is slow but alive
+// gets to answer. The doubling stops at slowTryTimeout.
+func (t *task) nextTryTimeout() time.Duration {
+	doubled := t.timeout << min(t.timedOutTries, 10) // the 10 keeps the shift from overflowing
+	return max(t.timeout, min(doubled, slowTryTimeout))
 }
 
-// begin makes the request of one try.
+// begin builds the HTTP request of one try, without sending it.
 func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*peer.Exchange, error) {
 	target := t.target
-	if t.behalf != "" && strings.Contains(target, "?") {
-		target += "&" + protocol.OnBehalfMark
-	} else if t.behalf != "" {
-		target = cmp.Or(target, t.route.Pattern) + "?" + protocol.OnBehalfMark
+	if t.behalf != "" {
+		if strings.Contains(target, "?") {
+			target += "&" + protocol.OnBehalfMark
+		} else {
+			target = cmp.Or(target, t.route.Pattern) + "?" + protocol.OnBehalfMark // a batch has no target
+		}
 	}
-	x, err := peers.Begin(ctx, peer.Request{Route: t.route, Role: dfs.RoleNameNode, To: protocol.Target{URL: baseURL}, Target: target, Timeout: t.attemptTimeout()})
+	x, err := peers.Begin(ctx, peer.Request{
+		Route: t.route, Role: dfs.RoleNameNode, To: protocol.Target{URL: baseURL},
+		Target: target, Timeout: t.nextTryTimeout(),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -356,7 +380,8 @@ func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*
 	} else if t.body != nil {
 		x.SetJSON(t.body)
 	}
-	if t.route == protocol.GetFile || t.route == protocol.PutFile || t.route == frame.Put.Route {
+	switch t.route {
+	case protocol.GetFile, protocol.PutFile, frame.Put.Route: // this client handles extents and storage policies
 		x.Header.Set(protocol.HeaderExtents, "1")
 	}
 	if t.early {
@@ -367,8 +392,11 @@ func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*
 	}
 	if t.requestID != "" {
 		x.Header.Set(protocol.HeaderRequestID, string(t.requestID))
-		if t.maybe { // a retry states its age, rounded up: the cluster remembers results only for a while
-			x.Header.Set(protocol.HeaderRequestAge, strconv.FormatInt(time.Since(t.begun).Milliseconds()+1, 10))
+		// If an earlier try may have been carried out, state the age of the call, because the cluster remembers
+		// results only for a while.
+		if t.maybe {
+			age := time.Since(t.begun).Milliseconds() + 1 // rounded up
+			x.Header.Set(protocol.HeaderRequestAge, strconv.FormatInt(age, 10))
 		}
 	}
 	return x, nil
@@ -380,7 +408,7 @@ func (t *task) decode(body io.Reader, length int64) error {
 	if t.read != nil {
 		return t.read(body, length)
 	}
-	if t.out == nil {
+	if t.out == nil { // drain a short body, so that the connection can be used again
 		_, err := io.Copy(io.Discard, io.LimitReader(body, maxErrorResponse))
 		return err
 	}
@@ -392,8 +420,8 @@ func (t *task) decode(body io.Reader, length int64) error {
 	return nil
 }
 
-// notUnderstood is the error of a success that cannot be read. A change was made
-// all the same.
+// notUnderstood returns the error for a 2xx response whose body cannot be decoded. A mutation has been carried out
+// all the same, so its error is dfs.UnknownOutcome. An error of t.read keeps its code.
 func (t *task) notUnderstood(baseURL string, err error) error {
 	if t.read != nil {
 		return dfs.Errorf(dfs.CodeOf(err), "%s: %w", baseURL, err)
@@ -408,34 +436,42 @@ func (t *task) notUnderstood(baseURL string, err error) error {
 // remembers its rejections under the request ID, so those hold for all tries. But a lack of free space or of
 // DataNodes is found before the request reaches the state machine, and says nothing about an earlier try.
 func (t *task) inDoubt(rejection error) bool {
-	if !t.maybe || t.route.Is(protocol.Harmless) {
+	if !t.needsOutcome() {
 		return false
 	}
 	code := dfs.CodeOf(rejection)
 	return code == dfs.NoSpace || code == dfs.Unavailable
 }
 
+// needsOutcome tells whether an earlier try may have made a change that the caller has to know about.
+func (t *task) needsOutcome() bool { return t.maybe && !t.route.Is(protocol.Harmless) }
+
 // needsLeader tells whether only the leader serves this request, so that a response shows who leads.
 func (t *task) needsLeader() bool {
-	return t.route.Rule == protocol.LeaderOnly || t.route.Rule == protocol.Linearizable && !t.stale
+	if t.route.Rule == protocol.Linearizable {
+		return !t.stale
+	}
+	return t.route.Rule == protocol.LeaderOnly
 }
 
-// refusedFor tells how long the call has been refused, 0 when it was not.
-func (t *task) refusedFor() time.Duration {
-	if t.rejection == nil {
+// unavailableFor returns the time since a NameNode first rejected the call with dfs.Unavailable, or 0 if none has.
+func (t *task) unavailableFor() time.Duration {
+	if t.lastUnavailable == nil {
 		return 0
 	}
-	return time.Since(t.refusedAt)
+	return time.Since(t.unavailableSince)
 }
 
-// failed records the verdict of a try that has not ended the call.
-func (t *task) failed(baseURL string, v verdict) {
-	t.maybe = t.maybe || v.maybe && t.route.Mutates()
-	if v.spoken && dfs.CodeOf(v.err) == dfs.Unavailable {
-		if t.rejection == nil {
-			t.refusedAt = time.Now()
+// recordFailure records the verdict of a try that has not ended the call.
+func (t *task) recordFailure(baseURL string, v verdict) {
+	if v.mayHaveApplied && t.route.Mutates() {
+		t.maybe = true
+	}
+	if v.rejected && dfs.CodeOf(v.err) == dfs.Unavailable {
+		if t.lastUnavailable == nil {
+			t.unavailableSince = time.Now()
 		}
-		t.rejection = v.err
+		t.lastUnavailable = v.err
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -443,7 +479,7 @@ func (t *task) failed(baseURL string, v verdict) {
 		if t.failures[i].baseURL != baseURL {
 			continue
 		}
-		if !v.over { // else keep the earlier failure, which says more
+		if !v.interrupted { // else keep the earlier failure, which says more
 			t.failures[i].verdict = v
 		}
 		return
