@@ -26,7 +26,8 @@ var (
 	errChanged  = differs("it was replaced meanwhile; run the command again")
 )
 
-// objectError tells the rejections that concern one object from failures of the source.
+// objectError converts the error of a request for one object. A rejection that concerns only that object becomes
+// errChanged, errVanished or dfs.Invalid. Any other error becomes a sourceError, and nil stays nil.
 func objectError(err error) error {
 	if err == nil {
 		return nil
@@ -39,7 +40,8 @@ func objectError(err error) error {
 		return errVanished
 	case "PreconditionFailed":
 		return errChanged
-	case "AccessDenied", "Forbidden", "InvalidObjectState", "InvalidRequest", "BadRequest": // also archived, or encrypted with a customer's key
+	case "AccessDenied", "Forbidden", "InvalidObjectState", "InvalidRequest", "BadRequest":
+		// The object is forbidden, archived, or encrypted with a customer's key.
 		return dfs.Errorf(dfs.Invalid, "the source refuses to read it: %s", s3client.Reason(err))
 	}
 	return sourceError("it cannot be read", err)
@@ -77,34 +79,37 @@ type body struct {
 	offset   int64          // bytes read so far
 }
 
-// get downloads a version, and checks that its ETag and size are those of the listing. It does not use If-Match,
-// because SeaweedFS applies that to the current version.
+// get begins to download a version, and checks that its ETag and size are those of the listing. It does not use
+// If-Match, because SeaweedFS applies that to the current version. The caller reads the body of the response.
 func (b *bucket) get(ctx context.Context, v s3client.Version) (*s3.GetObjectOutput, error) {
 	request := &s3.GetObjectInput{Bucket: &b.name, Key: &v.Key, VersionId: optional(v.ID), ChecksumMode: types.ChecksumModeEnabled}
 	hasETag := func(o *s3.GetObjectOutput) bool { return strings.Trim(aws.ToString(o.ETag), `"`) == v.ETag }
-	isListed := func(o *s3.GetObjectOutput) bool {
+	matchesListing := func(o *s3.GetObjectOutput) bool {
 		return hasETag(o) && o.ContentLength != nil && *o.ContentLength == v.Size
 	}
 	plain, err := s3client.Get(ctx, b.s3, request)
-	if err != nil || isListed(plain) {
+	if err != nil || matchesListing(plain) {
 		return plain, objectError(err)
 	}
-	// The store may have decompressed it. Bodies are only read from, so closing them cannot fail.
-	zipped, err := s3client.Get(s3client.AcceptGzip(ctx), b.s3, request)
-	if err == nil && isListed(zipped) {
-		_ = plain.Body.Close()
-		return zipped, nil
-	}
-	if err == nil {
+	// Some stores decompress an object that is stored with gzip, unless the request accepts gzip. So ask again.
+	// The errors of Close are dropped, because the bodies are only read from.
+	zipped, zippedErr := s3client.Get(s3client.AcceptGzip(ctx), b.s3, request)
+	if zippedErr == nil {
+		if matchesListing(zipped) {
+			_ = plain.Body.Close()
+			return zipped, nil
+		}
 		_ = zipped.Body.Close()
 	}
-	if hasETag(plain) && plain.ContentLength == nil { // as through some proxies; the bytes are counted
+	// Some proxies send no Content-Length. The first response then serves, since body.Read checks the size.
+	if hasETag(plain) && plain.ContentLength == nil {
 		return plain, nil
 	}
 	_ = plain.Body.Close()
-	return nil, cmp.Or(objectError(err), errChanged)
+	return nil, cmp.Or(objectError(zippedErr), errChanged)
 }
 
+// open begins to download a version, and sets up the checks of its ETag and its checksum, where those are possible.
 func (b *bucket) open(ctx context.Context, v s3client.Version) (*body, error) {
 	parts, err := b.readParts(ctx, v)
 	if err != nil {
@@ -115,11 +120,13 @@ func (b *bucket) open(ctx context.Context, v s3client.Version) (*body, error) {
 		return nil, err
 	}
 	r := &body{bucket: b, version: v, response: response, parts: parts, checksum: checksumIn(response.ResultMetadata)}
-	encrypted := response.ServerSideEncryption != "" || response.SSECustomerAlgorithm != nil // then the ETag need not be an MD5
-	if e := expectETag(v.ETag, parts.sizes); e != nil && !encrypted && !b.OpaqueETags {
+	encrypted := response.ServerSideEncryption != "" || response.SSECustomerAlgorithm != nil
+	etagIsMD5 := !encrypted && !b.OpaqueETags
+	if e := expectETag(v.ETag, parts.sizes); e != nil && etagIsMD5 {
 		r.expected = append(r.expected, e)
 	}
-	if e := expectChecksum(r.checksum, strings.Contains(v.ETag, "-"), parts.sizes); e != nil {
+	multipart := strings.Contains(v.ETag, "-")
+	if e := expectChecksum(r.checksum, multipart, parts.sizes); e != nil {
 		r.expected = append(r.expected, e)
 	}
 	return r, nil
@@ -132,7 +139,9 @@ func (r *body) Read(p []byte) (int, error) {
 	for _, e := range r.expected {
 		e.write(p[:n])
 	}
-	if r.offset > r.version.Size || err == io.EOF && r.offset < r.version.Size {
+	tooLong := r.offset > r.version.Size
+	tooShort := err == io.EOF && r.offset < r.version.Size
+	if tooLong || tooShort {
 		return 0, errChanged
 	}
 	if err != io.EOF {

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	maxBuckets = 1_000_000 // as Amazon has it
+	maxBuckets = 1_000_000 // Amazon's limit
 	// maxSourceFailures in a row mean that the source is failing, and not one of its objects.
 	maxSourceFailures = 100
 )
@@ -36,11 +36,12 @@ type Options struct {
 	Dir         string // the target here; without Bucket, each bucket gets a subdirectory
 	Replication *int   // nil for the default
 
-	Verify, DryRun bool // only compare; only tell what would be copied
-	CurrentOnly    bool // leave out versioning, noncurrent versions and locks
-	Overwrite      bool // also replace what was written here
-	Unencrypted    bool // accept encrypted objects although the cluster does not require encryption
-	OpaqueETags    bool // the ETags of the source are no MD5s, whatever they look like
+	Verify      bool // only compare
+	DryRun      bool // only tell what would be copied
+	CurrentOnly bool // leave out versioning, noncurrent versions and locks
+	Overwrite   bool // also replace what was written here
+	Unencrypted bool // accept encrypted objects although the cluster does not require encryption
+	OpaqueETags bool // the ETags of the source are no MD5s, whatever they look like
 
 	Planned  func(url string, size int64) // with DryRun: is told what would be copied
 	Failed   func(err error)              // an object or a bucket that is left out, or that differs
@@ -58,6 +59,7 @@ type Result struct {
 	FromMinIO  bool     `json:"from_minio,omitempty"`
 }
 
+// importer is the state of one call of Import.
 type importer struct {
 	Options
 	s3      *s3.Client
@@ -72,16 +74,18 @@ type importer struct {
 // bucket is the state of the import of one bucket.
 type bucket struct {
 	*importer
-	name, dir        string              // at the source, and here
-	to               client.Bucket       // the target
-	before           client.BucketConfig // of the target bucket, when the import began
-	versioned, locks bool                // versions and locks are imported
+	name      string              // of the bucket at the source
+	dir       string              // the directory here into which it is imported
+	target    client.Bucket       // dir as a bucket
+	before    client.BucketConfig // of target, when the import began
+	versioned bool                // noncurrent versions and delete markers are imported
+	locks     bool                // retention and legal holds are imported
 
-	left                          sync.Map     // the texts that are in Result.LeftBehind
+	leftBehind                    sync.Map     // the set of this bucket's texts in Result.LeftBehind
 	locksDenied, checksumsMissing sync.Once    // each is reported once
 	tagsProbed                    atomic.Bool  // see body.tags
-	sourceFailures                atomic.Int64 // in a row
-	unchecked                     atomic.Int64 // versions that were copied without a digest
+	sourceFailures                atomic.Int64 // in a row; see fatalError
+	unchecked                     atomic.Int64 // versions that were copied without a digest to check
 }
 
 // Import copies or verifies the buckets that options select. It reports an object or a bucket that cannot be
@@ -102,7 +106,7 @@ func Import(ctx context.Context, cluster *client.Client, options Options) (Resul
 	}
 	m.takesEncrypted = group.EncryptionRequired || m.Unencrypted || m.Verify
 	if m.Bucket != "" {
-		err = m.importBucket(ctx, m.Bucket, m.Dir, "")
+		err = m.importBucket(ctx, m.Bucket, m.Dir, "") // only the list of buckets has the time of creation
 	} else {
 		err = m.importAll(ctx)
 	}
@@ -111,16 +115,22 @@ func Import(ctx context.Context, cluster *client.Client, options Options) (Resul
 
 // refuseItself fails if the source is the target directory of this very cluster. The files would be compared with
 // themselves, which would pass for a good migration. That mistake is easy to make, because a server's env file
-// points the AWS_ variables at its own cluster.
+// points the AWS_ variables at its own cluster. refuseItself also sets Result.FromMinIO.
 func (m *importer) refuseItself(ctx context.Context) error {
 	source, err := s3client.Identify(ctx, m.s3, m.Bucket)
 	m.result.FromMinIO = source.MinIO
-	if err != nil || source.Cluster == "" { // nil for a store that is no DFS-Go cluster
+	if err != nil {
 		return sourceError("the source does not respond", err)
 	}
+	if source.Cluster == "" { // the source is no DFS-Go cluster
+		return nil
+	}
 	to, err := m.cluster.RealPath(ctx, m.Dir)
-	if err != nil || source.Cluster != m.cluster.ClusterID() {
+	if err != nil {
 		return err
+	}
+	if source.Cluster != m.cluster.ClusterID() {
+		return nil
 	}
 	from := path.Join(source.Buckets, m.Bucket, m.Prefix)
 	within := func(name, dir string) bool { return strings.HasPrefix(name+"/", strings.TrimSuffix(dir, "/")+"/") }
@@ -131,8 +141,9 @@ func (m *importer) refuseItself(ctx context.Context) error {
 	return nil
 }
 
+// importAll imports each bucket that the source lists into a subdirectory of Options.Dir.
 func (m *importer) importAll(ctx context.Context) error {
-	created := make(map[string]string)
+	created := make(map[string]string) // the time of creation, by bucket name
 	var names []string
 	for pages := s3.NewListBucketsPaginator(m.s3, &s3.ListBucketsInput{}); pages.HasMorePages(); {
 		page, err := pages.NextPage(ctx)
@@ -141,10 +152,12 @@ func (m *importer) importAll(ctx context.Context) error {
 		}
 		for _, b := range page.Buckets {
 			name := aws.ToString(b.Name)
-			if _, twice := created[name]; twice || dfs.CheckName(name) != nil || len(names) == maxBuckets {
+			_, duplicate := created[name]
+			if duplicate || dfs.CheckName(name) != nil || len(names) == maxBuckets {
 				return dfs.Errorf(dfs.Unavailable, "the list of buckets is not possible, at %.80q", name)
 			}
-			names, created[name] = append(names, name), dfs.FormatTime(aws.ToTime(b.CreationDate))
+			names = append(names, name)
+			created[name] = dfs.FormatTime(aws.ToTime(b.CreationDate))
 		}
 		if len(page.Buckets) == 0 && pages.HasMorePages() {
 			return dfs.Errorf(dfs.Unavailable, "the list of buckets does not advance")
@@ -159,19 +172,22 @@ func (m *importer) importAll(ctx context.Context) error {
 			continue
 		}
 		sourceResponds := s3client.Status(err) != 0
-		if ctx.Err() != nil || !sourceResponds && !concernsOneItem(err) { // the other buckets would fail too
+		othersMaySucceed := sourceResponds || concernsOneItem(err)
+		if ctx.Err() != nil || !othersMaySucceed {
 			return err
 		}
 		m.fail(dfs.Errorf(dfs.CodeOf(err), "s3://%s is incomplete: %w", name, err))
 	}
 	if m.Verify {
-		return m.nameOtherBuckets(ctx, created)
+		return m.reportOtherBuckets(ctx, created)
 	}
 	return nil
 }
 
+// importBucket copies or verifies the bucket name in the directory dir. The bucket's time of creation, created, is ""
+// if it is not known.
 func (m *importer) importBucket(ctx context.Context, name, dir, created string) error {
-	b := &bucket{importer: m, name: name, dir: dir, to: m.cluster.Bucket(dir)}
+	b := &bucket{importer: m, name: name, dir: dir, target: m.cluster.Bucket(dir)}
 	settings, err := b.readSettings(ctx, created)
 	if err != nil {
 		return err
@@ -179,10 +195,11 @@ func (m *importer) importBucket(ctx context.Context, name, dir, created string) 
 	if err := b.checkDefaultEncryption(ctx); err != nil {
 		return err
 	}
-	if b.before, err = b.to.Config(ctx); err != nil && !absent(err) {
+	if b.before, err = b.target.Config(ctx); err != nil && !absent(err) {
 		return err
 	}
 	b.versioned = !m.CurrentOnly && settings.versioning != ""
+	// A target that has object lock already gets the locks even with CurrentOnly.
 	b.locks = settings.locked && (!m.CurrentOnly || b.before.ObjectLock)
 	switch {
 	case m.Verify:
@@ -202,28 +219,31 @@ func (m *importer) importBucket(ctx context.Context, name, dir, created string) 
 	return b.mergeSettings(ctx, settings)
 }
 
-// importKeys works on all keys of the source, and adds them to seen unless that is nil.
+// importKeys runs importKey for all keys of the source, several at a time. It adds the keys to seen, which is nil
+// unless the bucket is being verified.
 func (b *bucket) importKeys(ctx context.Context, seen *keySet) (err error) {
-	workers, working := offsite.NewWorkers(ctx)
-	for versions, failure := range b.list(working, b.Prefix, b.versioned) {
-		if err = sourceError("s3://"+b.name+" cannot be listed", failure); err != nil {
+	workers, workCtx := offsite.NewWorkers(ctx)
+	for versions, listErr := range b.list(workCtx, b.Prefix, b.versioned) {
+		if listErr != nil {
+			err = sourceError("s3://"+b.name+" cannot be listed", listErr)
 			break
 		}
-		if versions[0].Key == b.Prefix { // which stands for the directory itself
+		if versions[0].Key == b.Prefix { // this key stands for the target directory itself
 			continue
 		}
 		if seen != nil {
 			seen.add(b.key(versions[0]))
 		}
 		largest := slices.MaxFunc(versions, func(a, b s3client.Version) int { return cmp.Compare(a.Size, b.Size) })
-		if err = workers.Go(largest.Size, func() error { return b.importKey(working, versions) }); err != nil {
+		if err = workers.Go(largest.Size, func() error { return b.importKey(workCtx, versions) }); err != nil {
 			break
 		}
 	}
 	return workers.Wait(err)
 }
 
-// list yields the versions of one key after the other, the oldest first.
+// list yields a slice for each key of the source, with the key's versions, the oldest first. Verification lists with
+// another page size than the import, to reveal versions that a store loses between two pages.
 func (b *bucket) list(ctx context.Context, prefix string, versioned bool) iter.Seq2[[]s3client.Version, error] {
 	if versioned && b.Verify {
 		return s3client.VersionsInOtherPages(ctx, b.s3, b.name, prefix)
@@ -263,15 +283,16 @@ func concernsOneItem(err error) bool {
 	}, dfs.CodeOf(err))
 }
 
-// fatalError returns the error of a version if it must stop the import. An error that concerns only this object is
-// reported to Options.Failed instead, and the result is nil. Failures of the source stop the import once there are
+// fatalError records the outcome of a version, and returns an error only if the import must stop. An error that
+// concerns only this object is reported to Options.Failed instead. So are failures of the source, until there are
 // maxSourceFailures in a row. A nil err resets that count.
 func (b *bucket) fatalError(v s3client.Version, err error) error {
 	if err == nil {
 		b.sourceFailures.Store(0)
 		return nil
 	}
-	goesOn := concernsOneItem(err) && !errors.Is(err, errEncrypted) // once is enough for a bucket
+	// errEncrypted ends the bucket, so that it is not reported for each of the bucket's objects.
+	goesOn := concernsOneItem(err) && !errors.Is(err, errEncrypted)
 	if errors.Is(err, errSource) && !errors.Is(err, context.Canceled) {
 		goesOn = b.sourceFailures.Add(1) < maxSourceFailures
 	}
@@ -283,26 +304,29 @@ func (b *bucket) fatalError(v s3client.Version, err error) error {
 	return nil
 }
 
+// fail counts a failure, and reports it to Options.Failed.
 func (m *importer) fail(err error) {
-	m.count(func(r *Result) {
+	m.synchronized(func(r *Result) {
 		r.Failed++
 		m.Failed(err)
 	})
 }
 
-func (m *importer) count(change func(*Result)) {
+// synchronized calls f with the result while it holds mu. All calls of the Options' functions go through it, too.
+func (m *importer) synchronized(f func(*Result)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	change(&m.result)
+	f(&m.result)
 }
 
 func (m *importer) warn(format string, args ...any) {
-	m.count(func(*Result) { m.Warn(fmt.Sprintf(format, args...)) })
+	m.synchronized(func(*Result) { m.Warn(fmt.Sprintf(format, args...)) })
 }
 
 // errSource is among the causes of what sourceError returns.
 var errSource = errors.New("the source has failed")
 
+// sourceError marks err as a failure of the source, with what as the start of the message. It returns nil for nil.
 func sourceError(what string, err error) error {
 	if err == nil {
 		return nil

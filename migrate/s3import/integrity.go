@@ -16,16 +16,20 @@ type expectation struct {
 	name string // of the digest, for an error message
 	want []byte
 
+	// A digest covers either the whole content or the digests of the parts. Both are computed if it could be either.
 	whole hash.Hash // nil if the digest cannot be of the whole content
-	parts *partHash // nil if it cannot be of the digests of the parts
+	parts *partHash // nil if the digest cannot be of the parts
 }
 
-// expectETag returns nil for an ETag that cannot be checked.
+// expectETag returns the expectation for an ETag, which has the form MD5 or, for a multipart object, MD5-COUNT.
+// It returns nil if the ETag cannot be checked. partSizes is nil if the parts are not known.
 func expectETag(etag string, partSizes []int64) *expectation {
 	digits, _, multipart := strings.Cut(etag, "-")
 	want, err := hex.DecodeString(digits)
 	synthetic := strings.HasPrefix(digits, "0000000000000000") // DFS-Go's own, for a file that did not come through S3
-	if err != nil || len(want) != md5.Size || synthetic || multipart && partSizes == nil {
+	isMD5 := err == nil && len(want) == md5.Size && !synthetic
+	lacksParts := multipart && partSizes == nil
+	if !isMD5 || lacksParts {
 		return nil
 	}
 	e := &expectation{name: "the MD5 of its ETag; if no ETag of this store is an MD5, give --opaque-etags", want: want}
@@ -37,12 +41,14 @@ func expectETag(etag string, partSizes []int64) *expectation {
 	return e
 }
 
-// expectChecksum returns nil for a checksum that cannot be checked. Not every store marks a
-// composite one, so an unmarked one of a multipart object may be of either type.
+// expectChecksum is expectETag for an S3 checksum. A composite checksum, which is of the parts' checksums, ends in
+// -COUNT. Not every store adds that suffix, so a multipart object's checksum without it may be of either type.
 func expectChecksum(sum s3meta.Checksum, multipart bool, partSizes []int64) *expectation {
 	text, _, composite := strings.Cut(sum.Value, "-")
 	want, err := base64.StdEncoding.DecodeString(text)
-	if err != nil || len(want) == 0 || (multipart || composite) && partSizes == nil {
+	mayBeOfParts := multipart || composite
+	lacksParts := mayBeOfParts && partSizes == nil
+	if err != nil || len(want) == 0 || lacksParts {
 		return nil
 	}
 	e := &expectation{name: "its " + string(sum.Algorithm) + " checksum", want: want}
@@ -65,7 +71,10 @@ func (e *expectation) write(p []byte) {
 }
 
 func (e *expectation) met() bool {
-	return e.whole != nil && slices.Equal(e.whole.Sum(nil), e.want) || e.parts != nil && slices.Equal(e.parts.all.Sum(nil), e.want)
+	if e.whole != nil && slices.Equal(e.whole.Sum(nil), e.want) {
+		return true
+	}
+	return e.parts != nil && slices.Equal(e.parts.all.Sum(nil), e.want)
 }
 
 // partHash computes the digest of the digests of an object's parts.
@@ -76,7 +85,7 @@ type partHash struct {
 
 func newPartHash(newHash func() hash.Hash, sizes []int64) *partHash {
 	h := &partHash{all: newHash(), current: newHash(), remaining: slices.Clone(sizes)}
-	h.write(nil) // an empty part is complete
+	h.write(nil) // finishes any empty parts at the start
 	return h
 }
 

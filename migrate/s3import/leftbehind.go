@@ -16,14 +16,14 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
 )
 
-// element is one of any XML document.
+// element is an element of an XML document of any schema.
 type element struct {
 	XMLName  xml.Name
 	Text     string    `xml:",chardata"`
 	Children []element `xml:",any"`
 }
 
-// texts returns the text of each element below e that has a name.
+// texts returns the text of each element with the given name, at any depth below e.
 func (e element) texts(name string) (all []string) {
 	for _, child := range e.Children {
 		if child.XMLName.Local == name {
@@ -34,12 +34,12 @@ func (e element) texts(name string) (all []string) {
 	return all
 }
 
-// has, says and differsFrom make the tests of the table unimported.
+// has, hasValue and differsFrom return predicates on a document, for the table unimported.
 func has(name string) func(element) bool {
 	return func(e element) bool { return len(e.texts(name)) > 0 }
 }
 
-func says(name, value string) func(element) bool {
+func hasValue(name, value string) func(element) bool {
 	return func(e element) bool { return slices.Contains(e.texts(name), value) }
 }
 
@@ -51,7 +51,8 @@ func differsFrom(name, usual string) func(element) bool {
 
 // grantsToOthers tells whether an ACL names anybody but the bucket's owner, who is the first ID in it.
 func grantsToOthers(acl element) bool {
-	return has("URI")(acl) || has("EmailAddress")(acl) || len(slices.Compact(acl.texts("ID"))) > 1
+	hasOtherID := len(slices.Compact(acl.texts("ID"))) > 1
+	return has("URI")(acl) || has("EmailAddress")(acl) || hasOtherID
 }
 
 func blocksPublicAccess(block element) bool {
@@ -73,9 +74,9 @@ var unimported = []struct {
 	{"acl", grantsToOthers, "the grants in its ACL"},
 	{"ownershipControls", differsFrom("ObjectOwnership", "BucketOwnerEnforced"), "its ownership controls, and the ACLs of its objects"},
 	{"publicAccessBlock", blocksPublicAccess, "its public access block"},
-	{"abac", says("Status", "Enabled"), "its access control by tags (ABAC)"},
-	{"accelerate", says("Status", "Enabled"), "its transfer acceleration"},
-	{"requestPayment", says("Payer", "Requester"), "its setting that the requester pays"},
+	{"abac", hasValue("Status", "Enabled"), "its access control by tags (ABAC)"},
+	{"accelerate", hasValue("Status", "Enabled"), "its transfer acceleration"},
+	{"requestPayment", hasValue("Payer", "Requester"), "its setting that the requester pays"},
 	{"default-storage-class", differsFrom("DefaultStorageClass", "STANDARD"), "its default storage class"},
 	{"intelligent-tiering", has("IntelligentTieringConfiguration"), "its intelligent tiering"},
 	{"inventory", has("InventoryConfiguration"), "its inventory reports"},
@@ -84,29 +85,29 @@ var unimported = []struct {
 	{"metadataConfiguration", has("MetadataConfigurationResult"), "its metadata tables"},
 	{"metadataTable", has("MetadataTableConfigurationResult"), "its metadata table"},
 	{"notification", func(e element) bool { return len(e.Children) > 0 }, "its notifications"},
-	{"versioning", says("MfaDelete", "Enabled"), "its MFA delete"},
+	{"versioning", hasValue("MfaDelete", "Enabled"), "its MFA delete"},
 	{"versioning", has("ExcludedPrefixes"), "the prefixes that it excludes from versioning"},
-	{"versioning", says("ExcludeFolders", "true"), "its exclusion of folders from versioning"},
+	{"versioning", hasValue("ExcludeFolders", "true"), "its exclusion of folders from versioning"},
 	{"object-lock", has("DefaultEventHold"), "its default event hold"},
-	{"lifecycle", says("ExpiredObjectAllVersions", "true"), "the expiry of all versions at once in its lifecycle rules"},
+	{"lifecycle", hasValue("ExpiredObjectAllVersions", "true"), "the expiry of all versions at once in its lifecycle rules"},
 	{"lifecycle", has("DelMarkerExpiration"), "the expiry of deleted objects with all their versions in its lifecycle rules"},
 }
 
-// leave adds a note to Result.LeftBehind, once for each text and bucket.
-func (b *bucket) leave(format string, args ...any) {
+// leaveBehind adds a note to Result.LeftBehind, once for each text and bucket.
+func (b *bucket) leaveBehind(format string, args ...any) {
 	text := "s3://" + b.name + ": " + fmt.Sprintf(format, args...)
-	if _, repeated := b.left.LoadOrStore(text, true); !repeated {
-		b.count(func(r *Result) { r.LeftBehind = append(r.LeftBehind, text) })
+	if _, repeated := b.leftBehind.LoadOrStore(text, true); !repeated {
+		b.synchronized(func(r *Result) { r.LeftBehind = append(r.LeftBehind, text) })
 	}
 }
 
-// nameUnimported reports the bucket's settings that are not imported. A setting that cannot be read is reported as
+// reportUnimported reports the bucket's settings that are not imported. A setting that cannot be read is reported as
 // unreadable, and does not fail the import.
-func (b *bucket) nameUnimported(ctx context.Context) {
+func (b *bucket) reportUnimported(ctx context.Context) {
 	var document element
-	var reasons []string
-	unread := make(map[string][]string) // subresources, by reason
-	note := func(what string, err error) {
+	unread := make(map[string][]string) // the subresources that could not be read, by reason
+	var reasons []string                // the keys of unread, in order of appearance
+	noteUnread := func(what string, err error) {
 		if err == nil {
 			return
 		}
@@ -123,15 +124,16 @@ func (b *bucket) nameUnimported(ctx context.Context) {
 		if i == 0 || setting.subresource != unimported[i-1].subresource {
 			var err error
 			document, err = b.readDocument(ctx, b.name, setting.subresource)
-			note(setting.subresource, err)
+			noteUnread(setting.subresource, err)
 		}
 		if setting.isSet(document) {
-			b.leave("%s", setting.what)
+			b.leaveBehind("%s", setting.what)
 		}
 	}
-	note("quota", b.nameQuota(ctx))
+	quotaErr := b.reportQuota(ctx)
+	noteUnread("quota", quotaErr)
 	for _, reason := range reasons {
-		b.leave("its settings for %s, if any, %s", strings.Join(unread[reason], ", "), reason)
+		b.leaveBehind("its settings for %s, if any, %s", strings.Join(unread[reason], ", "), reason)
 	}
 }
 
@@ -140,7 +142,7 @@ func isUnknown(err error) bool {
 	return slices.Contains([]int{http.StatusBadRequest, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented}, s3client.Status(err))
 }
 
-// readDocument returns the zero element for a setting that the bucket does not have.
+// readDocument fetches and parses a subresource of a bucket. It returns the zero element if that is not set.
 func (m *importer) readDocument(ctx context.Context, bucket, subresource string) (document element, _ error) {
 	text, err := s3client.Document(ctx, m.s3, bucket, subresource)
 	switch {
@@ -156,9 +158,9 @@ func (m *importer) readDocument(ctx context.Context, bucket, subresource string)
 	return document, err
 }
 
-// nameQuota reports the bucket's quota as left behind. S3 has no quotas, so it uses MinIO's admin API. It also tries
-// that at an endpoint that is not known to be MinIO, since a proxy may hide that, but then ignores errors.
-func (b *bucket) nameQuota(ctx context.Context) error {
+// reportQuota reports the bucket's quota as left behind. S3 has no quotas, so it asks MinIO's admin API. It asks any
+// store but Amazon, since a proxy may hide that the store is MinIO, but returns errors only for a known MinIO.
+func (b *bucket) reportQuota(ctx context.Context) error {
 	if b.s3.Options().BaseEndpoint == nil { // it is Amazon
 		return nil
 	}
@@ -168,7 +170,7 @@ func (b *bucket) nameQuota(ctx context.Context) error {
 		err = json.Unmarshal([]byte(text), &limits)
 	}
 	if bytes := max(limits.Quota, limits.Size); err == nil && bytes > 0 {
-		b.leave("its quota of %d bytes; set it with 'dfs quota set %s --bytes %[1]d'", bytes, b.dir)
+		b.leaveBehind("its quota of %d bytes; set it with 'dfs quota set %s --bytes %[1]d'", bytes, b.dir)
 	}
 	if !b.result.FromMinIO || isUnknown(err) {
 		return nil
@@ -176,24 +178,24 @@ func (b *bucket) nameQuota(ctx context.Context) error {
 	return err
 }
 
-// nameUnimportedOf names what a version has at the source and will not have here, once for each bucket.
-func (b *bucket) nameUnimportedOf(o *s3.GetObjectOutput) {
+// reportUnimportedOf reports what a version has at the source and will not have here, once for each bucket.
+func (b *bucket) reportUnimportedOf(o *s3.GetObjectOutput) {
 	if o.ServerSideEncryption != "" {
-		b.leave("the server-side encryption of its objects")
+		b.leaveBehind("the server-side encryption of its objects")
 	}
 	if o.ObjectLockEventHold == types.ObjectLockEventHoldOn {
-		b.leave("the event holds of its objects")
+		b.leaveBehind("the event holds of its objects")
 	}
 	if o.StorageClass != "" && o.StorageClass != types.StorageClassStandard {
-		b.leave("the storage classes of its objects")
+		b.leaveBehind("the storage classes of its objects")
 	}
 }
 
 var errEncrypted = dfs.Errorf(dfs.Invalid, "it is encrypted at the source, and this cluster does not require encryption at rest; "+
 	"run 'dfs admin encryption require' first, or give --unencrypted")
 
-// checkDefaultEncryption refuses a bucket before anything is copied. If that setting cannot be read, the
-// first encrypted object is refused.
+// checkDefaultEncryption refuses a bucket with default encryption before anything is copied, unless encrypted objects
+// are accepted. If the setting cannot be read, the bucket passes, and copy refuses its first encrypted object.
 func (b *bucket) checkDefaultEncryption(ctx context.Context) error {
 	if b.takesEncrypted {
 		return nil

@@ -16,8 +16,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
 )
 
-// sourceLock returns the lock of a version, without a retention that has ended. It does not go by
-// the headers of the object, which S3 leaves out silently for a key that may not read locks.
+// sourceLock returns the legal hold and the unexpired retention of a version at the source. It requests both, and
+// does not use the object's headers, which S3 leaves out silently if the access key may not read locks.
 func (b *bucket) sourceLock(ctx context.Context, v s3client.Version) (lock client.ObjectLock, _ error) {
 	if !b.locks {
 		return lock, nil
@@ -35,12 +35,13 @@ func (b *bucket) sourceLock(ctx context.Context, v s3client.Version) (lock clien
 	return lock, b.lockError(v, err)
 }
 
-// lockError returns nil for the errors that only say that there is no lock. It also returns nil if the key may not
-// read locks, but then counts one failure for the bucket. So the version is copied, and a later import adds its
-// lock.
+// lockError is objectError for a request for a lock, but returns nil if the error only says that there is no lock.
+// It also returns nil if the access key may not read locks, and reports that as one failure for the whole bucket.
+// The version is then copied without its lock, which a later import adds.
 func (b *bucket) lockError(v s3client.Version, err error) error {
 	code := s3client.Code(err)
-	fromStore := code != "" && code != "NotFound" // the SDK makes up the latter, as for the page of a proxy
+	// The SDK makes up the code NotFound for a 404 without an S3 error, such as the error page of a proxy.
+	fromStore := code != "" && code != "NotFound"
 	switch status := s3client.Status(err); {
 	case status == http.StatusForbidden:
 		b.locksDenied.Do(func() {
@@ -57,17 +58,19 @@ func (b *bucket) lockError(v s3client.Version, err error) error {
 // default one, which nobody could remove in compliance mode. To prevent that, put gives it a retention that expired
 // in 1970, and removes that afterwards.
 func (b *bucket) put(ctx context.Context, key string, content failureRecorder, options client.PutObjectOptions) error {
-	exempt := b.locks && b.before.DefaultRetention.Mode != "" && options.Lock.Mode == ""
-	if exempt {
+	avoidsDefault := b.locks && b.before.DefaultRetention.Mode != "" && options.Lock.Mode == ""
+	if avoidsDefault {
 		options.Lock.Mode = client.Governance
 		options.Lock.Until = time.Unix(1, 0) // expired long ago
 	}
-	stored, err := b.to.Put(ctx, key, content, options)
-	if err != nil || !exempt {
+	stored, err := b.target.Put(ctx, key, content, options)
+	if err != nil || !avoidsDefault {
 		return err
 	}
-	_, err = b.to.Update(ctx, key, client.ObjectChange{VersionID: stored.VersionID, Retention: new(client.Retention)})
-	// Until the NameNodes have compared clocks, no retention counts as expired. This one binds nobody once they have.
+	removal := client.ObjectChange{VersionID: stored.VersionID, Retention: new(client.Retention)}
+	_, err = b.target.Update(ctx, key, removal)
+	// The removal is refused until the NameNodes have compared clocks, because no retention counts as expired before
+	// that. The retention can stay: it has no effect afterwards.
 	if errors.Is(err, client.ErrRetained) {
 		return nil
 	}
@@ -78,17 +81,20 @@ func (b *bucket) put(ctx context.Context, key string, content failureRecorder, o
 func weaker(have, want client.ObjectLock) (retention, hold bool) {
 	shorter := have.Until.Unix() < want.Until.Unix()
 	laxer := want.Mode == client.Compliance && have.Mode != want.Mode
-	return want.Until.After(time.Now()) && (shorter || laxer), want.Hold && !have.Hold
+	retention = want.Until.After(time.Now()) && (shorter || laxer)
+	hold = want.Hold && !have.Hold
+	return retention, hold
 }
 
-// strengthenLock brings a retention or a hold that came after the version was imported. It lifts none.
-func (b *bucket) strengthenLock(ctx context.Context, v s3client.Version, there client.Object) error {
+// strengthenLock gives local, the copy of v, a retention or a legal hold that v got after it was imported. It never
+// lifts a lock.
+func (b *bucket) strengthenLock(ctx context.Context, v s3client.Version, local client.Object) error {
 	want, err := b.sourceLock(ctx, v)
 	if err != nil {
 		return err
 	}
-	change := client.ObjectChange{VersionID: there.VersionID}
-	retention, hold := weaker(there.Lock, want)
+	change := client.ObjectChange{VersionID: local.VersionID}
+	retention, hold := weaker(local.Lock, want)
 	if retention {
 		change.Retention = &client.Retention{Mode: want.Mode, Until: want.Until}
 	}
@@ -96,7 +102,7 @@ func (b *bucket) strengthenLock(ctx context.Context, v s3client.Version, there c
 		change.Hold = &hold
 	}
 	if retention || hold {
-		_, err = b.to.Update(ctx, b.key(v), change)
+		_, err = b.target.Update(ctx, b.key(v), change)
 	}
 	return err
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-// attrImported is an attribute of a bucket, in the form of a URL's query. It has a digest of each
-// setting as it was last imported, which tells a change at the source from a change here.
+// attrImported is the attribute of the target directory that holds the import record, encoded like a URL's query.
+// The record has a digest of each setting as it was last imported, to tell a change at the source from a change here.
 const attrImported = "imported-settings"
 
-// wasSuspended is a pair in attrImported while an import has enabled versioning that was suspended.
+// wasSuspended is in the import record while an import has enabled versioning that was suspended here.
 const wasSuspended = "was-suspended"
 
 // setting is a bucket setting with its values at the source and here. The empty text means that it is not set.
@@ -41,24 +41,28 @@ func retentionText(r client.DefaultRetention) string {
 
 // pairSettings returns the settings that the source has, each with its value here.
 func (b *bucket) pairSettings(ctx context.Context, s *settings, dir client.Entry) (all []setting) {
-	attribute := func(name, attribute, value string) {
-		here, _ := dir.Attributes.Get(attribute)
-		if value != "" {
-			all = append(all, setting{name, value, here, func() error { return b.setAttributes(ctx, dir, s3meta.Metadata{attribute: value}) }})
+	addAttribute := func(name, attribute, value string) {
+		if value == "" {
+			return
 		}
+		here, _ := dir.Attributes.Get(attribute)
+		apply := func() error { return b.setAttributes(ctx, dir, s3meta.Metadata{attribute: value}) }
+		all = append(all, setting{name: name, source: value, here: here, apply: apply})
 	}
 	if b.versioned && b.Prefix == "" && s.retention.Mode != "" {
-		apply := func() error { return b.to.SetObjectLock(ctx, s.retention) }
+		apply := func() error { return b.target.SetObjectLock(ctx, s.retention) }
 		all = append(all, setting{"default retention", retentionText(s.retention), retentionText(b.before.DefaultRetention), apply})
 	}
-	attribute("tags", dfs.AttrTags, s.attributes[dfs.AttrTags])
-	attribute("CORS rules", dfs.AttrCORS, s.attributes[dfs.AttrCORS])
-	attribute("lifecycle rules", dfs.AttrLifecycle, s3meta.EncodeLifecycle(dir.Inode, s.lifecycle))
+	addAttribute("tags", dfs.AttrTags, s.attributes[dfs.AttrTags])
+	addAttribute("CORS rules", dfs.AttrCORS, s.attributes[dfs.AttrCORS])
+	addAttribute("lifecycle rules", dfs.AttrLifecycle, s3meta.EncodeLifecycle(dir.Inode, s.lifecycle))
 	return all
 }
 
+// setAttributes sets attributes of the directory. It skips empty values, and sends no request if all are empty.
 func (b *bucket) setAttributes(ctx context.Context, dir client.Entry, values s3meta.Metadata) error {
-	set, err := client.NewAttributes(values.Stored())
+	values = values.Stored() // without the empty ones
+	set, err := client.NewAttributes(values)
 	if err != nil || len(values) == 0 {
 		return err
 	}
@@ -78,15 +82,15 @@ func (b *bucket) prepare(ctx context.Context, s *settings) error {
 		}
 	}
 	if b.before.Versioning != client.VersioningEnabled {
-		err = b.to.SetVersioning(ctx, true)
+		err = b.target.SetVersioning(ctx, true)
 	}
 	if err == nil && s.locked && !b.before.ObjectLock {
-		err = b.to.SetObjectLock(ctx, client.DefaultRetention{})
+		err = b.target.SetObjectLock(ctx, client.DefaultRetention{})
 	}
 	return err
 }
 
-// importRecord returns the directory, and what its attrImported says.
+// importRecord returns the target directory and its import record; see attrImported.
 func (b *bucket) importRecord(ctx context.Context) (client.Entry, url.Values, error) {
 	dir, err := b.cluster.Stat(ctx, b.dir)
 	record, _ := dir.Attributes.Get(attrImported)
@@ -94,11 +98,15 @@ func (b *bucket) importRecord(ctx context.Context) (client.Entry, url.Values, er
 	return dir, imported, err
 }
 
-// recordSuspension lets the next import suspend versioning again if this one does not get that far.
+// recordSuspension adds wasSuspended to the import record, so that the next import suspends versioning again if this
+// one is interrupted.
 func (b *bucket) recordSuspension(ctx context.Context) error {
 	resolved, err := b.cluster.RealPath(ctx, b.dir)
-	if err != nil || resolved != b.before.Path { // below a suspended bucket, versioning cannot be enabled
+	if err != nil {
 		return err
+	}
+	if resolved != b.before.Path { // the suspended bucket lies above the target, so versioning cannot be enabled here
+		return nil
 	}
 	dir, imported, err := b.importRecord(ctx)
 	if err != nil {
@@ -115,18 +123,18 @@ func (b *bucket) mergeSettings(ctx context.Context, s *settings) error {
 	if err != nil {
 		return err
 	}
-	recorded := len(imported) > 0
-	for _, one := range b.pairSettings(ctx, s, dir) {
-		last := imported.Get(one.name)
-		changedHere := one.here != one.source && digestOf(one.here) != last
+	hadRecord := len(imported) > 0
+	for _, pair := range b.pairSettings(ctx, s, dir) {
+		lastDigest := imported.Get(pair.name)
+		changedHere := pair.here != pair.source && digestOf(pair.here) != lastDigest
 		if changedHere && !b.Overwrite {
-			b.leave("its %s, because of a change in %s; --overwrite replaces that", one.name, b.dir)
+			b.leaveBehind("its %s, because of a change in %s; --overwrite replaces that", pair.name, b.dir)
 			continue
 		}
-		if err := one.apply(); err != nil {
+		if err := pair.apply(); err != nil {
 			return err
 		}
-		imported.Set(one.name, digestOf(one.source))
+		imported.Set(pair.name, digestOf(pair.source))
 	}
 	if b.versioned {
 		if err := b.settleVersioning(ctx, s, imported); err != nil {
@@ -134,18 +142,18 @@ func (b *bucket) mergeSettings(ctx context.Context, s *settings) error {
 		}
 	}
 	created := s.attributes[s3meta.AttrCreated]
-	if created != "" {
+	if created != "" { // this entry also marks the directory as imported, for reportOtherBuckets
 		imported.Set("created", digestOf(created))
 	}
-	if recorded && len(imported) == 0 { // remove the record, since setAttributes would skip an empty value
+	if hadRecord && len(imported) == 0 { // remove the record, since setAttributes would skip an empty value
 		return b.cluster.SetAttributes(ctx, dir.Path, client.AttributeChange{Remove: []string{attrImported}, Inode: dir.Inode})
 	}
 	return b.setAttributes(ctx, dir, s3meta.Metadata{attrImported: imported.Encode(), s3meta.AttrCreated: created})
 }
 
-// settleVersioning suspends versioning where prepare has enabled it only for the import, and updates imported. If a
-// whole bucket is imported and the source's versioning state has changed since the last import, or Options.Overwrite
-// is set, the source's state decides instead.
+// settleVersioning decides whether versioning, which prepare has enabled, is suspended after the import. Normally it
+// is suspended if it was so before. But the import of a whole bucket adopts the source's state if that has changed
+// since the last import, or with Options.Overwrite. It updates the record imported, which the caller stores.
 func (b *bucket) settleVersioning(ctx context.Context, s *settings, imported url.Values) error {
 	suspend := b.before.Versioning == client.VersioningSuspended || imported.Has(wasSuspended)
 	if suspend && (s.locked || b.before.ObjectLock) {
@@ -153,7 +161,8 @@ func (b *bucket) settleVersioning(ctx context.Context, s *settings, imported url
 		suspend = false
 	}
 	if b.Prefix == "" {
-		if imported.Get("versioning") != digestOf(s.versioning) || b.Overwrite {
+		changedAtSource := imported.Get("versioning") != digestOf(s.versioning)
+		if changedAtSource || b.Overwrite {
 			suspend = s.versioning == client.VersioningSuspended
 		}
 		imported.Set("versioning", digestOf(s.versioning))
@@ -162,5 +171,5 @@ func (b *bucket) settleVersioning(ctx context.Context, s *settings, imported url
 	if !suspend {
 		return nil
 	}
-	return b.to.SetVersioning(ctx, false)
+	return b.target.SetVersioning(ctx, false)
 }

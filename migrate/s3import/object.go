@@ -18,15 +18,16 @@ import (
 
 const maxChanges = 3 // how often copyCurrent follows an object that is replaced while it is copied
 
-// describe returns the attributes of an open version. Those that it lacks are empty.
+// describe returns the attributes that the copy of the version is to have. Those that the version lacks are "".
 func (r *body) describe(ctx context.Context) (s3meta.Metadata, error) {
 	o := r.response
 	all := s3meta.Metadata{
-		dfs.AttrETag: r.version.ETag, s3meta.AttrType: aws.ToString(o.ContentType), s3meta.AttrEncoding: aws.ToString(o.ContentEncoding),
-		s3meta.AttrDisposition: aws.ToString(o.ContentDisposition), s3meta.AttrLanguage: aws.ToString(o.ContentLanguage),
-		s3meta.AttrCache: aws.ToString(o.CacheControl), s3meta.AttrExpires: aws.ToString(o.ExpiresString), s3meta.AttrRedirect: aws.ToString(o.WebsiteRedirectLocation),
+		dfs.AttrETag: r.version.ETag, s3meta.AttrRedirect: aws.ToString(o.WebsiteRedirectLocation),
+		s3meta.AttrType: aws.ToString(o.ContentType), s3meta.AttrEncoding: aws.ToString(o.ContentEncoding),
+		s3meta.AttrLanguage: aws.ToString(o.ContentLanguage), s3meta.AttrDisposition: aws.ToString(o.ContentDisposition),
+		s3meta.AttrCache: aws.ToString(o.CacheControl), s3meta.AttrExpires: aws.ToString(o.ExpiresString),
 	}
-	if all[s3meta.AttrType] == s3meta.DefaultType {
+	if all[s3meta.AttrType] == s3meta.DefaultType { // the default is not stored
 		all[s3meta.AttrType] = ""
 	}
 	for name, value := range o.Metadata {
@@ -48,14 +49,15 @@ func (r *body) describe(ctx context.Context) (s3meta.Metadata, error) {
 	return all, err
 }
 
-// tags returns the encoded tags of the version. It requests them only if the response has a tag count. S3 hides that
-// count from a key that may not read tags, so one version of each bucket is probed anyway, to report that.
+// tags returns the encoded tags of the version. It normally requests them only if the response has a tag count. But
+// S3 hides that count from an access key that may not read tags. To detect and report that, the tags of the bucket's
+// first version without a count are requested anyway.
 func (r *body) tags(ctx context.Context) (string, error) {
 	request := &s3.GetObjectTaggingInput{Bucket: &r.name, Key: &r.version.Key, VersionId: optional(r.version.ID)}
 	if aws.ToInt32(r.response.TagCount) == 0 {
 		if !r.tagsProbed.Swap(true) {
 			if _, err := r.s3.GetObjectTagging(ctx, request); s3client.Code(err) == "AccessDenied" {
-				r.leave("the tags of its objects, if any, which the key may not read")
+				r.leaveBehind("the tags of its objects, if any, which the key may not read")
 			}
 		}
 		return "", nil
@@ -75,65 +77,69 @@ func encodeTags(tags []types.Tag) string {
 	return s3meta.EncodeTags(all)
 }
 
-// copyCurrent copies a version or, when a current object was replaced since it was listed, its
-// successor. It returns what it has copied.
+// copyCurrent copies a version. If an object that was listed without a version ID has been replaced since, it copies
+// the replacement instead. It returns the version that it has copied.
 func (b *bucket) copyCurrent(ctx context.Context, v s3client.Version, how client.PutObjectOptions) (s3client.Version, error) {
 	for changes := 0; ; changes++ {
 		err := b.copy(ctx, v, how)
-		if !errors.Is(err, errChanged) || v.ID != "" || changes == maxChanges {
+		wasReplaced := errors.Is(err, errChanged) && v.ID == ""
+		if !wasReplaced || changes == maxChanges {
 			return v, err
 		}
-		now, err := b.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.name, Key: &v.Key})
+		head, err := b.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.name, Key: &v.Key})
 		if err != nil {
 			return v, objectError(err)
 		}
-		v.ETag, v.Size, v.Modified = strings.Trim(aws.ToString(now.ETag), `"`), aws.ToInt64(now.ContentLength), aws.ToTime(now.LastModified)
+		v.ETag = strings.Trim(aws.ToString(head.ETag), `"`)
+		v.Size = aws.ToInt64(head.ContentLength)
+		v.Modified = aws.ToTime(head.LastModified)
 	}
 }
 
-// failureRecorder passes a read error of the source to fail, so that copy can return that error and not the upload's
-// rewording of it.
+// failureRecorder records a read error of the source as the cause of a context, so that copy can return that error
+// and not the upload's rewording of it.
 type failureRecorder struct {
 	io.Reader
-	fail context.CancelCauseFunc
+	cancel context.CancelCauseFunc
 }
 
 func (r failureRecorder) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
 	if err != nil && err != io.EOF {
-		r.fail(err)
+		r.cancel(err)
 	}
 	return n, err
 }
 
+// copy streams one version from the source into the cluster, with its attributes and its lock.
 func (b *bucket) copy(ctx context.Context, v s3client.Version, how client.PutObjectOptions) error {
-	reading, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	r, err := b.open(reading, v)
+	readCtx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil) // also releases the response
+	r, err := b.open(readCtx, v)
 	if err != nil {
 		return err
 	}
 	if r.response.ServerSideEncryption != "" && !b.takesEncrypted {
 		return errEncrypted
 	}
-	b.nameUnimportedOf(r.response)
-	all, err := r.describe(reading)
+	b.reportUnimportedOf(r.response)
+	attributes, err := r.describe(readCtx)
 	if err != nil {
 		return err
 	}
-	all[dfs.AttrMTime] = dfs.FormatTime(v.Modified)
-	if how.Attributes, err = client.NewAttributes(all.Stored()); err != nil {
+	attributes[dfs.AttrMTime] = dfs.FormatTime(v.Modified)
+	if how.Attributes, err = client.NewAttributes(attributes.Stored()); err != nil {
 		return err
 	}
-	if how.Lock, err = b.sourceLock(reading, v); err != nil {
+	if how.Lock, err = b.sourceLock(readCtx, v); err != nil {
 		return err
 	}
 	how.Size, how.ExactSize = v.Size, true
 	how.Replication = b.Replication
 	how.Implicit = true // the parents that it makes can be pruned once they are empty
-	err = b.put(ctx, b.key(v), failureRecorder{r, fail}, how)
-	if err != nil && reading.Err() != nil {
-		return context.Cause(reading)
+	err = b.put(ctx, b.key(v), failureRecorder{r, cancel}, how)
+	if err != nil && readCtx.Err() != nil {
+		return context.Cause(readCtx)
 	}
 	if err == nil && len(r.expected) == 0 && v.Size > 0 {
 		b.unchecked.Add(1) // the source gave no digest to check

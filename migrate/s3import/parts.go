@@ -41,13 +41,17 @@ func (b *bucket) readParts(ctx context.Context, v s3client.Version) (found parts
 		numbers[i] = int32(i + 1)
 	}
 	remaining := v.Size
-	for p, err := range archive.Ahead(partsAtOnce, numbers, func(n int32) (part, error) { return b.readPart(ctx, v, n, count) }) {
+	read := func(number int32) (part, error) { return b.readPart(ctx, v, number, count) }
+	for p, err := range archive.Ahead(partsAtOnce, numbers, read) {
 		switch s3client.Status(err) {
 		case http.StatusNotImplemented, http.StatusBadRequest, http.StatusRequestedRangeNotSatisfiable:
-			return parts{}, nil
+			return parts{}, nil // the store does not serve single parts
 		}
-		if err != nil || p.size < 0 || p.size > remaining {
+		if err != nil {
 			return parts{}, objectError(err)
+		}
+		if p.size < 0 || p.size > remaining { // an impossible size
+			return parts{}, nil
 		}
 		found.sizes = append(found.sizes, p.size)
 		found.checksums = append(found.checksums, p.checksum)
@@ -59,6 +63,7 @@ func (b *bucket) readParts(ctx context.Context, v s3client.Version) (found parts
 	return found, nil
 }
 
+// readPart asks the source for the size and checksum of one of a version's count parts.
 func (b *bucket) readPart(ctx context.Context, v s3client.Version, number int32, count int) (part, error) {
 	head, err := b.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.name, Key: &v.Key, VersionId: optional(v.ID), PartNumber: &number, ChecksumMode: types.ChecksumModeEnabled})
 	if err != nil {
@@ -68,7 +73,7 @@ func (b *bucket) readPart(ctx context.Context, v s3client.Version, number int32,
 	if p.size < v.Size || count == 1 {
 		return p, nil
 	}
-	// SeaweedFS tells the size of a part only in a GET.
+	// HEAD has given the size of the whole object, as SeaweedFS does. It tells the size of a part only in a GET.
 	response, err := b.s3.GetObject(ctx, &s3.GetObjectInput{Bucket: &b.name, Key: &v.Key, VersionId: optional(v.ID), PartNumber: &number})
 	if err != nil {
 		return part{}, err
@@ -77,11 +82,12 @@ func (b *bucket) readPart(ctx context.Context, v s3client.Version, number int32,
 	return p, response.Body.Close()
 }
 
-// confirmETag replaces an ETag that a listing of versions may have made up. SeaweedFS does that for
-// objects that are older than the versioning of their bucket, unless they are one chunk.
+// confirmETag replaces v.ETag with the ETag from a HEAD request, if the listing of versions may have made it up.
+// SeaweedFS lists a wrong ETag for an object of several chunks that is older than the versioning of its bucket.
 func (b *bucket) confirmETag(ctx context.Context, v *s3client.Version) error {
 	doubtful := v.ETag == "" || strings.Contains(v.ETag, "-")
-	if v.ID != "null" || v.DeleteMarker || !doubtful { // "null" is the ID of a version from before versioning
+	predatesVersioning := v.ID == "null"
+	if !predatesVersioning || v.DeleteMarker || !doubtful {
 		return nil
 	}
 	head, err := b.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.name, Key: &v.Key, VersionId: &v.ID})

@@ -24,12 +24,12 @@ import (
 
 // settings are those of a bucket at the source.
 type settings struct {
-	versioning string // "enabled" or "suspended"; "" if it never was on
-	hidden     bool   // the key may not read whether there is versioning
-	locked     bool   // object lock is enabled
-	retention  client.DefaultRetention
-	attributes s3meta.Metadata // tags, CORS rules and the time of creation
-	lifecycle  []dfs.LifecycleRule
+	versioning       string // "enabled" or "suspended"; "" if it never was on
+	versioningHidden bool   // the access key may not read whether there is versioning
+	locked           bool   // object lock is enabled
+	retention        client.DefaultRetention
+	attributes       s3meta.Metadata // tags, CORS rules and the time of creation
+	lifecycle        []dfs.LifecycleRule
 }
 
 // readSettings reads the bucket's settings at the source. It also checks that the bucket can be listed and that the
@@ -41,26 +41,27 @@ func (b *bucket) readSettings(ctx context.Context, created string) (*settings, e
 	}
 	for _, reader := range []struct {
 		what     string
-		needed   bool // the import fails if the key may not read it
+		needed   bool // the import fails if the access key may not read it
 		ofBucket bool // skipped when only a prefix is imported
 		read     func(context.Context, *settings) error
 	}{
-		{"versioning", !b.CurrentOnly, false, b.readVersioning}, {"object lock", !b.CurrentOnly, false, b.readLock},
-		{"tags", false, true, b.readTags}, {"CORS rules", false, true, b.readCORS}, {"lifecycle rules", false, true, b.readLifecycle},
-		{"policy", false, true, b.readPolicy},
+		{what: "versioning", needed: !b.CurrentOnly, read: b.readVersioning},
+		{what: "object lock", needed: !b.CurrentOnly, read: b.readLock},
+		{what: "tags", ofBucket: true, read: b.readTags},
+		{what: "CORS rules", ofBucket: true, read: b.readCORS},
+		{what: "lifecycle rules", ofBucket: true, read: b.readLifecycle},
+		{what: "policy", ofBucket: true, read: b.readPolicy},
 	} {
 		if reader.ofBucket && b.Prefix != "" {
 			continue
 		}
 		err := reader.read(ctx, s)
-		// The first three cases go on: the setting was read, the bucket has none, or the store knows none of that
-		// kind.
+		if err == nil || lacksSetting(err) {
+			continue
+		}
 		switch code := s3client.Code(err); {
-		case s3client.Status(err) == http.StatusNotFound && code != "NoSuchBucket": // Garage has no code for a missing setting
-		case err == nil, code == "NotImplemented", code == "MethodNotAllowed", code == "ObjectLockConfigurationNotFoundError", s3client.Status(err) == http.StatusNotImplemented:
-		case strings.HasPrefix(code, "NoSuch") && code != "NoSuchBucket":
 		case code == "AccessDenied" && !reader.needed:
-			b.leave("its %s, if any, which the key may not read", reader.what)
+			b.leaveBehind("its %s, if any, which the key may not read", reader.what)
 		case code == "AccessDenied":
 			return nil, sourceError(fmt.Sprintf("the key may not read the %s of s3://%s; allow that, or give --current-only", reader.what, b.name), err)
 		default:
@@ -68,13 +69,14 @@ func (b *bucket) readSettings(ctx context.Context, created string) (*settings, e
 		}
 	}
 	if b.Prefix == "" {
-		b.nameUnimported(ctx)
+		b.reportUnimported(ctx)
 	}
 	if s.versioning != "" && b.CurrentOnly {
-		b.leave("versioning, noncurrent versions and object locks, because of --current-only")
+		b.leaveBehind("versioning, noncurrent versions and object locks, because of --current-only")
 	}
-	for _, err := range b.list(ctx, b.Prefix, !b.CurrentOnly && s.versioning != "") { // one entry is enough
-		return s, sourceError("s3://"+b.name+" cannot be listed", err)
+	versioned := !b.CurrentOnly && s.versioning != ""
+	for _, err := range b.list(ctx, b.Prefix, versioned) { // one entry is enough
+		return s, sourceError("s3://"+b.name+" cannot be listed", err) // the error is nil if err is
 	}
 	if b.Prefix != "" {
 		return nil, dfs.Errorf(dfs.NotFound, "s3://%s has no key that begins with %q", b.name, b.Prefix)
@@ -82,12 +84,22 @@ func (b *bucket) readSettings(ctx context.Context, created string) (*settings, e
 	return s, nil
 }
 
+// lacksSetting tells whether an error says that the bucket has no such setting, or that the store knows none of that
+// kind.
+func lacksSetting(err error) bool {
+	code, status := s3client.Code(err), s3client.Status(err)
+	notFound := status == http.StatusNotFound || strings.HasPrefix(code, "NoSuch") // Garage sends only the status
+	notSet := notFound && code != "NoSuchBucket"
+	unsupported := code == "NotImplemented" || code == "MethodNotAllowed" || status == http.StatusNotImplemented
+	return notSet || unsupported || code == "ObjectLockConfigurationNotFoundError"
+}
+
 func (b *bucket) readVersioning(ctx context.Context, s *settings) error {
 	found, err := b.s3.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &b.name})
 	if err == nil {
 		s.versioning = strings.ToLower(string(found.Status))
 	}
-	s.hidden = s3client.Code(err) == "AccessDenied"
+	s.versioningHidden = s3client.Code(err) == "AccessDenied"
 	return err
 }
 
@@ -128,6 +140,7 @@ func (b *bucket) readCORS(ctx context.Context, s *settings) error {
 	return nil
 }
 
+// readLifecycle adds the bucket's lifecycle rules to s, and reports the rules and actions that are not imported.
 func (b *bucket) readLifecycle(ctx context.Context, s *settings) error {
 	found, err := b.s3.GetBucketLifecycleConfiguration(ctx, &s3.GetBucketLifecycleConfigurationInput{Bucket: &b.name})
 	if err != nil {
@@ -135,14 +148,17 @@ func (b *bucket) readLifecycle(ctx context.Context, s *settings) error {
 	}
 	for _, r := range found.Rules {
 		rule, ok := lifecycleRule(r)
-		if transitions := len(r.Transitions)+len(r.NoncurrentVersionTransitions) > 0; !ok {
-			b.leave("the lifecycle rule %.80q, which expires nothing that a rule here can", rule.ID)
+		if !ok {
+			b.leaveBehind("the lifecycle rule %.80q, which expires nothing that a rule here can", rule.ID)
 			continue
-		} else if transitions {
-			b.leave("the transitions of the lifecycle rule %.80q", rule.ID)
 		}
-		if (s.versioning != "" || s.hidden) && b.CurrentOnly && (rule.Days > 0 || rule.Date > 0) {
-			b.leave("the expiration of the lifecycle rule %.80q, which without versions would delete for good, because of --current-only", rule.ID)
+		if len(r.Transitions)+len(r.NoncurrentVersionTransitions) > 0 {
+			b.leaveBehind("the transitions of the lifecycle rule %.80q", rule.ID)
+		}
+		mayBeVersioned := s.versioning != "" || s.versioningHidden
+		expiresCurrent := rule.Days > 0 || rule.Date > 0
+		if b.CurrentOnly && mayBeVersioned && expiresCurrent {
+			b.leaveBehind("the expiration of the lifecycle rule %.80q, which without versions would delete for good, because of --current-only", rule.ID)
 			rule.Days, rule.Date = 0, 0
 		}
 		if s3meta.HasAction(rule) {
@@ -153,26 +169,39 @@ func (b *bucket) readLifecycle(ctx context.Context, s *settings) error {
 }
 
 // lifecycleRule converts a rule of the source. ok is false if the rule has no action, or has a number that does not
-// fit here, with which it could delete more than at the source.
+// fit into a uint16. With a truncated number, the rule could delete more here than at the source.
 func lifecycleRule(r types.LifecycleRule) (rule dfs.LifecycleRule, ok bool) {
+	// Replace each missing section with an empty one.
 	filter := cmp.Or(r.Filter, new(types.LifecycleRuleFilter))
-	and, expiration := cmp.Or(filter.And, new(types.LifecycleRuleAndOperator)), cmp.Or(r.Expiration, new(types.LifecycleExpiration))
-	noncurrent, abort := cmp.Or(r.NoncurrentVersionExpiration, new(types.NoncurrentVersionExpiration)), cmp.Or(r.AbortIncompleteMultipartUpload, new(types.AbortIncompleteMultipartUpload))
-	tags, fits := and.Tags, true
+	and := cmp.Or(filter.And, new(types.LifecycleRuleAndOperator))
+	expiration := cmp.Or(r.Expiration, new(types.LifecycleExpiration))
+	noncurrent := cmp.Or(r.NoncurrentVersionExpiration, new(types.NoncurrentVersionExpiration))
+	abort := cmp.Or(r.AbortIncompleteMultipartUpload, new(types.AbortIncompleteMultipartUpload))
+	tags := and.Tags
 	if filter.Tag != nil {
 		tags = append(slices.Clip(tags), *filter.Tag)
 	}
-	number := func(n *int32) uint16 {
-		fits = fits && aws.ToInt32(n) >= 0 && aws.ToInt32(n) <= math.MaxUint16
-		return uint16(aws.ToInt32(n))
+	fits := true
+	toUint16 := func(number *int32) uint16 {
+		n := aws.ToInt32(number)
+		if n < 0 || n > math.MaxUint16 {
+			fits = false
+		}
+		return uint16(n)
 	}
 	//lint:ignore SA1019 sources still have rules in the older form
-	older := aws.ToString(r.Prefix)
+	legacyPrefix := aws.ToString(r.Prefix)
 	rule = dfs.LifecycleRule{
-		ID: aws.ToString(r.ID), Disabled: r.Status != types.ExpirationStatusEnabled, Prefix: cmp.Or(aws.ToString(filter.Prefix), aws.ToString(and.Prefix), older),
-		Tags: encodeTags(tags), SizeBelow: aws.ToInt64(cmp.Or(filter.ObjectSizeLessThan, and.ObjectSizeLessThan)),
-		Days: number(expiration.Days), UploadDays: number(abort.DaysAfterInitiation), ExpiredObjectDeleteMarker: aws.ToBool(expiration.ExpiredObjectDeleteMarker),
-		NoncurrentDays: number(noncurrent.NoncurrentDays), NewerNoncurrentVersions: number(noncurrent.NewerNoncurrentVersions),
+		ID:                        aws.ToString(r.ID),
+		Disabled:                  r.Status != types.ExpirationStatusEnabled,
+		Prefix:                    cmp.Or(aws.ToString(filter.Prefix), aws.ToString(and.Prefix), legacyPrefix),
+		Tags:                      encodeTags(tags),
+		SizeBelow:                 aws.ToInt64(cmp.Or(filter.ObjectSizeLessThan, and.ObjectSizeLessThan)),
+		Days:                      toUint16(expiration.Days),
+		UploadDays:                toUint16(abort.DaysAfterInitiation),
+		ExpiredObjectDeleteMarker: aws.ToBool(expiration.ExpiredObjectDeleteMarker),
+		NoncurrentDays:            toUint16(noncurrent.NoncurrentDays),
+		NewerNoncurrentVersions:   toUint16(noncurrent.NewerNoncurrentVersions),
 	}
 	if above := cmp.Or(filter.ObjectSizeGreaterThan, and.ObjectSizeGreaterThan); above != nil {
 		rule.MinSize = min(*above, math.MaxInt64-1) + 1 // S3's bound is exclusive, MinSize inclusive
@@ -185,13 +214,14 @@ func lifecycleRule(r types.LifecycleRule) (rule dfs.LifecycleRule, ok bool) {
 
 const minioPolicies = "at MinIO a bucket policy binds only callers without a key, but here also every key"
 
+// readPolicy reports the bucket's policy as left behind. A policy is never imported.
 func (b *bucket) readPolicy(ctx context.Context, _ *settings) error {
 	found, err := b.s3.GetBucketPolicy(ctx, &s3.GetBucketPolicyInput{Bucket: &b.name})
 	switch {
 	case err == nil && b.result.FromMinIO:
 		b.translatePolicy(ctx, aws.ToString(found.Policy))
 	case err == nil: // a proxy can hide that it is MinIO
-		b.leave("its bucket policy; review it, and set it with 'dfs bucket policy'; %s", minioPolicies)
+		b.leaveBehind("its bucket policy; review it, and set it with 'dfs bucket policy'; %s", minioPolicies)
 	case b.result.FromMinIO && s3client.Code(err) == "NoSuchBucketPolicy":
 		b.warnOfEarlierPolicy(ctx)
 	}
@@ -200,24 +230,24 @@ func (b *bucket) readPolicy(ctx context.Context, _ *settings) error {
 
 // translatePolicy reports a MinIO bucket policy as left behind, with its equivalent for this cluster. It sets none.
 func (b *bucket) translatePolicy(ctx context.Context, policy string) {
-	same, warnings, err := keyimport.MinIOBucketPolicy(policy, b.name, path.Base(b.dir))
+	equivalent, warnings, err := keyimport.MinIOBucketPolicy(policy, b.name, path.Base(b.dir))
 	why := strings.Join(append([]string{minioPolicies}, warnings...), "; ")
 	switch {
 	case err != nil:
-		b.leave("its bucket policy, which cannot be translated: %v; %s", err, why)
-	case same == "":
-		b.leave("its bucket policy, which has no effect there; do not copy it: %s", why)
+		b.leaveBehind("its bucket policy, which cannot be translated: %v; %s", err, why)
+	case equivalent == "":
+		b.leaveBehind("its bucket policy, which has no effect there; do not copy it: %s", why)
 	default:
-		b.leave("its bucket policy; do not copy it: %s. This one allows the same reads, and no writes; set it with 'dfs bucket policy': %s", why, same)
-		return
+		b.leaveBehind("its bucket policy; do not copy it: %s. This one allows the same reads, and no writes; set it with 'dfs bucket policy': %s", why, equivalent)
+		return // the equivalent will replace any earlier policy
 	}
 	b.warnOfEarlierPolicy(ctx)
 }
 
-// warnOfEarlierPolicy is for a bucket that gets no policy from its source. One that is here may be
-// from an earlier import, and publish what is private by now.
+// warnOfEarlierPolicy warns if the target has a policy although the source yields none. That policy may stem from an
+// earlier import, and publish what is private by now. Errors are ignored, since the target need not exist yet.
 func (b *bucket) warnOfEarlierPolicy(ctx context.Context) {
-	if policy, err := s3bucket.Policy(ctx, b.cluster, b.dir); err == nil && policy != "" { // the first import finds no bucket
+	if policy, err := s3bucket.Policy(ctx, b.cluster, b.dir); err == nil && policy != "" {
 		b.warn("s3://%s has no bucket policy to take over, but %s has one; if that is from an earlier import, remove it with 'dfs bucket policy --clear'", b.name, b.dir)
 	}
 }

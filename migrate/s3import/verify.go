@@ -16,8 +16,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-// keySet remembers keys by their 64-bit hashes. The two listings cannot be merged instead,
-// because not every store lists in byte order.
+// keySet remembers the source's keys by their 64-bit hashes, to find the keys that exist only here. A merge of the
+// source's listing with the cluster's would need no memory, but not every store lists in byte order.
 type keySet struct {
 	seed   maphash.Seed
 	hashes map[uint64]struct{}
@@ -32,13 +32,13 @@ func (s *keySet) has(key string) bool {
 
 const onlyHere = "is only here: it was deleted at the source, or written here"
 
-// verify names every difference between a bucket and its copy.
+// verify reports every difference between a bucket and its copy.
 func (b *bucket) verify(ctx context.Context, s *settings) error {
 	seen := &keySet{maphash.MakeSeed(), make(map[uint64]struct{})}
-	if err := b.importKeys(ctx, seen); err != nil {
+	if err := b.importKeys(ctx, seen); err != nil { // with Options.Verify it only compares, in verifyKey
 		return err
 	}
-	if err := b.nameSkipped(ctx, seen); err != nil {
+	if err := b.reportSkipped(ctx, seen); err != nil {
 		return err
 	}
 	dir, err := b.cluster.Stat(ctx, b.dir)
@@ -48,30 +48,30 @@ func (b *bucket) verify(ctx context.Context, s *settings) error {
 	} else if err != nil {
 		return err
 	}
-	for _, one := range b.pairSettings(ctx, s, dir) {
-		if one.source != one.here {
-			b.fail(differs("s3://%s: %s: %.200q at the source, and %.200q here", b.name, one.name, one.source, one.here))
+	for _, pair := range b.pairSettings(ctx, s, dir) {
+		if pair.source != pair.here {
+			b.fail(differs("s3://%s: %s: %.200q at the source, and %.200q here", b.name, pair.name, pair.source, pair.here))
 		}
 	}
 	remedy := "dfs rm"
 	if b.versioned {
 		remedy = "dfs versions rm --all"
 	}
-	for o, err := range b.to.List(ctx, client.ListObjectsOptions{Versions: b.versioned}) {
+	for o, err := range b.target.List(ctx, client.ListObjectsOptions{Versions: b.versioned}) {
 		if err != nil {
 			return err
 		}
 		if !seen.has(o.Key) {
-			seen.add(o.Key) // once for all its versions
+			seen.add(o.Key) // so that the key is reported once, not for each version
 			b.fail(differs("%.300q in %s %s; '%s' removes it", o.Key, b.dir, onlyHere, remedy))
 		}
 	}
 	return nil
 }
 
-// nameSkipped reports the keys that the import's listing has missed. It lists the source with another operation, so
+// reportSkipped reports the keys that the import's listing has missed. It lists the source with another operation, so
 // that the two listings share no blind spot.
-func (b *bucket) nameSkipped(ctx context.Context, seen *keySet) error {
+func (b *bucket) reportSkipped(ctx context.Context, seen *keySet) error {
 	for v, err := range s3client.ObjectsByMarker(ctx, b.s3, b.name, b.Prefix) {
 		if err != nil {
 			return sourceError("s3://"+b.name+" cannot be listed a second time", err)
@@ -84,10 +84,10 @@ func (b *bucket) nameSkipped(ctx context.Context, seen *keySet) error {
 	return nil
 }
 
-// nameOtherBuckets warns of buckets that were imported earlier, and that the source no longer lists.
-func (m *importer) nameOtherBuckets(ctx context.Context, listed map[string]string) error {
+// reportOtherBuckets warns of buckets that were imported earlier, and that the source no longer lists.
+func (m *importer) reportOtherBuckets(ctx context.Context, listed map[string]string) error {
 	for entry, err := range m.cluster.List(ctx, m.Dir) {
-		if absent(err) { // each bucket has been named as missing
+		if absent(err) { // each bucket has been reported as missing
 			return nil
 		} else if err != nil {
 			return err
@@ -100,40 +100,42 @@ func (m *importer) nameOtherBuckets(ctx context.Context, listed map[string]strin
 	return nil
 }
 
-// verifyKey pairs the source's versions of a key with their copies, in order. there is the versions in this cluster.
-func (b *bucket) verifyKey(ctx context.Context, versions []s3client.Version, there []client.Object) error {
-	var others []client.Object // versions that only this cluster has
+// verifyKey compares the source's versions of a key with local, the key's versions here. Both are oldest first. It
+// reports each version that differs or that only one side has, and returns an error only if the run must stop.
+func (b *bucket) verifyKey(ctx context.Context, versions []s3client.Version, local []client.Object) error {
+	var skipped []client.Object // local versions that were passed over in the search for a copy
 	for _, v := range versions {
 		var err error
-		switch i := slices.IndexFunc(there, func(o client.Object) bool { return same(v, o) }); {
+		switch i := slices.IndexFunc(local, func(o client.Object) bool { return same(v, o) }); {
 		case i >= 0:
-			err = b.compare(ctx, v, there[i])
-			others = append(others, there[:i]...)
-			there = there[i+1:]
-		case b.versioned || len(there) == 0 || there[0].DeleteMarker:
+			err = b.compare(ctx, v, local[i])
+			skipped = append(skipped, local[:i]...)
+			local = local[i+1:]
+		case b.versioned || len(local) == 0 || local[0].DeleteMarker:
 			err = differs("it is missing")
 		default: // without versioning: the one object here differs
-			etag, _ := there[0].Attributes.Get(dfs.AttrETag)
+			etag, _ := local[0].Attributes.Get(dfs.AttrETag)
 			err = differs("its size, ETag and time are %d, %.80q and %s at the source, and %d, %.80q and %s here",
-				v.Size, v.ETag, dfs.FormatTime(v.Modified), there[0].Size, etag, dfs.FormatTime(there[0].MTime))
+				v.Size, v.ETag, dfs.FormatTime(v.Modified), local[0].Size, etag, dfs.FormatTime(local[0].MTime))
 		}
 		if err == nil {
-			b.count(func(r *Result) { r.Equal++ })
+			b.synchronized(func(r *Result) { r.Equal++ })
 		}
 		if err := b.fatalError(v, err); err != nil {
 			return err
 		}
 	}
 	if b.versioned {
-		for _, o := range append(others, there...) {
+		for _, o := range append(skipped, local...) {
 			b.fail(differs("version %s of %.300q in %s %s", o.VersionID, o.Key, b.dir, onlyHere))
 		}
 	}
 	return nil
 }
 
-// compare reads a version on both sides.
-func (b *bucket) compare(ctx context.Context, v s3client.Version, there client.Object) error {
+// compare checks the attributes, the lock and the content of a version against local, its copy. It returns one
+// error that lists all differences.
+func (b *bucket) compare(ctx context.Context, v s3client.Version, local client.Object) error {
 	if v.DeleteMarker {
 		return nil
 	}
@@ -147,36 +149,38 @@ func (b *bucket) compare(ctx context.Context, v s3client.Version, there client.O
 	if err != nil {
 		return err
 	}
-	lock, err := b.sourceLock(ctx, v)
+	wantLock, err := b.sourceLock(ctx, v)
 	if err != nil {
 		return err
 	}
-	file, there, err := b.to.Open(ctx, b.key(v), there.VersionID)
+	file, local, err := b.target.Open(ctx, b.key(v), local.VersionID)
 	if err != nil {
 		return err
 	}
 	content := io.Reader(strings.NewReader(""))
-	if file != nil {
+	if file != nil { // nil for a directory
 		defer file.Close() // only read from
 		content = file
 	}
-	have := s3meta.Metadata(maps.Collect(there.Attributes.All()))
-	if r.checksum.Value != "" && s3meta.ChecksumOf(there.Attributes).Value == "" {
+	have := s3meta.Metadata(maps.Collect(local.Attributes.All()))
+	// A copy that has no checksum at all gets a warning, and its checksums are left out of the comparison.
+	if r.checksum.Value != "" && s3meta.ChecksumOf(local.Attributes).Value == "" {
 		b.checksumsMissing.Do(func() { b.warn("%s has objects without their S3 checksums, which dfs 0.6.0 did not import", b.dir) })
 		have.SetChecksum(r.checksum)
 		delete(want, s3meta.AttrPartSums)
 	}
 	differences := compareAttributes(want, have)
-	if retention, hold := weaker(there.Lock, lock); retention || hold {
+	if retention, hold := weaker(local.Lock, wantLock); retention || hold {
 		differences = append(differences, "its retention or legal hold is missing")
 	}
-	if retention, hold := weaker(lock, there.Lock); b.locks && (retention || hold) {
+	if retention, hold := weaker(wantLock, local.Lock); b.locks && (retention || hold) {
 		differences = append(differences, "the copy has a retention or a legal hold that the source does not show")
 	}
-	if err := sameContent(r, content, v.Size); err != nil && concernsOneItem(err) {
+	if err := compareContent(r, content, v.Size); err != nil {
+		if !concernsOneItem(err) {
+			return err
+		}
 		differences = append(differences, err.Error())
-	} else if err != nil {
-		return err
 	}
 	if len(differences) > 0 {
 		return differs("%s", strings.Join(differences, "; "))
@@ -199,21 +203,24 @@ func compareAttributes(want, have s3meta.Metadata) (differences []string) {
 	return differences
 }
 
-func sameContent(source, here io.Reader, size int64) error {
-	a, b := make([]byte, min(size+1, 256<<10)), make([]byte, min(size+1, 256<<10)) // size+1, so that a small object ends with a short read
+// compareContent reads both sides to the end, and returns an error if they differ. size only bounds the buffers.
+func compareContent(source, local io.Reader, size int64) error {
+	bufferSize := min(size+1, 256<<10) // size+1, so that a small object ends with a short read
+	want, have := make([]byte, bufferSize), make([]byte, bufferSize)
 	for offset := int64(0); ; {
-		n, errThere := io.ReadFull(source, a)
-		m, errHere := io.ReadFull(here, b)
-		for _, err := range []error{errThere, errHere} {
+		n, sourceErr := io.ReadFull(source, want)
+		m, localErr := io.ReadFull(local, have)
+		for _, err := range []error{sourceErr, localErr} {
 			if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
 				return err
 			}
 		}
-		if !bytes.Equal(a[:n], b[:m]) {
+		if !bytes.Equal(want[:n], have[:m]) {
 			return differs("its content differs, at or after byte %d", offset)
 		}
-		if offset += int64(n); n < len(a) {
+		if n < len(want) { // both sides have ended
 			return nil
 		}
+		offset += int64(n)
 	}
 }
