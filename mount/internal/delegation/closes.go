@@ -18,8 +18,8 @@ const (
 	maxLateCloses  = 128     // files whose commit Config.Writeback does not wait for
 	maxLateSize    = 1 << 20 // bytes of each
 	closeGroupSize = 32      // late closes whose commits begin together; see closeGroup
-	// minWindow is the window of a mount that has stored nothing lately. On a link of 1 Mbit/s, more would delay the
-	// renewals until the leader takes the mount for unresponsive.
+	// minWindow is how many bytes of late closes may be pending if the mount has stored nothing lately. On a link of
+	// 1 Mbit/s, more would delay the renewals until the leader takes the mount for unresponsive.
 	minWindow = 128 << 10
 )
 
@@ -35,28 +35,30 @@ type LateClose struct {
 	failed bool // set before done is closed
 }
 
-// window bounds the content of late closes to what the cluster has lately stored in a second, so that a recall
-// is short on a slow link too. One file always fits. Delegator.mu guards it.
+// window limits the pending bytes of late closes to what the cluster has recently stored in one second. A recall must
+// wait for those bytes, so this keeps it short on a slow link too. One file always fits. Delegator.mu guards it.
 type window struct {
-	pending        int64     // bytes of the late closes that have not ended
-	stored, before int64     // bytes in this second, and in the one before
-	since          time.Time // when this second began
+	pending                int64     // bytes of the late closes that have not ended
+	thisSecond, lastSecond int64     // bytes that were stored in the current second, and in the second before it
+	since                  time.Time // when the current second began
 }
 
 // advance starts a new second if the current one is over. After two seconds, nothing counts as stored lately.
 func (w *window) advance() {
 	switch age := time.Since(w.since); {
 	case age >= 2*time.Second:
-		w.stored, w.before, w.since = 0, 0, time.Now()
+		w.lastSecond, w.thisSecond = 0, 0
+		w.since = time.Now()
 	case age >= time.Second:
-		w.stored, w.before, w.since = 0, w.stored, w.since.Add(time.Second)
+		w.lastSecond, w.thisSecond = w.thisSecond, 0
+		w.since = w.since.Add(time.Second)
 	}
 }
 
 // admit adds size to the pending bytes if it fits, and tells whether it did. The caller must then call release.
 func (w *window) admit(size int64) bool {
 	w.advance()
-	if w.pending > 0 && w.pending+size > max(minWindow, w.stored, w.before) {
+	if w.pending > 0 && w.pending+size > max(minWindow, w.thisSecond, w.lastSecond) {
 		return false
 	}
 	w.pending += size
@@ -66,7 +68,7 @@ func (w *window) admit(size int64) bool {
 func (w *window) release(size int64) {
 	w.advance()
 	w.pending -= size
-	w.stored += size
+	w.thisSecond += size
 }
 
 // closeGroup is a set of late closes whose commits begin together, so that they share batches and log entries. The
@@ -77,7 +79,7 @@ type closeGroup struct {
 	started chan struct{}
 }
 
-// start may be called on nil.
+// start lets the group's commits begin. It may be called repeatedly, and on nil.
 func (c *closeGroup) start() {
 	if c != nil {
 		c.once.Do(func() { close(c.started) })
@@ -90,15 +92,19 @@ func (d *Delegator) BeginClose(at dfs.Ref, size int64, changed time.Time) *LateC
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	g := d.writer()
-	if !d.usable(g) || g.Quota || size > maxLateSize || len(g.closing) >= maxLateCloses || len(g.operations) >= maxQueued {
+	if !d.usable(g) || g.Quota { // under a quota the commit may be rejected, and close(2) must report that
 		return nil
 	}
-	info, covered, _ := g.find(at)
-	renaming := d.changing[at.Dir] > 0 // which could overtake the operation below
-	if !covered || renaming || !d.window.admit(size) {
+	if size > maxLateSize || len(g.closing) >= maxLateCloses || len(g.operations) >= maxQueued {
 		return nil
 	}
-	if changed.After(info.CTime) { // the commit keeps the ctime that it finds
+	info, cached, _ := g.find(at)
+	renaming := d.changing[at.Dir] > 0 // a rename in flight could overtake the setattr that is queued below
+	if !cached || renaming || !d.window.admit(size) {
+		return nil
+	}
+	// The commit keeps the ctime that the cluster has. So queue an empty setattr, which stores the ctime of the writes.
+	if changed.After(info.CTime) {
 		g.operations = append(g.operations, inodes.Operation{Kind: inodes.OperationSetattr, At: at, Time: changed})
 		d.schedule(g)
 	}
@@ -108,7 +114,7 @@ func (d *Delegator) BeginClose(at dfs.Ref, size int64, changed time.Time) *LateC
 	}
 	g.group.size++
 	if g.group.size == closeGroupSize {
-		g.kick() // the names are stored while the content travels
+		g.kick() // store the queued creates while the content is uploaded
 		g.group.start()
 	}
 	late := &LateClose{d: d, held: g, size: size, group: g.group, done: make(chan struct{})}
@@ -150,7 +156,7 @@ func (c *LateClose) Repeats(rejection error) bool {
 		return false
 	}
 	c.d.mu.Lock()
-	pause := c.d.refused(c.held, rejection)
+	pause := c.d.recordRejection(c.held, rejection)
 	c.d.mu.Unlock()
 	return dfs.Sleep(c.d.life, pause) == nil
 }
@@ -166,7 +172,7 @@ func (c *LateClose) End(failed bool) {
 	c.held.users.Done()
 }
 
-// Drain waits for the commits that no close has waited for, and for the queue.
+// Drain waits for all late closes, and then until the queue is stored.
 func (d *Delegator) Drain(ctx context.Context) error {
 	if _, err := d.storeCloses(ctx); err != nil {
 		return err
@@ -184,7 +190,7 @@ func (d *Delegator) BeforeRemove(ctx context.Context) error {
 	return err
 }
 
-// storeCloses waits for the commits that no close has waited for, and tells whether one of them has failed.
+// storeCloses starts the commits of all late closes, waits for them, and tells whether one of them has failed.
 func (d *Delegator) storeCloses(ctx context.Context) (failed bool, _ error) {
 	d.mu.Lock()
 	g := d.writer()
@@ -192,14 +198,17 @@ func (d *Delegator) storeCloses(ctx context.Context) (failed bool, _ error) {
 		d.mu.Unlock()
 		return false, nil
 	}
-	closing, lasting := slices.Collect(maps.Keys(g.closing)), g.rejections.lasting
+	closing := slices.Collect(maps.Keys(g.closing))
+	lasting := g.rejections.lasting
 	g.group.start()
 	d.mu.Unlock()
 	for _, late := range closing {
 		if err := d.waitFor(ctx, g, late.done, lasting); err != nil {
 			return false, err
 		}
-		failed = failed || late.failed
+		if late.failed {
+			failed = true
+		}
 	}
 	return failed, nil
 }

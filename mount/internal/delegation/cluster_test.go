@@ -44,7 +44,7 @@ type fakeCluster struct {
 }
 
 type fakeLease struct {
-	wish
+	scope
 	session, applied  uint64
 	heard, stored     time.Time
 	recalled, revoked bool
@@ -106,7 +106,7 @@ func (c *fakeCluster) Delegate(ctx context.Context, dir string, write bool, rese
 		}
 		granted = protocol.Delegation{Token: c.lastID + 1, Index: c.index, FirstInode: c.lastID + 2}
 		c.lastID += uint64(1 + reserved)
-		c.leases[granted.Token] = &fakeLease{wish: wish{dir, write}, session: c.acting, heard: time.Now()}
+		c.leases[granted.Token] = &fakeLease{scope: scope{dir, write}, session: c.acting, heard: time.Now()}
 		return nil
 	})
 	return granted, err

@@ -34,7 +34,7 @@ var queuedAttributes = []string{dfs.AttrMode, dfs.AttrUID, dfs.AttrGID, dfs.Attr
 func (d *Delegator) Stat(ctx context.Context, at inodes.Location) (inodes.Inode, error) {
 	lookup := at.Inode == 0 // the caller asks for a name, whichever inode has it
 	if lookup {
-		d.fillAround(ctx, at)
+		d.fillParent(ctx, at)
 	}
 	info, found, err := d.statLocally(at)
 	if !found && err == nil {
@@ -44,37 +44,42 @@ func (d *Delegator) Stat(ctx context.Context, at inodes.Location) (inodes.Inode,
 	}
 	// Count the lookup towards asking for a delegation, unless it found a directory: that may only lie on the way to
 	// where programs work.
-	if lookup && (errors.Is(err, client.ErrNotFound) || err == nil && !info.IsDir()) {
+	foundFile := err == nil && !info.IsDir()
+	if lookup && (foundFile || errors.Is(err, client.ErrNotFound)) {
 		d.record(at, false)
 	}
 	return info, err
 }
 
+// statLocally answers from a cached subtree, with the results of subtree.find.
 func (d *Delegator) statLocally(at inodes.Location) (info inodes.Inode, found bool, err error) {
-	latest := d.mount.LatestIndex() // first, so that a change which follows never has a lower one
+	latest := d.mount.LatestIndex() // read before the cache, so that no later change gets a lower index
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if g := d.knowing(at.Dir); g != nil && !at.InSnapshot() {
+	if g := d.delegationOf(at.Dir); g != nil && !at.InSnapshot() {
 		info, found, err = g.find(at.Ref)
 		info.Index = d.indexOf(g, info, latest)
 	}
 	return info, found, err
 }
 
-// knowing returns the delegation that can be relied on for a directory, or nil. The caller holds mu.
-func (d *Delegator) knowing(dir uint64) *delegation {
-	return d.reliable(func(g *delegation) bool {
+// delegationOf returns the usable delegation that has a directory cached, or nil. The caller holds mu.
+func (d *Delegator) delegationOf(dir uint64) *delegation {
+	return d.findUsable(func(g *delegation) bool {
 		_, known := g.inodes[dir]
 		return known || g.dirs[dir] != nil
 	})
 }
 
-// indexOf returns the log index to report with an inode that is served from a cached subtree. The cache is current,
-// so the inode normally gets latest, the highest index that the mount knows. But latest may belong to a change that
-// is in flight, whose result must not look older than this response. In that case a read delegation reports the
-// inode's own index. A write delegation raises the indexes of the result instead (raiseIndexes). The caller holds mu.
+// indexOf returns the log index to report with an inode that is served from a cached subtree. The mount's table
+// prefers the response with the higher index. The cache is current, so the inode normally gets latest, the highest
+// index that the mount knows.
+//
+// While a change is in flight, latest may be that change's index, although the cache lacks the change. The change's
+// result must still win. So a read delegation then reports the inode's own index, and a write delegation raises the
+// indexes of the result instead (raiseIndexes). The caller holds mu.
 func (d *Delegator) indexOf(g *delegation, info inodes.Inode, latest uint64) uint64 {
-	if d.underWay > 0 && !g.write {
+	if d.changesInFlight > 0 && !g.write {
 		return info.Index
 	}
 	return max(latest, g.index)
@@ -84,7 +89,7 @@ func (d *Delegator) indexOf(g *delegation, info inodes.Inode, latest uint64) uin
 func (d *Delegator) Knows(dir uint64) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	g := d.knowing(dir)
+	g := d.delegationOf(dir)
 	return g != nil && g.dirs[dir] != nil
 }
 
@@ -95,10 +100,10 @@ func (d *Delegator) Open(ctx context.Context, at inodes.Location) (_ client.Entr
 		return client.Entry{}, nil
 	}
 	d.record(at, false)
-	d.fillAround(ctx, at)
+	d.fillParent(ctx, at)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	g := d.knowing(at.Dir)
+	g := d.delegationOf(at.Dir)
 	if g == nil || d.changing[at.Dir] > 0 {
 		return client.Entry{}, nil
 	}
@@ -132,7 +137,7 @@ func (d *Delegator) List(dir inodes.Location, after string) inodes.Pager {
 	return &delegatedPager{d: d, dir: dir, after: after}
 }
 
-// delegatedPager gives a directory of the subtree as one page.
+// delegatedPager returns a cached directory as one page, and passes the listing of any other on to the cluster.
 type delegatedPager struct {
 	d      *Delegator
 	dir    inodes.Location
@@ -154,11 +159,12 @@ func (p *delegatedPager) Next(ctx context.Context) (inodes.InodePage, error) {
 	return p.remote.Next(ctx)
 }
 
+// listLocally answers from a cached subtree, with the results of subtree.page.
 func (d *Delegator) listLocally(dir inodes.Location, after string) (page inodes.InodePage, known bool) {
 	latest := d.mount.LatestIndex()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	g := d.knowing(dir.Dir)
+	g := d.delegationOf(dir.Dir)
 	if g == nil || dir.InSnapshot() {
 		return page, false
 	}
@@ -184,17 +190,18 @@ func (d *Delegator) raiseIndexes(result inodes.Touched, index uint64) inodes.Tou
 // the cached subtree and queues it, or returns the zero Touched. Unless queued, the caller must ask the cluster.
 func (d *Delegator) tryQueue(ctx context.Context, at inodes.Location, plan func(*delegation) inodes.Touched) (_ inodes.Touched, queued bool) {
 	d.record(at, true)
-	d.fillAround(ctx, at)
+	d.fillParent(ctx, at)
 	d.mu.Lock()
 	g := d.writer()
 	usable := d.usable(g)
 	d.mu.Unlock()
-	if !usable || d.await(ctx, g, func() bool { return len(g.operations) < maxQueued }) != nil {
+	hasRoom := func() bool { return len(g.operations) < maxQueued }
+	if !usable || d.await(ctx, g, hasRoom) != nil {
 		return inodes.Touched{}, false
 	}
 	var result inodes.Touched
 	d.mu.Lock()
-	if d.usable(g) && g.fulfils(at) {
+	if d.usable(g) && g.hasExpectedPath(at) {
 		result = plan(g)
 		d.schedule(g)
 	}
@@ -203,10 +210,13 @@ func (d *Delegator) tryQueue(ctx context.Context, at inodes.Location, plan func(
 	return d.raiseIndexes(result, index), result.Inode != 0
 }
 
-// fulfils tells whether the directory of a location is known to have the path in at.Expected, if there is one.
-func (g *delegation) fulfils(at inodes.Location) bool {
+// hasExpectedPath tells whether the directory of a location is known to have the path in at.Expected, if there is one.
+func (g *delegation) hasExpectedPath(at inodes.Location) bool {
 	dir := g.dirs[at.Dir]
-	return at.Expected == nil || dir != nil && dir.path == at.Expected.Path
+	if at.Expected == nil {
+		return true
+	}
+	return dir != nil && dir.path == at.Expected.Path
 }
 
 // change stores the queue, and then calls do to make a change in the cluster. After a success it calls follow for
@@ -238,7 +248,10 @@ func (d *Delegator) change(ctx context.Context, dirs []uint64, do func() (inodes
 		}
 		d.boundMemory()
 	}
-	if writer = cmp.Or(d.writer(), writer); writer == nil { // others may have changed the inodes since
+	// Raise the indexes only if a write delegation was held before or after the change. Without one, other clients may
+	// have changed the inodes since, and the result must not look newer than it is.
+	writer = cmp.Or(d.writer(), writer)
+	if writer == nil {
 		d.mu.Unlock()
 		return result, err
 	}
@@ -247,7 +260,7 @@ func (d *Delegator) change(ctx context.Context, dirs []uint64, do func() (inodes
 	return d.raiseIndexes(result, index), err
 }
 
-// BeginRename has Open leave the files of a directory to the cluster until end is called.
+// BeginRename stops Open from serving the files of a directory from the cache, until end is called.
 func (d *Delegator) BeginRename(dir uint64) (end func()) {
 	count := func(by int) {
 		d.mu.Lock()
@@ -261,7 +274,7 @@ func (d *Delegator) BeginRename(dir uint64) (end func()) {
 // countChanges records that a change in dirs begins (by is 1) or ends (-1), and invalidates their listings in flight.
 // The caller holds mu.
 func (d *Delegator) countChanges(dirs []uint64, by int) {
-	d.underWay += by
+	d.changesInFlight += by
 	for _, id := range dirs {
 		d.changing[id] += by
 		if d.changing[id] == 0 {
@@ -269,18 +282,19 @@ func (d *Delegator) countChanges(dirs []uint64, by int) {
 		}
 	}
 	for _, g := range d.held {
-		g.spoil(dirs)
+		g.markStale(dirs)
 	}
 }
 
 func (d *Delegator) Create(ctx context.Context, at inodes.Location, what inodes.MakeOptions) (inodes.Touched, error) {
-	if at.Name == "" { // it changes no name, and the kernel does not lock the directory for it
+	if at.Name == "" { // O_TMPFILE changes no name, and the kernel does not lock the directory for it
 		if err := d.Flush(ctx); err != nil {
 			return inodes.Touched{}, err
 		}
 		return d.cluster.Create(ctx, at, what)
 	}
-	// A directory is never queued. If another client made it too during an outage, all below it would be lost.
+	// Only a file that is about to be written (Unfinished) is queued. A directory never is: if another client made it
+	// too during an outage, all below it would be lost. Any create goes through tryQueue, which counts the demand.
 	mayQueue := !what.Directory && what.Unfinished && d.mount.PinCount() < maxPinsForQueue
 	result, queued := d.tryQueue(ctx, at, func(g *delegation) inodes.Touched {
 		if !mayQueue {
@@ -304,24 +318,30 @@ func (d *Delegator) Create(ctx context.Context, at inodes.Location, what inodes.
 // queueCreate adds a new file to the cached subtree, with a reserved inode number, and queues its creation. It
 // returns the zero Touched if the cluster must create the file. The caller holds mu.
 func (d *Delegator) queueCreate(g *delegation, at dfs.Ref, what inodes.MakeOptions) inodes.Touched {
-	dir, exactly := g.dirs[at.Dir], time.Now().Round(0) // Round(0) strips the monotonic reading
-	now := inodes.ChangeTime(exactly)
-	if _, known := g.inode(at.Dir); !known || dir == nil || dir.names[at.Name] != 0 || dfs.CheckName(at.Name) != nil {
+	dir := g.dirs[at.Dir]
+	if _, known := g.inode(at.Dir); !known || dir == nil {
 		return inodes.Touched{}
 	}
-	info := inodes.Inode{
-		Name: at.Name, Path: path.Join(dir.path, at.Name), Type: client.TypeFile, MTime: now, Inode: g.nextInode, Attributes: what.Attributes,
-		Version: g.nextInode, Replication: dir.replication, ChunkSize: dfs.DefaultChunkSize,
-		CTime: now,
+	if dir.names[at.Name] != 0 || dfs.CheckName(at.Name) != nil { // taken or invalid: the cluster gives the error
+		return inodes.Touched{}
 	}
-	info = inodes.WithAttributes(info, map[string]string{dfs.AttrMTime: dfs.FormatTime(exactly)}, nil) // or it would be the time of the commit
-	// A key with a root does not see the whole path. The grant leaves half of the limits to what it sees.
+	mtime := time.Now().Round(0) // Round(0) strips the monotonic reading
+	now := inodes.ChangeTime(mtime)
+	info := inodes.Inode{
+		Name: at.Name, Path: path.Join(dir.path, at.Name), Type: client.TypeFile, Attributes: what.Attributes,
+		Inode: g.nextInode, Version: g.nextInode, Replication: dir.replication, ChunkSize: dfs.DefaultChunkSize,
+		MTime: now, CTime: now,
+	}
+	// Store the mtime as an attribute. Otherwise it would become the time of the commit.
+	info = inodes.WithAttributes(info, map[string]string{dfs.AttrMTime: dfs.FormatTime(mtime)}, nil)
+	// An access key that is confined to a root directory sees only the end of a path. The cluster grants a delegation
+	// only if its top takes at most half of each limit, so the other half is safe to use.
 	tooLong := len(info.Path) > dfs.MaxPathLength/2 || strings.Count(info.Path, "/") > dfs.MaxPathDepth/2
-	// An upload that begins before the queue is stored must not meet a directory on its path.
-	changesType := slices.ContainsFunc(g.operations, func(o inodes.Operation) bool {
+	// The file's upload may begin before the queue is stored. It would fail on a directory whose rmdir is still queued.
+	replacesDir := slices.ContainsFunc(g.operations, func(o inodes.Operation) bool {
 		return o.Kind == inodes.OperationRmdir && o.At.Dir == at.Dir && o.At.Name == at.Name
 	})
-	if tooLong || changesType || sizeOf(info.Attributes) > maxQueuedAttributes {
+	if tooLong || replacesDir || sizeOf(info.Attributes) > maxQueuedAttributes {
 		return inodes.Touched{}
 	}
 	if g.nextInode == g.endInode || len(g.inodes) > maxSubtreeInodes {
@@ -331,13 +351,15 @@ func (d *Delegator) queueCreate(g *delegation, at dfs.Ref, what inodes.MakeOptio
 	}
 	g.nextInode++
 	at.Inode = info.Inode
-	g.operations = append(g.operations, inodes.Operation{Kind: inodes.OperationCreate, At: at, Attributes: info.Attributes, Session: what.Session, Time: now})
+	g.operations = append(g.operations, inodes.Operation{
+		Kind: inodes.OperationCreate, At: at, Attributes: info.Attributes, Session: what.Session, Time: now,
+	})
 	g.inodes[info.Inode] = info
 	g.setName(at, info.Inode)
 	return inodes.Touched{Inode: info.Inode, Inodes: []inodes.Inode{info, g.touchDirectory(at.Dir, 0, now)}}
 }
 
-// contentVersion returns 0 for all but files.
+// contentVersion returns the version of a file's content, or 0 for any other kind of inode.
 func contentVersion(info inodes.Inode) uint64 {
 	if info.Type != client.TypeFile {
 		return 0
@@ -374,7 +396,8 @@ func (g *delegation) queueRemove(at dfs.Ref, directory bool, keep protocol.Keepi
 	}
 	at.Inode = info.Inode
 	now := inodes.ChangeTime(time.Now())
-	operation, subdirectories := inodes.Operation{Kind: inodes.OperationUnlink, At: at, Time: now, Version: contentVersion(info)}, 0
+	operation := inodes.Operation{Kind: inodes.OperationUnlink, At: at, Time: now, Version: contentVersion(info)}
+	subdirectories := 0 // the change of the parent's count
 	if directory {
 		if inside := g.dirs[info.Inode]; inside == nil || len(inside.names) > 0 || g.Snapshots {
 			return inodes.Touched{}
@@ -390,7 +413,8 @@ func (g *delegation) queueRemove(at dfs.Ref, directory bool, keep protocol.Keepi
 }
 
 func (d *Delegator) SetAttributes(ctx context.Context, at inodes.Location, set client.Attributes, remove []string) (inodes.Touched, error) {
-	// A commit may run beside a rename of its file, which would overtake a queued operation.
+	// A persistent context marks a call that is part of a file's commit. Such a call is not queued, because a rename of
+	// the file may run at the same time, and would overtake the queued operation.
 	if len(remove) == 0 && !waiting.Persistent(ctx) {
 		result, queued := d.tryQueue(ctx, at, func(g *delegation) inodes.Touched { return g.queueSetAttributes(at.Ref, set) })
 		if queued {
@@ -399,7 +423,7 @@ func (d *Delegator) SetAttributes(ctx context.Context, at inodes.Location, set c
 	}
 	return d.change(ctx, nil,
 		func() (inodes.Touched, error) { return d.cluster.SetAttributes(ctx, at, set, remove) },
-		func(*delegation, inodes.Touched) {})
+		func(*delegation, inodes.Touched) {}) // no name changes
 }
 
 // queueSetAttributes is queueCreate for a change of queuedAttributes. The operation names the values that it replaces,
@@ -449,7 +473,9 @@ func (d *Delegator) Move(ctx context.Context, from, to inodes.Location, replace 
 			i := slices.IndexFunc(result.Inodes, func(info inodes.Inode) bool {
 				return info.Name == to.Name && info.Inode != result.Inode && !info.IsDir() && !info.Deleted
 			})
-			if i < 0 || result.Inodes[i].Links > 0 { // a rename between two names of one file changes nothing
+			// Give up the cache if the outcome is unclear: no file was moved, or it has hard links. A rename between
+			// two links of one file leaves both names.
+			if i < 0 || result.Inodes[i].Links > 0 {
 				d.retire(g)
 				return
 			}

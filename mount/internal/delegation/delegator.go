@@ -18,19 +18,20 @@ import (
 )
 
 const (
-	maxHeld      = 8                      // delegations of a mount that only reads under them
-	idleFor      = 10 * time.Second       // after which a delegation is returned
-	farewell     = 2 * time.Second        // timeout for returning a delegation when the mount ends
-	renewalWait  = 500 * time.Millisecond // how long a renewal long-polls for a recall
-	renewalPause = 100 * time.Millisecond // before the next try, after a failure or a recall
-	// doubtFor is how long a change may still happen after its caller has given it up.
-	doubtFor = time.Minute
+	maxHeld        = 8                      // how many delegations a mount holds without Config.Writeback
+	idleTimeout    = 10 * time.Second       // an unused delegation is returned after this time
+	releaseTimeout = 2 * time.Second        // timeout for returning a delegation when the mount ends
+	renewalWait    = 500 * time.Millisecond // how long a renewal long-polls for a recall
+	renewalPause   = 100 * time.Millisecond // before the next try, after a failure or a recall
+	// unknownResultPause is how long the cluster may still apply a change after its caller has given it up.
+	unknownResultPause = time.Minute
 
-	firstReservation, maxReservation = 1 << 10, 1 << 16 // inode numbers
+	firstReservation, maxReservation = 1 << 10, 1 << 16 // bounds of Delegator.reservation
 )
 
 // Delegator is the cluster as a mount sees it. It holds up to maxHeld delegations, and answers from what it knows
-// of their subtrees. With Config.Writeback it holds one, so there is one queue. All else it passes on, once that queue is stored.
+// of their subtrees. With Config.Writeback it holds only one, so there is one queue. It passes all other calls on to
+// the cluster, once that queue is stored.
 //
 // Invariants:
 //   - It answers by itself only while the last renewal is younger than Config.DelegationTime.
@@ -44,36 +45,37 @@ type Delegator struct {
 	config  Config
 	cluster Cluster
 	mount   Mount
-	wishes  chan demand // from record to Run: what to ask for
+	demands chan demand // from record to Run: what to ask for
 
-	mu          sync.Mutex
-	held        []*delegation   // each until its queue is empty for good; the newest is last
-	underWay    int             // changes that were sent, and that the subtrees have yet to follow
-	listable    int             // names that may be listed for the sake of a lookup; see fillAround
-	changing    map[uint64]int  // requests under way that change names, by directory
-	suspended   int             // changes under way that a subtree cannot follow
-	doubted     time.Time       // when the result of a change was last unknown
-	demand      demand          // the current run of operations that no delegation covers
-	reservation int             // how many inode numbers the next write delegation reserves
-	lostInodes  map[uint64]bool // that were made and never stored
-	window      window          // limits the bytes of late closes
-	worked      workArea        // where programs work; limits how far a delegation widens
-	outstanding int             // delegations that are asked for, held, or not returned yet
-	session     uint64          // of the mount
-	acting      uint64          // the session that its requests name
+	mu              sync.Mutex
+	held            []*delegation   // the newest is last; a retiring one stays until its queue is stored
+	changesInFlight int             // changes that were sent, and whose results the subtrees do not have yet
+	listBudget      int             // how many names may be listed for the sake of a lookup; see fillParent
+	changing        map[uint64]int  // requests in flight that change names, by directory
+	suspended       int             // calls of Suspend that have not resumed; no delegation is taken meanwhile
+	unknownResultAt time.Time       // when a change last ended with an unknown result; see noteUnknownResult
+	demand          demand          // the current run of operations that no delegation covers
+	reservation     int             // how many inode numbers the next write delegation reserves
+	lostInodes      map[uint64]bool // files whose queued creation was dropped
+	window          window          // limits the bytes of late closes
+	worked          workArea        // where programs work; limits how far a delegation widens
+	outstanding     int             // delegations that are asked for, held, or not returned yet
+	session         uint64          // the mount's current session; 0 for none
+	acting          uint64          // the session that requests name, which may lag behind; see followSession
 }
 
-// delegation is one that was granted. Delegator.mu guards what changes.
+// delegation is a granted delegation. It is in use until retire sets retiring. Once its users are done and its queue
+// is stored it is retired, and after the request that releases it, returned. Delegator.mu guards what changes.
 type delegation struct {
 	protocol.Delegation
-	wish
+	scope
 	subtree
 	queue
 	closing map[*LateClose]bool // background commits in progress; see LateClose
 	group   *closeGroup         // that the next late close joins; may be nil
 
 	renewed  moment         // when the request was sent that has granted or last renewed it
-	used     time.Time      // of the last call in its subtree; see idleFor
+	used     time.Time      // of the last call in its subtree; see idleTimeout
 	retiring bool           // it is no longer used, and is being returned; see retire
 	users    sync.WaitGroup // opens and closes that rely on it
 	retired  chan struct{}  // closed when it is no longer held
@@ -87,7 +89,8 @@ func New(life context.Context, cluster Cluster, mount Mount, config Config) *Del
 	config.DelegationTime = cmp.Or(config.DelegationTime, inodes.DelegationTime)
 	config.SpaceWait = cmp.Or(config.SpaceWait, defaultSpaceWait)
 	return &Delegator{
-		life: life, config: config, cluster: cluster, mount: mount, wishes: make(chan demand, 1), reservation: firstReservation, listable: maxListable,
+		life: life, config: config, cluster: cluster, mount: mount, demands: make(chan demand, 1),
+		reservation: firstReservation, listBudget: maxListBudget,
 		changing: make(map[uint64]int), lostInodes: make(map[uint64]bool),
 	}
 }
@@ -101,6 +104,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
+// within tells whether the path name is top, or lies below it.
 func within(name, top string) bool {
 	return top == "/" || name == top || strings.HasPrefix(name, top+"/")
 }
@@ -115,7 +119,7 @@ type moment struct {
 func (d *Delegator) now() moment { return moment{d.config.Clock(), time.Now().Round(0)} }
 
 // usable tells whether a delegation, which may be nil, can be relied on now. The caller holds mu, as do the callers
-// of reliable, writer and retireAll.
+// of findUsable, writer and retireAll.
 func (d *Delegator) usable(g *delegation) bool {
 	if g == nil || g.retiring {
 		return false
@@ -124,8 +128,8 @@ func (d *Delegator) usable(g *delegation) bool {
 	return max(now.boot-g.renewed.boot, now.wall.Sub(g.renewed.wall)) < d.config.DelegationTime
 }
 
-// reliable returns a delegation that matches and can be relied on now, or nil.
-func (d *Delegator) reliable(match func(*delegation) bool) *delegation {
+// findUsable returns a delegation that matches and can be relied on now, or nil.
+func (d *Delegator) findUsable(match func(*delegation) bool) *delegation {
 	for _, g := range d.held {
 		if match(g) && d.usable(g) {
 			return g
@@ -142,7 +146,7 @@ func (d *Delegator) writer() *delegation {
 	return nil
 }
 
-// retireAll is retire for all that are held, and returns those.
+// retireAll retires all delegations that are held, and returns them.
 func (d *Delegator) retireAll() []*delegation {
 	for _, g := range d.held {
 		d.retire(g)
@@ -150,13 +154,15 @@ func (d *Delegator) retireAll() []*delegation {
 	return slices.Clone(d.held)
 }
 
-// makeWay retires the delegations whose place a new one takes, and returns them. The caller holds mu.
-func (d *Delegator) makeWay(w wish) (old []*delegation) {
+// retireReplaced retires the delegations that a new one replaces, and returns those that must be gone before the new
+// one is used: the overlapping ones, or all with Config.Writeback. A delegation that is retired only to stay within
+// maxHeld need not be waited for. The caller holds mu.
+func (d *Delegator) retireReplaced(want scope) (old []*delegation) {
 	if d.config.Writeback {
 		return d.retireAll()
 	}
 	for _, g := range d.held {
-		if within(g.top, w.top) || within(w.top, g.top) {
+		if within(g.top, want.top) || within(want.top, g.top) {
 			d.retire(g)
 			old = append(old, g)
 		}
@@ -167,55 +173,70 @@ func (d *Delegator) makeWay(w wish) (old []*delegation) {
 	return old
 }
 
-// displaced returns the delegation that must go before another is held, or nil if there is room. The caller holds mu.
+// displaced returns the least recently used delegation if it must go before another is held, or nil if there is room.
+// The caller holds mu.
 func (d *Delegator) displaced() *delegation {
 	inUse := slices.DeleteFunc(slices.Clone(d.held), func(g *delegation) bool { return g.retiring })
-	if len(inUse) == 0 || len(inUse) < maxHeld && !d.config.Writeback {
+	limit := maxHeld
+	if d.config.Writeback {
+		limit = 1
+	}
+	if len(inUse) < limit {
 		return nil
 	}
 	return slices.MinFunc(inUse, func(a, b *delegation) int { return a.used.Compare(b.used) })
 }
 
 // ask requests a delegation, and puts it to use once the delegations that it replaces are retired. It gives the new
-// delegation back at once if that was recalled, or if the mount may not hold one just now.
-func (d *Delegator) ask(w wish) error {
+// delegation back at once if it was recalled, or if the mount may not hold one just now. The only errors are those of
+// the request.
+func (d *Delegator) ask(want scope) error {
 	d.mu.Lock()
 	if d.acting != d.session || d.session == 0 {
 		d.mu.Unlock()
-		return nil // the next demand asks, for the new session
+		return nil // the session is changing; a later demand asks under the new one
 	}
 	reserved := d.reservation
 	d.outstanding++
 	d.mu.Unlock()
 	sent := d.now()
-	granted, err := d.cluster.Delegate(d.life, w.top, w.write, reserved)
+	granted, err := d.cluster.Delegate(d.life, want.top, want.write, reserved)
 	if err != nil {
 		d.settle()
 		return err
 	}
 	g := &delegation{
-		Delegation: granted, wish: w, subtree: newSubtree(granted.Index), queue: newQueue(granted.FirstInode, reserved),
-		closing: make(map[*LateClose]bool), renewed: sent, used: time.Now(), retired: make(chan struct{}), returned: make(chan struct{}),
+		Delegation: granted, scope: want, renewed: sent, used: time.Now(),
+		subtree: newSubtree(granted.Index), queue: newQueue(granted.FirstInode, reserved),
+		closing: make(map[*LateClose]bool), retired: make(chan struct{}), returned: make(chan struct{}),
 	}
 	d.config.Go(func() { d.renew(g) })
 	d.mu.Lock()
-	replaced := d.makeWay(w)
+	replaced := d.retireReplaced(want)
 	d.mu.Unlock()
 	for _, old := range replaced {
 		<-old.retired
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if g.Recalled || g.retiring || d.acting != d.session || d.suspended > 0 || time.Since(d.doubted) < doubtFor {
+	recalled := g.Recalled || g.retiring // renew may have retired it during the wait
+	sessionChanged := d.acting != d.session
+	if recalled || sessionChanged || d.paused() {
 		d.retire(g)
 		return nil
 	}
 	d.held = append(d.held, g)
-	d.config.Log.Debug("a delegation was granted", "path", w.top, "write", w.write)
+	d.config.Log.Debug("a delegation was granted", "path", want.top, "write", want.write)
 	if g.write {
 		d.config.Go(func() { d.send(g) })
 	}
 	return nil
+}
+
+// paused tells whether no delegation may be taken now: during Suspend, or after a change with an unknown result. The
+// caller holds mu.
+func (d *Delegator) paused() bool {
+	return d.suspended > 0 || time.Since(d.unknownResultAt) < unknownResultPause
 }
 
 // renew keeps renewing a delegation, and retires it when it is recalled, has ended or is idle. Renewals go on while
@@ -229,7 +250,7 @@ func (d *Delegator) renew(g *delegation) {
 		if err == nil && !recalled {
 			g.renewed = sent
 		}
-		if recalled || ended || time.Since(g.used) > idleFor {
+		if recalled || ended || time.Since(g.used) > idleTimeout {
 			d.retire(g)
 		}
 		d.mu.Unlock()
@@ -261,9 +282,11 @@ func (d *Delegator) retire(g *delegation) {
 	d.config.Go(func() {
 		defer close(g.returned)
 		g.users.Wait()
-		stored := false
-		for !stored && d.life.Err() == nil { // also through rejections
-			stored = d.await(d.life, g, func() bool { return len(g.operations) == 0 }) == nil
+		isEmpty := func() bool { return len(g.operations) == 0 }
+		for d.life.Err() == nil { // await gives up after lasting rejections, but the queue must be kept
+			if d.await(d.life, g, isEmpty) == nil {
+				break
+			}
 		}
 		d.mu.Lock()
 		d.held = slices.DeleteFunc(d.held, func(other *delegation) bool { return other == g })
@@ -275,19 +298,19 @@ func (d *Delegator) retire(g *delegation) {
 	})
 }
 
-// release returns a delegation. That goes on for a moment after the mount has ended.
+// release returns a delegation to the cluster. The request may outlast the mount by releaseTimeout.
 func (d *Delegator) release(g *delegation) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(d.life))
 	defer cancel()
 	stop := context.AfterFunc(d.life, func() {
-		_ = dfs.Sleep(ctx, farewell)
+		_ = dfs.Sleep(ctx, releaseTimeout)
 		cancel()
 	})
 	defer stop()
-	_ = d.cluster.Release(ctx, g.Token) // else it is revoked when somebody needs that
+	_ = d.cluster.Release(ctx, g.Token) // after a failure, the leader revokes the delegation when it is in the way
 }
 
-// settle notes that a delegation which was asked for was refused, or has been returned.
+// settle notes that a delegation was refused or has been returned. A change of session may have waited for that.
 func (d *Delegator) settle() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -295,9 +318,9 @@ func (d *Delegator) settle() {
 	d.followSession()
 }
 
-// SetSession is told of the mount's session, or of 0 for none.
+// SetSession sets the mount's session, or 0 for none. Requests name it once the old session has no delegations.
 func (d *Delegator) SetSession(token uint64) {
-	if d.config.Off { // the client may have other users
+	if d.config.Off { // ActAs would also affect others who share the client
 		return
 	}
 	d.mu.Lock()
@@ -321,8 +344,8 @@ func (d *Delegator) followSession() {
 	d.cluster.ActAs(d.session)
 }
 
-// Suspend returns all delegations, and takes none until resume is called. It comes before a change that a
-// subtree cannot follow.
+// Suspend gives up all delegations, waits until their queues are stored, and takes no new one until resume is called.
+// It is for a change that the cached subtrees cannot follow, such as the move of a directory.
 func (d *Delegator) Suspend(ctx context.Context) (resume func(), _ error) {
 	resume = func() {
 		d.mu.Lock()
@@ -346,11 +369,14 @@ func (d *Delegator) Suspend(ctx context.Context) (resume func(), _ error) {
 }
 
 // noteUnknownResult is called with the error of each change. If the change may still be applied, it retires all
-// delegations, and none is taken for doubtFor. Such a change would count as the holder's own and cause no recall, so
-// the cached subtrees would miss it. The caller holds mu.
+// delegations, and none is taken for unknownResultPause. Such a change would count as the holder's own and cause no
+// recall, so the cached subtrees would miss it. The caller holds mu.
 func (d *Delegator) noteUnknownResult(ctx context.Context, err error) {
-	if err != nil && (Unanswered(err) || ctx.Err() != nil || errors.Is(err, client.ErrInternal)) {
-		d.doubted = time.Now()
+	if err == nil {
+		return
+	}
+	if Unanswered(err) || ctx.Err() != nil || errors.Is(err, client.ErrInternal) {
+		d.unknownResultAt = time.Now()
 		d.retireAll()
 	}
 }
@@ -372,19 +398,19 @@ func (d *Delegator) Alone(ctx context.Context, change func() error) error {
 // Status is the state of a Delegator at one moment, for tests.
 type Status struct {
 	Session uint64 // that requests name
-	Token   uint64 // of the newest delegation that is held; 0 for none
+	Token   uint64 // 0 for none. This and the next five fields describe the newest delegation that is held
 	Top     string
 	Write   bool
 	Usable  bool
 	Queue   []inodes.Operation
 	Closing int // late closes
 
-	reliable []wish // of all delegations
+	usableScopes []scope // of all usable delegations
 }
 
 // Covers tells whether a path of the cluster is under a delegation that can be relied on.
 func (s Status) Covers(name string, write bool) bool {
-	return slices.ContainsFunc(s.reliable, func(w wish) bool { return w.covers(wish{name, write}) })
+	return slices.ContainsFunc(s.usableScopes, func(held scope) bool { return held.covers(scope{name, write}) })
 }
 
 // Status returns the current state.
@@ -393,12 +419,11 @@ func (d *Delegator) Status() Status {
 	defer d.mu.Unlock()
 	status := Status{Session: d.acting}
 	for _, g := range d.held {
-		status = Status{
-			Session: d.acting, Token: g.Token, Top: g.top, Write: g.write, Usable: d.usable(g),
-			Queue: slices.Clone(g.operations), Closing: len(g.closing), reliable: status.reliable,
-		}
+		status.Token, status.Top, status.Write = g.Token, g.top, g.write // the last one, which is the newest, stays
+		status.Usable = d.usable(g)
+		status.Queue, status.Closing = slices.Clone(g.operations), len(g.closing)
 		if status.Usable {
-			status.reliable = append(status.reliable, g.wish)
+			status.usableScopes = append(status.usableScopes, g.scope)
 		}
 	}
 	return status

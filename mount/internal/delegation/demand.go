@@ -16,22 +16,23 @@ import (
 
 const (
 	defaultAskAfter = 8           // operations in a row that no delegation covers
-	demandGap       = time.Second // after which operations are not in a row any more
-	// A subtree that was refused is asked for again after these times. A rejection costs no log entry.
+	demandGap       = time.Second // a longer pause between two operations ends the run
+	// A subtree that was refused is asked for again after these times. They can be short: a refusal costs no log entry.
 	readRefusedFor, writeRefusedFor = time.Second, 10 * time.Second
 )
 
-// wish is a delegation to ask for.
-type wish struct {
+// scope is the extent and the kind of a delegation, whether requested or held.
+type scope struct {
 	top   string // the root of the subtree
 	write bool
 }
 
-func (w wish) covers(other wish) bool { return within(other.top, w.top) && (w.write || !other.write) }
+// covers tells whether a delegation for s serves all that a delegation for other would.
+func (s scope) covers(other scope) bool { return within(other.top, s.top) && (s.write || !other.write) }
 
-// demand is the latest run of operations that no delegation covered. Its wish is for their common ancestor.
+// demand is the latest run of operations that no delegation covered. Its scope is for their common ancestor.
 type demand struct {
-	wish
+	scope
 	count         int       // operations in the run; 0 if none has begun
 	dir           string    // the directory of the last operation
 	began, latest time.Time // of the first and the last operation
@@ -44,16 +45,19 @@ func commonAncestor(a, b string) string {
 	return a
 }
 
-// holds tells whether a delegation in use already covers a wish. The caller holds mu.
-func (d *Delegator) holds(w wish) bool {
-	return slices.ContainsFunc(d.held, func(g *delegation) bool { return !g.retiring && g.covers(w) })
+// holds tells whether a delegation in use already covers a scope. The caller holds mu.
+func (d *Delegator) holds(want scope) bool {
+	return slices.ContainsFunc(d.held, func(g *delegation) bool { return !g.retiring && g.covers(want) })
 }
 
-// record counts an operation that a delegation would make faster. After Config.AskAfter such operations in a row, it
-// has Run ask for a delegation.
+// record notes a read or a write at a location. It keeps the delegation there from becoming idle, and adds to the
+// listing budget. After Config.AskAfter operations in a row that no delegation covers, it has Run ask for one.
 func (d *Delegator) record(at inodes.Location, write bool) {
-	write = write && d.config.Writeback
-	dir, now := at.Path, time.Now()
+	if !d.config.Writeback { // a read delegation is all that the mount takes
+		write = false
+	}
+	now := time.Now()
+	dir := at.Path
 	if at.Name != "" {
 		dir = path.Dir(dir)
 	}
@@ -63,77 +67,89 @@ func (d *Delegator) record(at inodes.Location, write bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.worked.add(dir, write)
-	d.listable = min(d.listable+listablePerCall, maxListable)
+	d.listBudget = min(d.listBudget+listBudgetPerCall, maxListBudget)
 	for _, g := range d.held {
 		if within(dir, g.top) {
 			g.used = now
 		}
 	}
-	if d.holds(wish{dir, write}) {
+	if d.holds(scope{dir, write}) {
 		return
 	}
-	m := &d.demand
-	if m.count == 0 || now.Sub(m.latest) > demandGap {
-		*m = demand{began: now}
+	run := &d.demand
+	if run.count == 0 || now.Sub(run.latest) > demandGap {
+		*run = demand{began: now}
 	}
-	if m.count <= d.config.AskAfter/2 { // the first ones often lead to where the work is
-		m.top = dir
+	// The first half of a run often only leads to where the work is, so the common ancestor is that of the second half.
+	if run.count <= d.config.AskAfter/2 {
+		run.top = dir
 	}
-	m.top, m.write, m.dir, m.latest = commonAncestor(m.top, dir), m.write || write, dir, now
-	m.count++
-	if m.count == d.config.AskAfter {
+	run.top = commonAncestor(run.top, dir)
+	if write {
+		run.write = true
+	}
+	run.dir, run.latest = dir, now
+	run.count++
+	if run.count == d.config.AskAfter {
 		select {
-		case d.wishes <- *m:
+		case d.demands <- *run:
 		default: // Run has yet to take the previous demand
 		}
-		m.count = 0
+		run.count = 0
 	}
 }
 
 // choices returns what to ask for, the best first. It drops the candidates that are held already, and those wider than
 // the demand's last directory unless the workArea justifies them.
-func (d *Delegator) choices(m demand) []wish {
+func (d *Delegator) choices(run demand) []scope {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return slices.DeleteFunc(d.candidates(m), func(w wish) bool { return w.top != m.dir && !d.worked.justifies(w) || d.holds(w) })
+	return slices.DeleteFunc(d.candidates(run), func(want scope) bool {
+		tooWide := want.top != run.dir && !d.worked.justifies(want)
+		return tooWide || d.holds(want)
+	})
 }
 
-// candidates lists the delegations that would serve a demand, the best first. It begins by widening each recently
-// used delegation: with /a/b held and a demand in /a/c, the first candidate is /a. The demand's own directories
-// follow, unless they would displace a delegation that is in use; only a write demand may displace a read delegation
-// then. The caller holds mu.
-func (d *Delegator) candidates(m demand) (all []wish) {
-	if d.suspended > 0 || time.Since(d.doubted) < doubtFor || d.holds(m.wish) {
+// candidates lists the delegations that would serve a demand, the best first:
+//   - each recently used delegation, widened: with /a/b held and a demand in /a/c, that is /a;
+//   - the common ancestor of the demand's directories, and then its last directory;
+//   - the same two for reading only.
+//
+// The caller holds mu.
+func (d *Delegator) candidates(run demand) (all []scope) {
+	if d.paused() || d.holds(run.scope) {
 		return nil
 	}
 	for _, g := range d.held {
 		if !g.retiring && time.Since(g.used) < demandGap {
-			all = append(all, wish{commonAncestor(g.top, m.top), g.write || m.write})
+			all = append(all, scope{commonAncestor(g.top, run.top), g.write || run.write})
 		}
 	}
 	if g := d.displaced(); g != nil {
-		// A reader who goes from directory to directory would cost two log entries for each.
-		inUse := g.used.After(m.began) || !d.config.Writeback && time.Since(g.used) < demandGap
-		switch {
-		case inUse && m.write && !g.write: // a writer displaces a reader
-			return append(all, m.wish, wish{m.dir, true})
+		// Keep a delegation that is in use. Otherwise a reader who goes from directory to directory would cost two log
+		// entries in each, for a grant and a return.
+		usedDuringRun := g.used.After(run.began)
+		usedRecently := !d.config.Writeback && time.Since(g.used) < demandGap
+		switch inUse := usedDuringRun || usedRecently; {
+		case inUse && run.write && !g.write: // the exception: a write delegation may displace a read delegation
+			return append(all, run.scope, scope{run.dir, true})
 		case inUse: // only widen what is held
 			return all
 		}
 	}
-	return append(all, m.wish, wish{m.dir, m.write}, wish{m.top, false}, wish{m.dir, false})
+	return append(all, run.scope, scope{run.dir, run.write}, scope{run.top, false}, scope{run.dir, false})
 }
 
 // Run asks for delegations until the mount ends.
 func (d *Delegator) Run() {
-	refused := make(map[wish]time.Time) // until when
+	refused := make(map[scope]time.Time) // until when each is not asked for again
 	for {
 		select {
 		case <-d.life.Done():
 			return
-		case m := <-d.wishes:
-			maps.DeleteFunc(refused, func(_ wish, until time.Time) bool { return !time.Now().Before(until) })
-			if !d.askForOne(d.choices(m), refused) {
+		case run := <-d.demands:
+			maps.DeleteFunc(refused, func(_ scope, until time.Time) bool { return !time.Now().Before(until) })
+			if !d.askForOne(d.choices(run), refused) {
 				_ = dfs.Sleep(d.life, demandGap)
 			}
 		}
@@ -142,24 +158,24 @@ func (d *Delegator) Run() {
 
 // askForOne requests the choices in order until one is granted. It skips those in refused, and adds new refusals
 // there. It returns false if it made a request and nothing was granted.
-func (d *Delegator) askForOne(choices []wish, refused map[wish]time.Time) bool {
+func (d *Delegator) askForOne(choices []scope, refused map[scope]time.Time) bool {
 	requested := false
-	for _, w := range choices {
-		if _, waits := refused[w]; waits {
+	for _, want := range choices {
+		if _, wasRefused := refused[want]; wasRefused {
 			continue
 		}
 		requested = true
-		err := d.ask(w)
+		err := d.ask(want)
 		if err == nil {
 			return true
 		}
-		d.config.Log.Debug("a delegation was not granted", "path", w.top, "write", w.write, "error", err)
+		d.config.Log.Debug("a delegation was not granted", "path", want.top, "write", want.write, "error", err)
 		if Unanswered(err) || errors.Is(err, client.ErrConflict) { // no other choice would fare better
 			break
 		}
-		refused[w] = time.Now().Add(readRefusedFor)
-		if w.write {
-			refused[w] = time.Now().Add(writeRefusedFor)
+		refused[want] = time.Now().Add(readRefusedFor)
+		if want.write {
+			refused[want] = time.Now().Add(writeRefusedFor)
 		}
 	}
 	return !requested

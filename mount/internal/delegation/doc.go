@@ -4,6 +4,7 @@
 //
 // A delegation is a lease on a subtree, for the session that the mount names in each request. Several
 // mounts can share read delegations. A write delegation, which only --writeback takes, has one holder.
+// In the code, g is always a granted delegation, and d the Delegator.
 //
 // # The steps of a delegation
 //

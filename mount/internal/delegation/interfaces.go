@@ -25,7 +25,9 @@ type Config struct {
 	Writeback bool // take write delegations too
 
 	// For tests; 0 means the default.
-	AskAfter                              int
+	AskAfter int // how many uncovered operations in a row lead to a request for a delegation
+	// How long a queued operation waits for others, how long a renewal is relied on, and how long calls wait for a
+	// cluster that is full.
 	QueueDelay, DelegationTime, SpaceWait time.Duration
 }
 

@@ -286,7 +286,7 @@ func (w *world) trouble() {
 		w.session++
 		w.SetSession(w.session)
 	case 4:
-		time.Sleep(w.upTo(idleFor*2) >> w.random.IntN(8))
+		time.Sleep(w.upTo(idleTimeout*2) >> w.random.IntN(8))
 	case 5:
 		c.recall(w.ctx, func(revoked bool) {
 			if !revoked && c.tree.String() != w.model.String() {
@@ -443,7 +443,7 @@ func (w *world) step() {
 	if len(w.Status().Queue) > 0 {
 		w.counts["queued"]++
 	}
-	if len(w.Status().reliable) > 1 {
+	if len(w.Status().usableScopes) > 1 {
 		w.counts["several delegations"]++
 	}
 	c := w.cluster

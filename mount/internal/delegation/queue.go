@@ -29,8 +29,8 @@ var ErrLost = dfs.Errorf(dfs.Conflict, "the file was made under a delegation, an
 // with the commit of a file that they concern. Delegator.mu guards the queue.
 type queue struct {
 	operations          []inodes.Operation
-	applied             uint64 // operations before those, stored or lost
-	nextInode, endInode uint64 // of the numbers that are reserved
+	applied             uint64 // how many operations have left the queue, stored or lost
+	nextInode, endInode uint64 // the unused range of the reserved inode numbers
 
 	sending    int           // requests under way with operations
 	timed      bool          // the timer of schedule is running
@@ -57,8 +57,8 @@ func (q *queue) kick() {
 // end returns the count of operations that were ever queued.
 func (q *queue) end() uint64 { return q.applied + uint64(len(q.operations)) }
 
-// concerning returns the length of the shortest prefix of the queue that has all operations on an inode; 0 if none.
-func (q *queue) concerning(inode uint64) int {
+// prefixFor returns the length of the shortest prefix of the queue that has all operations on an inode; 0 if none.
+func (q *queue) prefixFor(inode uint64) int {
 	for i, o := range slices.Backward(q.operations) {
 		if o.At.Inode == inode {
 			return i + 1
@@ -67,12 +67,14 @@ func (q *queue) concerning(inode uint64) int {
 	return 0
 }
 
-// preceding returns the length of the prefix of the queue that must be stored before the commit of an inode, and
-// cannot be sent with it. The prefix includes every unlink that may free space under a quota, and every operation
+// prefixBeforeCommit returns the length of the prefix of the queue that must be stored before the commit of an inode,
+// and cannot be sent with it. The prefix includes every unlink that may free space under a quota, and every operation
 // that depends on the version of the content which the commit replaces.
-func (g *delegation) preceding(inode uint64) int {
+func (g *delegation) prefixBeforeCommit(inode uint64) int {
 	for i, o := range slices.Backward(g.operations) {
-		if g.Quota && o.Kind == inodes.OperationUnlink || o.At.Inode == inode && o.Version != 0 {
+		freesQuota := g.Quota && o.Kind == inodes.OperationUnlink
+		needsOldVersion := o.At.Inode == inode && o.Version != 0
+		if freesQuota || needsOldVersion {
 			return i + 1
 		}
 	}
@@ -86,18 +88,20 @@ func (g *delegation) begin() inodes.Operations {
 	return inodes.Operations{Delegation: g.Token, After: g.applied, List: list, Replay: true}
 }
 
-// finish ends a batch, and drops the operations that the cluster has confirmed. Applied is the cluster's count of
-// them, or 0 if it is not known.
+// finish ends a batch, drops the operations that the cluster has confirmed, and wakes those who wait for progress.
+// The argument is the cluster's count of the delegation's applied operations, or 0 if that is not known.
 func (q *queue) finish(applied uint64) {
 	if applied > q.applied && applied <= q.end() {
-		q.operations, q.applied = q.operations[applied-q.applied:], applied
+		q.operations = q.operations[applied-q.applied:]
+		q.applied = applied
 	}
 	q.sending--
 	close(q.progress)
 	q.progress = make(chan struct{})
 }
 
-// schedule sees to it that operations which nobody waits for are sent. The caller holds mu.
+// schedule makes sure that queued operations are sent even if nobody waits for them: at once if they fill a batch,
+// and otherwise by a timer, which restarts until the queue is empty. The caller holds mu.
 func (d *Delegator) schedule(g *delegation) {
 	if len(g.operations) >= inodes.MaxOperations {
 		g.kick()
@@ -110,7 +114,7 @@ func (d *Delegator) schedule(g *delegation) {
 	time.AfterFunc(d.config.QueueDelay, func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		if g.applied < due {
+		if g.applied < due { // some of what was queued when the timer began is still there
 			g.kick()
 		}
 		g.timed = false
@@ -118,7 +122,7 @@ func (d *Delegator) schedule(g *delegation) {
 	})
 }
 
-// send sends batches for as long as a delegation is held. It outlasts an outage, and NameNodes that are full.
+// send sends a batch at each kick, for as long as the delegation is held. It outlasts an outage, and full NameNodes.
 func (d *Delegator) send(g *delegation) {
 	for {
 		select {
@@ -153,8 +157,8 @@ func (d *Delegator) sendBatch(g *delegation) (pause time.Duration) {
 	case transient(err): // the cluster is unreachable or overloaded
 		return renewalPause
 	case temporary(err) || errors.Is(err, client.ErrInternal): // for example, it is full
-		return d.refused(g, err)
-	case batch.After < g.applied: // a commit has carried the first operation meanwhile
+		return d.recordRejection(g, err)
+	case batch.After < g.applied: // the error is stale: a commit has stored the first operation meanwhile
 	default: // permanent, but only the first operation is known to fail
 		d.loseFirst(g, err)
 	}
@@ -182,13 +186,14 @@ func (d *Delegator) loseFirst(g *delegation, cause error) {
 	g.applied++
 }
 
-// await keeps batches going until done, which it calls with mu held, returns true. Errors: those of waitFor.
+// await has batches sent until done returns true. It calls done with mu held. Its errors are those of waitFor.
 func (d *Delegator) await(ctx context.Context, g *delegation, done func() bool) error {
 	for {
 		d.mu.Lock()
-		progress, lasting, over := g.progress, g.rejections.lasting, done()
+		progress, lasting := g.progress, g.rejections.lasting
+		isDone := done()
 		d.mu.Unlock()
-		if over {
+		if isDone {
 			return nil
 		}
 		g.kick()
@@ -205,39 +210,42 @@ func (d *Delegator) Flush(ctx context.Context) error {
 
 // FlushInode is Flush, but only up to the last queued operation on an inode.
 func (d *Delegator) FlushInode(ctx context.Context, inode uint64) error {
-	return d.flushSome(ctx, func(g *delegation) int { return g.concerning(inode) })
+	return d.flushSome(ctx, func(g *delegation) int { return g.prefixFor(inode) })
 }
 
-func (d *Delegator) flushSome(ctx context.Context, count func(*delegation) int) error {
+// flushSome is Flush for a prefix of the queue. It calls length, with mu held, for the length of that prefix.
+func (d *Delegator) flushSome(ctx context.Context, length func(*delegation) int) error {
 	d.mu.Lock()
 	g := d.writer()
 	if g == nil {
 		d.mu.Unlock()
 		return nil
 	}
-	due := g.applied + uint64(count(g))
+	due := g.applied + uint64(length(g))
 	d.mu.Unlock()
 	return d.await(ctx, g, func() bool { return g.applied >= due })
 }
 
-// Commit makes a request that commits a file: see writebuffer.Buffer.Around. The request carries the operations that
-// it must follow, so that the name, the content and the attributes of a new file are one commit.
+// Commit commits a file by calling send; see writebuffer.Buffer.Around. It gives send the queued operations that must
+// come first, so that the name, the content and the attributes of a new file are one commit.
 func (d *Delegator) Commit(ctx context.Context, inode uint64, send func(inodes.Operations) (inodes.Committed, error)) error {
-	if err := d.flushSome(ctx, func(g *delegation) int { return g.preceding(inode) }); err != nil {
+	if err := d.flushSome(ctx, func(g *delegation) int { return g.prefixBeforeCommit(inode) }); err != nil {
 		return err
 	}
-	carrying, batch, err := d.attach(ctx, inode)
+	g, batch, err := d.batchForCommit(ctx, inode)
 	if err != nil {
 		return err
 	}
-	err = d.sendCommit(ctx, inode, carrying, batch, send)
-	if carrying == nil || temporary(err) {
+	err = d.sendCommit(ctx, inode, g, batch, send)
+	if g == nil || temporary(err) {
 		return err
 	}
-	// The batch may have stopped at a conflict of another file. This stores what is left, or finds out why it fails.
-	flushed := d.FlushInode(ctx, inode)
-	if flushed != nil || !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.ErrConflict) {
-		return err
+	// The batch may have stopped at a conflict of another file, before it reached this file's operations. Store those
+	// now, or have them reported as lost. If the commit may have failed for lack of them, send it again by itself.
+	flushErr := d.FlushInode(ctx, inode)
+	worthRetrying := errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrConflict)
+	if flushErr != nil || !worthRetrying {
+		return err // the result of the commit, which may be nil
 	}
 	if d.WasLost(inode) {
 		return ErrLost
@@ -246,24 +254,25 @@ func (d *Delegator) Commit(ctx context.Context, inode uint64, send func(inodes.O
 }
 
 // sendCommit sends a commit together with a batch, and updates the cached subtrees from the response. The batch
-// belongs to the delegation carrying, which is nil if there is no batch.
-func (d *Delegator) sendCommit(ctx context.Context, inode uint64, carrying *delegation, batch inodes.Operations, send func(inodes.Operations) (inodes.Committed, error)) error {
+// belongs to the delegation owner, which is nil if there is no batch.
+func (d *Delegator) sendCommit(ctx context.Context, inode uint64, owner *delegation, batch inodes.Operations, send func(inodes.Operations) (inodes.Committed, error)) error {
 	d.mu.Lock()
-	d.underWay++
+	d.changesInFlight++
 	d.mu.Unlock()
 	committed, err := send(batch)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.underWay--
-	if carrying != nil {
-		carrying.finish(committed.Applied)
+	d.changesInFlight--
+	if owner != nil {
+		owner.finish(committed.Applied)
 	}
 	d.noteUnknownResult(ctx, err)
 	if err != nil {
 		return err
 	}
 	for _, g := range d.held {
-		if committed.File.Inode == 0 || g.concerning(inode) > 0 { // the subtree cannot follow
+		// The cache cannot be updated if the response does not describe the file, or lacks operations still queued.
+		if committed.File.Inode == 0 || g.prefixFor(inode) > 0 {
 			d.retire(g)
 		} else {
 			g.absorb(committed.File)
@@ -272,10 +281,10 @@ func (d *Delegator) sendCommit(ctx context.Context, inode uint64, carrying *dele
 	return nil
 }
 
-// attach returns the batch to send with the commit of an inode, and the delegation of that batch. It returns neither
-// if all operations on the inode are stored. Otherwise it waits until no other batch is in flight and those
-// operations fit into one batch.
-func (d *Delegator) attach(ctx context.Context, inode uint64) (*delegation, inodes.Operations, error) {
+// batchForCommit begins and returns the batch to send with the commit of an inode, and the delegation of that batch.
+// It returns neither if all operations on the inode are stored. Otherwise it waits until no other batch is in flight
+// and those operations fit into one batch.
+func (d *Delegator) batchForCommit(ctx context.Context, inode uint64) (*delegation, inodes.Operations, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for {
@@ -283,9 +292,9 @@ func (d *Delegator) attach(ctx context.Context, inode uint64) (*delegation, inod
 		switch {
 		case d.lostInodes[inode]:
 			return nil, inodes.Operations{}, ErrLost
-		case g == nil || g.concerning(inode) == 0:
+		case g == nil || g.prefixFor(inode) == 0:
 			return nil, inodes.Operations{}, nil
-		case g.sending == 0 && g.concerning(inode) <= inodes.MaxOperations:
+		case g.sending == 0 && g.prefixFor(inode) <= inodes.MaxOperations:
 			return g, g.begin(), nil
 		case g.sending == 0: // too many for one batch: send the earlier ones first
 			g.kick()

@@ -63,7 +63,7 @@ func TestReaderHoldsEightSubtrees(t *testing.T) {
 			w.t.Error("a new tree has not taken the place of one that is idle")
 		}
 		w.searchIn(topInode, late, trees[0])
-		held := slices.DeleteFunc(w.Status().reliable, func(held wish) bool { return !within(held.top, "/top") })
+		held := slices.DeleteFunc(w.Status().usableScopes, func(held scope) bool { return !within(held.top, "/top") })
 		if len(held) != 1 || held[0].top != "/top" {
 			w.t.Errorf("with work in their parent, the delegations are %v", held)
 		}
@@ -88,7 +88,7 @@ func TestReadingBelowFourSubdirectoriesIsWorkInTheirParent(t *testing.T) {
 			dirs := w.leaves(test.parent, test.branches)
 			w.searchIn(dirs...)
 			if (w.covered([]uint64{test.parent}) == 1) != test.widens || w.Status().Covers("/", false) {
-				w.t.Errorf("%+v: the delegations are %v", test, w.Status().reliable)
+				w.t.Errorf("%+v: the delegations are %v", test, w.Status().usableScopes)
 			}
 		})
 	}
@@ -124,7 +124,7 @@ func TestWritingBelowManySubdirectoriesDoesNotWiden(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		w.workIn(w.leaves(topInode, 2*minBranches)...)
 		if status := w.Status(); !status.Write || status.Covers("/top", false) {
-			w.t.Errorf("the delegations are %v", status.reliable)
+			w.t.Errorf("the delegations are %v", status.usableScopes)
 		}
 	})
 }
@@ -229,7 +229,7 @@ func TestSingleLookupsListLittle(t *testing.T) {
 				w.t.Fatalf("a missing name: %v", err)
 			}
 		}
-		if most := maxListable + dirs*listablePerCall + 2000; listed > most || !w.Knows(all[0]) {
+		if most := maxListBudget + dirs*listBudgetPerCall + 2000; listed > most || !w.Knows(all[0]) {
 			w.t.Errorf("%d lookups have listed %d names, want some and at most %d", dirs, listed, most)
 		}
 	})
@@ -283,7 +283,7 @@ func TestLookupsEarnALongDirectory(t *testing.T) {
 			if w.Knows(topInode) != test.known || test.known && requests > test.lookups/5 {
 				w.t.Errorf("%+v: %d requests, and the directory is known: %t", test, requests, w.Knows(topInode))
 			}
-			if most := firstListed + listablePerCall*requests + 2000; flat.listed > most || w.Status().Token != token {
+			if most := firstListLimit + listBudgetPerCall*requests + 2000; flat.listed > most || w.Status().Token != token {
 				w.t.Errorf("%+v: %d names were listed, want at most %d under one delegation", test, flat.listed, most)
 			}
 		})

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// defaultSpaceWait is how long calls wait for a queue that the cluster refuses for now. Later ones fail, and
-	// the queue is kept.
+	// defaultSpaceWait is how long the cluster may reject a queue temporarily before the calls that wait for the queue
+	// fail. The queue itself is kept.
 	defaultSpaceWait = 30 * time.Second
 	longestPause     = 5 * time.Second // between two tries
 )
@@ -28,11 +28,12 @@ func temporary(err error) bool {
 type rejections struct {
 	since   time.Time     // zero before the first
 	latest  error         // the rejection that last closed lasting
-	lasting chan struct{} // closed and replaced at each rejection from Config.SpaceWait after the first
+	lasting chan struct{} // closed and replaced at each rejection, once Config.SpaceWait has passed since the first
 }
 
-// refused records a temporary rejection, and returns how long to wait before the next try. The caller holds mu.
-func (d *Delegator) refused(g *delegation, err error) time.Duration {
+// recordRejection notes a temporary rejection, retires the delegation, and returns how long to wait before the next
+// try. The caller holds mu.
+func (d *Delegator) recordRejection(g *delegation, err error) time.Duration {
 	d.retire(g) // nothing more is queued
 	r := &g.rejections
 	if r.since.IsZero() {

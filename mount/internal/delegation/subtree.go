@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	firstListed      = 16_000  // names of one directory; a longer one is left to the cluster until calls earn more
-	maxSubtreeInodes = 1 << 17 // of all subtrees; then the delegation of the largest is returned
-	// Listing ahead has a budget, Delegator.listable. Each call earns listablePerCall names, up to maxListable in
-	// all. To list that many names costs less than the request that the call would take.
-	listablePerCall, maxListable = 16, 1 << 15
+	firstListLimit   = 16_000  // the most names that the first attempt to cache a directory lists
+	maxSubtreeInodes = 1 << 17 // of all subtrees together; beyond it, the delegation of the largest is returned
+	// Lookups list directories only within a budget of names, Delegator.listBudget. Each call adds listBudgetPerCall,
+	// up to maxListBudget. To list that many names costs less than the request that the call would take.
+	listBudgetPerCall, maxListBudget = 16, 1 << 15
 )
 
-// errNoName is what the cluster would say.
+// errNoName is the error for a name that a cached directory lacks. It equals the cluster's.
 var errNoName = dfs.Errorf(dfs.NotFound, "%w", client.ErrNotFound)
 
 // subtree is what is known below the top of a delegation, with all changes of this mount, queued or stored.
@@ -31,9 +31,9 @@ var errNoName = dfs.Errorf(dfs.NotFound, "%w", client.ErrNotFound)
 type subtree struct {
 	index   uint64 // the highest log index that it has seen
 	inodes  map[uint64]inodes.Inode
-	dirs    map[uint64]*directory     // nil for one that is left to the cluster
-	listing map[uint64]*filling       // the listings in flight, by directory
-	long    map[uint64]*longDirectory // of those that are left to the cluster
+	dirs    map[uint64]*directory      // an entry that is nil marks a directory that cannot be cached; see learn
+	listing map[uint64]*pendingListing // the listings in flight, by directory
+	long    map[uint64]*longDirectory  // the directories that are not cached because of their length
 }
 
 // longDirectory is a directory that was too long to cache. See fill for when it is listed again.
@@ -49,16 +49,16 @@ type directory struct {
 	names       map[string]uint64
 }
 
-// filling is a directory that is being listed.
-type filling struct {
-	done    chan struct{}
-	spoiled bool // a change may have overtaken the listing
+// pendingListing is a directory that is being listed.
+type pendingListing struct {
+	done  chan struct{}
+	stale bool // a change may have overtaken the listing
 }
 
 func newSubtree(index uint64) subtree {
 	return subtree{
 		index: index, inodes: make(map[uint64]inodes.Inode), dirs: make(map[uint64]*directory),
-		listing: make(map[uint64]*filling), long: make(map[uint64]*longDirectory),
+		listing: make(map[uint64]*pendingListing), long: make(map[uint64]*longDirectory),
 	}
 }
 
@@ -69,7 +69,8 @@ func (s *subtree) inode(id uint64) (inodes.Inode, bool) {
 	return info, known && info.Links == 0 && !info.Closed
 }
 
-// find tells what a Ref leads to: an inode, errNoName, or, with neither, that the cluster must be asked.
+// find looks up a Ref. It returns the inode with found set, or errNoName if the name is known not to exist. With
+// neither, the cluster must be asked, and the returned inode means nothing.
 func (s *subtree) find(ref dfs.Ref) (_ inodes.Inode, found bool, _ error) {
 	if ref.Name == "" {
 		info, known := s.inode(ref.Dir)
@@ -92,7 +93,8 @@ func (s *subtree) find(ref dfs.Ref) (_ inodes.Inode, found bool, _ error) {
 // directory to the cluster, so that no reader holds a copy of the whole listing.
 func (s *subtree) page(id uint64, after string) (page inodes.InodePage, known bool) {
 	dir := s.dirs[id]
-	if page.Dir, known = s.inode(id); dir == nil || !known || len(dir.names) > firstListed {
+	page.Dir, known = s.inode(id)
+	if dir == nil || !known || len(dir.names) > firstListLimit {
 		return page, false
 	}
 	for _, name := range slices.Sorted(maps.Keys(dir.names)) {
@@ -125,7 +127,8 @@ func (s *subtree) forget(inode uint64) {
 	delete(s.long, inode)
 }
 
-// touchDirectory notes a queued change of a name, and returns the directory.
+// touchDirectory updates a directory for a queued change of a name in it, and returns the directory. It sets the times,
+// and adds subdirectories to the count.
 func (s *subtree) touchDirectory(id uint64, subdirectories int, now time.Time) inodes.Inode {
 	dir := s.inodes[id]
 	dir.MTime, dir.CTime = now, now
@@ -136,8 +139,8 @@ func (s *subtree) touchDirectory(id uint64, subdirectories int, now time.Time) i
 	return dir
 }
 
-// absorb takes in what the cluster has said after a change by this mount. None of those inodes has a queued
-// operation: the queue was stored before, and the kernel or the lock of the file has kept others away since.
+// absorb caches the inodes from the cluster's response to a change by this mount. That overwrites no queued change:
+// the queue was stored before the request, and the kernel or the file's lock has kept other calls off these inodes.
 func (g *delegation) absorb(inodes ...inodes.Inode) {
 	for _, info := range inodes {
 		g.index = max(g.index, info.Index)
@@ -151,28 +154,28 @@ func (g *delegation) absorb(inodes ...inodes.Inode) {
 	}
 }
 
-// spoil marks the listings of dirs that are in flight, so that fill discards their results.
-func (s *subtree) spoil(dirs []uint64) {
+// markStale marks the listings of dirs that are in flight, so that fill discards their results.
+func (s *subtree) markStale(dirs []uint64) {
 	for _, id := range dirs {
 		if f := s.listing[id]; f != nil {
-			f.spoiled = true
+			f.stale = true
 		}
 	}
 }
 
-// fillAround is fill for a call that needs one name of a directory. It lists only as much as calls have earned:
-// a program that picks single files from many long directories is served faster by the cluster.
-func (d *Delegator) fillAround(ctx context.Context, at inodes.Location) {
+// fillParent is fill for a call that needs only one name of a directory. It lists only while there is budget in
+// Delegator.listBudget: a program that picks single files from many long directories is served faster by the cluster.
+func (d *Delegator) fillParent(ctx context.Context, at inodes.Location) {
 	d.mu.Lock()
-	earned := d.listable > 0
+	hasBudget := d.listBudget > 0
 	d.mu.Unlock()
-	if !earned || at.Name == "" || at.InSnapshot() {
+	if !hasBudget || at.Name == "" || at.InSnapshot() {
 		return
 	}
 	if listed := d.fill(ctx, at.Dir, path.Dir(at.Path)); listed > 0 {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.listable -= listed
+		d.listBudget -= listed
 	}
 }
 
@@ -181,41 +184,43 @@ func (d *Delegator) fillAround(ctx context.Context, at inodes.Location) {
 // error there.
 func (d *Delegator) fill(ctx context.Context, id uint64, dirPath string) (listed int) {
 	d.mu.Lock()
-	g := d.reliable(func(g *delegation) bool { return within(dirPath, g.top) })
+	g := d.findUsable(func(g *delegation) bool { return within(dirPath, g.top) })
 	if g == nil || inodes.SnapshotOf(dirPath) != "" || d.changing[id] > 0 {
 		d.mu.Unlock()
 		return 0
 	}
-	_, known := g.dirs[id]
-	f, begun := g.listing[id]
-	most := firstListed
-	// A directory that was too long is tried again with up to twice the limit, once calls have earned that many
-	// names. After giving up at 16,000 names, that takes 2,000 calls.
-	if long := g.long[id]; long != nil && !begun {
-		most = min(2*long.listed, maxSubtreeInodes-d.inodeCount())
-		if long.earned += listablePerCall; most > long.listed && long.earned >= most {
-			known, long.earned = false, 0
+	_, decided := g.dirs[id] // cached already, or left to the cluster
+	f, inFlight := g.listing[id]
+	limit := firstListLimit
+	if long := g.long[id]; long != nil && !inFlight {
+		// A directory that was too long is tried again with up to twice the limit, once calls have earned that many
+		// names. After giving up at 16,000 names, that takes 2,000 calls.
+		limit = min(2*long.listed, maxSubtreeInodes-d.inodeCount())
+		long.earned += listBudgetPerCall
+		if limit > long.listed && long.earned >= limit {
+			decided = false
+			long.earned = 0
 		}
 	}
-	if !known && !begun {
-		f = &filling{done: make(chan struct{})}
+	if !decided && !inFlight {
+		f = &pendingListing{done: make(chan struct{})}
 		g.listing[id] = f
 	}
 	d.mu.Unlock()
 	switch {
-	case known: // cached already, or left to the cluster
-	case begun: // another caller is listing it
+	case decided: // nothing to list
+	case inFlight: // wait for the caller who is listing it
 		select {
 		case <-f.done:
 		case <-ctx.Done():
 		}
 	default:
-		all, err := d.listWhole(ctx, id, most)
+		all, err := d.listWhole(ctx, id, limit)
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		delete(g.listing, id)
 		close(f.done)
-		if err == nil && !f.spoiled {
+		if err == nil && !f.stale {
 			g.learn(id, all)
 		}
 		d.boundMemory()
@@ -239,15 +244,16 @@ func (d *Delegator) boundMemory() {
 	}
 }
 
-// listWhole lists a directory until its end, or until it has most names. It need not store the queue first, because
+// listWhole lists a directory until its end, or until it has limit names. It need not store the queue first, because
 // nothing is queued in a directory that is not cached.
-func (d *Delegator) listWhole(ctx context.Context, id uint64, most int) (inodes.InodePage, error) {
+func (d *Delegator) listWhole(ctx context.Context, id uint64, limit int) (inodes.InodePage, error) {
 	pages := d.cluster.List(inodes.Location{Dir: id}, "")
 	all, err := pages.Next(ctx)
-	for err == nil && all.More && len(all.Inodes) < most {
+	for err == nil && all.More && len(all.Inodes) < limit {
 		var page inodes.InodePage
 		page, err = pages.Next(ctx)
-		all.Inodes, all.More = append(all.Inodes, page.Inodes...), page.More
+		all.Inodes = append(all.Inodes, page.Inodes...)
+		all.More = page.More
 	}
 	return all, err
 }
@@ -257,10 +263,12 @@ func (d *Delegator) listWhole(ctx context.Context, id uint64, most int) (inodes.
 func (g *delegation) learn(id uint64, all inodes.InodePage) {
 	// An alias is a name that stands in for an S3 key. A new file can displace it, so such a directory is not cached.
 	hasAlias := slices.ContainsFunc(all.Inodes, func(info inodes.Inode) bool { return strings.HasPrefix(info.Name, dfs.AliasPrefix) })
-	if delete(g.long, id); all.More {
+	delete(g.long, id)
+	if all.More {
 		g.long[id] = &longDirectory{listed: len(all.Inodes)}
 	}
-	if all.More || hasAlias || all.Replication == 0 || !within(all.Dir.Path, g.top) {
+	noSession := all.Replication == 0 // only a request that names a session gets the replication
+	if all.More || hasAlias || noSession || !within(all.Dir.Path, g.top) {
 		g.dirs[id] = nil
 		return
 	}
@@ -277,7 +285,8 @@ func (g *delegation) learn(id uint64, all inodes.InodePage) {
 	g.dirs[id] = dir
 }
 
-// learnEmpty spares the listing of a directory that this mount has just made, if it has done so under this delegation.
+// learnEmpty caches a directory that this mount has just made as empty, which saves a listing. It does so only if the
+// parent is cached, which shows that the directory was made under this delegation.
 func (g *delegation) learnEmpty(parent uint64, made inodes.Inode) {
 	_, known := g.dirs[made.Inode]
 	if above := g.dirs[parent]; above != nil && !known {

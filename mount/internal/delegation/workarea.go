@@ -9,15 +9,15 @@ import (
 
 const (
 	maxWorkArea = 1 << 14 // directories
-	// minBranches is in how many subdirectories programs must work before that counts as reading in the parent. A
-	// program that lists nothing, like rsync, works only in the leaves of a tree.
+	// Work below minBranches subdirectories of a directory counts as reading in that directory. Otherwise a program
+	// that lists nothing, like rsync, would seem to work only in the leaves of a tree.
 	minBranches = 4
 )
 
 // workArea is the directories in which programs have worked without a break. It keeps a delegation from widening
 // to a directory that merely lies above two unrelated trees, and with it to all else in there. Delegator.mu guards it.
 type workArea struct {
-	dirs   map[string]work // by path, with all above them
+	dirs   map[string]work // by path; it includes all ancestors of each directory
 	latest time.Time
 }
 
@@ -27,13 +27,15 @@ type work struct {
 	branches         int // subdirectories in or below which they have worked
 }
 
+// add records a read or a change in a directory. It starts afresh after a break, or when the area is full.
 func (a *workArea) add(dir string, changed bool) {
-	if len(a.dirs) >= maxWorkArea || time.Since(a.latest) > idleFor {
+	if len(a.dirs) >= maxWorkArea || time.Since(a.latest) > idleTimeout {
 		a.dirs = make(map[string]work)
 	}
 	a.latest = time.Now()
 	done, known := a.dirs[dir]
-	a.dirs[dir] = work{true, done.changed || changed, done.branches}
+	a.dirs[dir] = work{visited: true, changed: done.changed || changed, branches: done.branches}
+	// A new directory is one more branch of its parent, which may be new in turn.
 	for !known && dir != "/" {
 		dir = path.Dir(dir)
 		done, known = a.dirs[dir]
@@ -42,10 +44,12 @@ func (a *workArea) add(dir string, changed bool) {
 	}
 }
 
-// justifies tells whether a delegation may widen to w.top. Programs must have changed something in that directory
+// justifies tells whether a delegation may widen to want.top. Programs must have changed something in that directory
 // itself. For a read delegation it is enough that they have read there, or worked below minBranches of its
 // subdirectories. The root of the cluster never qualifies: the trees in it count as unrelated.
-func (a *workArea) justifies(w wish) bool {
-	done := a.dirs[w.top]
-	return w.top != "/" && (done.changed || !w.write && (done.visited || done.branches >= minBranches))
+func (a *workArea) justifies(want scope) bool {
+	done := a.dirs[want.top]
+	read := done.visited || done.branches >= minBranches
+	enough := done.changed || (read && !want.write)
+	return enough && want.top != "/"
 }
