@@ -18,9 +18,9 @@ const maxRecent = 8192
 // stream tracks how far the cluster's invalidations have been processed.
 type stream struct {
 	epoch     uint64    // rises when everything is invalidated; 0 before the first response
-	floor     uint64    // what is older than this log index may have changed unnoticed
-	latest    uint64    // the highest log index that it has taken in
-	confirmed time.Time // every change before it has been taken in
+	floor     uint64    // changes up to this log index may have been missed or forgotten
+	latest    uint64    // the highest log index of all invalidations so far
+	confirmed time.Time // every change that was made before this time has been processed
 	// The log index of the latest change by inode, also of inodes that have no node yet. When recent is full it
 	// replaces earlier, and floor rises to cover what is forgotten.
 	recent, earlier map[uint64]uint64
@@ -34,7 +34,8 @@ func (s *stream) stamp(index uint64) stamp {
 	return stamp{s.epoch, index}
 }
 
-func (s *stream) changedAt(inode uint64) uint64 { return max(s.recent[inode], s.earlier[inode]) }
+// changeIndex returns the log index of the latest change of an inode that the stream remembers, or 0.
+func (s *stream) changeIndex(inode uint64) uint64 { return max(s.recent[inode], s.earlier[inode]) }
 
 func (s *stream) record(change protocol.Invalidation) {
 	if s.recent == nil || len(s.recent) >= maxRecent {
@@ -46,10 +47,10 @@ func (s *stream) record(change protocol.Invalidation) {
 	s.recent[change.Inode] = max(s.recent[change.Inode], change.Index)
 }
 
-// follows tells whether the stream vouches for attributes with the stamp since: they include the node's last known
-// change, changedAt, and every later change will be reported.
-func (s *stream) follows(changedAt uint64, since stamp) bool {
-	return since.epoch != 0 && since.epoch == s.epoch && since.index >= changedAt
+// keepsCurrent tells whether attributes with the stamp have stay valid while the stream reports nothing. They must
+// include the node's last known change, at the log index changeIndex, and be of the current epoch.
+func (s *stream) keepsCurrent(changeIndex uint64, have stamp) bool {
+	return have.epoch != 0 && have.epoch == s.epoch && have.index >= changeIndex
 }
 
 // Invalidate records changes, which are all those made before the time before. A change of inode 0 invalidates
@@ -66,7 +67,8 @@ func (t *Table[F]) Invalidate(changes []protocol.Invalidation, before time.Time)
 		}
 		t.stream.record(change)
 		if n := t.byInode[change.Inode]; n != nil {
-			if n.changedAt = max(n.changedAt, change.Index); n.info.Index < change.Index {
+			n.changeIndex = max(n.changeIndex, change.Index)
+			if n.info.Index < change.Index {
 				ids = append(ids, n.ID)
 			}
 		}
@@ -75,7 +77,7 @@ func (t *Table[F]) Invalidate(changes []protocol.Invalidation, before time.Time)
 	return ids
 }
 
-// ExpireAll has the cluster asked again for all that is not known to have been current after this call.
+// ExpireAll expires the attributes of all nodes, until a later request or a later poll of the stream confirms them.
 func (t *Table[F]) ExpireAll() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -93,9 +95,9 @@ func (t *Table[F]) LatestIndex() uint64 {
 func (t *Table[F]) validFor(n *Node[F]) time.Duration {
 	since := n.requestedAt
 	switch {
-	case n.info.Index < n.changedAt || since.IsZero(): // known to be outdated, or expired on purpose
+	case n.info.Index < n.changeIndex || since.IsZero(): // known to be outdated, or expired on purpose
 		return 0
-	case t.stream.follows(n.changedAt, n.stamp):
+	case t.stream.keepsCurrent(n.changeIndex, n.stamp):
 		since = laterOf(since, t.stream.confirmed)
 	}
 	if since.Before(t.expired) {
@@ -109,7 +111,9 @@ func (t *Table[F]) validFor(n *Node[F]) time.Duration {
 func (t *Table[F]) Due(n *Node[F], ahead time.Duration) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return !n.lost && !n.missing && !n.queued && (!n.info.Deleted || n.edits != nil) && t.validFor(n) <= ahead
+	deletedAndClosed := n.info.Deleted && n.edits == nil
+	unknownToCluster := n.lost || n.missing || n.queued || deletedAndClosed
+	return !unknownToCluster && t.validFor(n) <= ahead
 }
 
 // View is what the kernel is told of a node.
@@ -126,15 +130,16 @@ type View struct {
 func (t *Table[F]) View(n *Node[F]) View {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	v := View{Inode: n.info, Ino: n.ino, Valid: t.validFor(n), Behind: n.edits != nil && n.edits.newer != nil}
+	v := View{Inode: n.info, Ino: n.ino, Valid: t.validFor(n)}
+	v.Behind = n.edits != nil && n.edits.newer != nil
 	if t.InheritOwner {
 		v.Above = t.ownershipAbove(n)
 	}
 	if n.missing || n.queued { // the cluster has nothing newer to say about these
 		v.Valid = t.timeout
 	}
-	// A call may just have reached the file by a name that now leads to another. With a link count of 0
-	// the kernel would fail link(2) by itself, and not look the name up again.
+	// Do not show a closed file as deleted while it has a name here. A call may just have reached it by a name that now
+	// leads to another file. With a link count of 0 the kernel would fail link(2) itself, and not repeat the lookup.
 	if len(n.names) > 0 && n.edits == nil && !n.info.IsDir() {
 		v.Deleted = false
 	}
@@ -147,7 +152,7 @@ func (t *Table[F]) View(n *Node[F]) View {
 	return v
 }
 
-// TakeResized tells, once, whether the kernel may know an outdated size. The caller holds the file's lock.
+// TakeResized tells whether the kernel may know an outdated size, and resets that. The caller holds the file's lock.
 func (t *Table[F]) TakeResized(n *Node[F]) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -163,7 +168,7 @@ func (t *Table[F]) Caching(n *Node[F]) {
 	n.pages.cached = true
 }
 
-// DroppingPages is called before the kernel is told to drop the pages of a node, and PagesDropped afterwards.
+// DroppingPages undoes Caching. Call it before the kernel is told to drop a node's pages, and PagesDropped afterwards.
 func (t *Table[F]) DroppingPages(n *Node[F]) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -40,8 +40,9 @@ func (c Client) public(err error) error { return clientcore.Of(c.client).Result(
 
 func (c Client) pack(a client.Attributes) dfs.Attributes { return clientcore.Of(c.client).Pack(a) }
 
-// Expecting returns a Client whose Make, Link, Remove, Move and Exchange fail with ErrConflict unless one or two
-// paths still lead to their inodes. The Name of each Ref is a path relative to its Dir. This costs no request.
+// Expecting returns a Client whose Make, Link, Remove, Move and Exchange fail with ErrConflict unless each of the paths
+// still leads to its Inode. There may be up to two, and the Name of each is a path relative to its Dir. The check is
+// part of the change, and costs no further request.
 func (c Client) Expecting(paths ...dfs.Ref) Client {
 	c.expected = paths
 	return c
@@ -53,13 +54,13 @@ type Inode struct {
 	CTime          time.Time
 	Subdirectories int    // of a directory; -1 when it is not known
 	Deleted        bool   // it has no name, but a session pins it (keeps it open); Path is where it was opened
-	Index          uint64 // it has all changes up to this one: see Client.Changes
+	Index          uint64 // the log index up to which it includes all changes; see Client.Changes
 }
 
 // Touched is the result of a change.
 type Touched struct {
-	Inode     uint64       // that was made or changed, or that has lost its name; 0 for none
-	Inodes    []Inode      // that one, what was moved, and their directories, as far as they can still be found
+	Inode     uint64       // the inode that was made or changed, or that has lost its name; 0 for none
+	Inodes    []Inode      // that inode, any moved inode, and their directories, as far as they still exist
 	FreeSpace *client.Room // of the directory in which Make has pinned a file, without ClusterBytes; may be nil
 }
 
@@ -70,7 +71,10 @@ func (c Client) touchedOf(reply *protocol.Inodes) Touched {
 func (c Client) inodesOf(reply *protocol.Inodes) []Inode {
 	all := make([]Inode, len(reply.Inodes))
 	for j, n := range reply.Inodes {
-		all[j] = Inode{Entry: clientcore.Of(c.client).Entry(n.Entry), CTime: time.UnixMilli(n.Changed), Subdirectories: n.Subdirectories, Deleted: n.Deleted, Index: reply.Index}
+		all[j] = Inode{
+			Entry: clientcore.Of(c.client).Entry(n.Entry), CTime: time.UnixMilli(n.Changed),
+			Subdirectories: n.Subdirectories, Deleted: n.Deleted, Index: reply.Index,
+		}
 		if n.Modified != 0 {
 			all[j].MTime = time.UnixMilli(n.Modified)
 		}
@@ -95,7 +99,7 @@ func setNumber(query url.Values, name string, value uint64) {
 	}
 }
 
-// read returns at least one inode, and the whole reply.
+// read sends a request that reads inodes. It returns those, of which there is at least one, and the whole reply.
 func (c Client) read(ctx context.Context, route protocol.Route, query url.Values) ([]Inode, *protocol.Inodes, error) {
 	var reply protocol.Inodes
 	if err := c.call(ctx, route, leader.Request{Query: query, Out: &reply}); err != nil {
@@ -135,13 +139,15 @@ func (c Client) List(ctx context.Context, dir dfs.Ref, after string) (InodePage,
 	if err != nil {
 		return InodePage{}, err
 	}
-	for _, n := range all[1:] {
+	page := InodePage{Dir: all[0], Inodes: all[1:], Replication: reply.Replication}
+	page.More = reply.Cursor != "" && len(page.Inodes) > 0
+	for _, n := range page.Inodes {
 		if n.Name <= after {
-			return InodePage{}, c.public(dfs.Errorf(dfs.Internal, "the listing of %s is out of order: %.80q comes after %.80q", all[0].Path, n.Name, after))
+			return InodePage{}, c.public(dfs.Errorf(dfs.Internal, "the listing of %s is out of order: %.80q comes after %.80q", page.Dir.Path, n.Name, after))
 		}
 		after = n.Name
 	}
-	return InodePage{Dir: all[0], Inodes: all[1:], More: reply.Cursor != "" && len(all) > 1, Replication: reply.Replication}, nil
+	return page, nil
 }
 
 // change sends a request that changes the namespace. It validates the names first, because JSON would alter some
@@ -168,8 +174,9 @@ type MakeOptions struct {
 	Unfinished bool   // the file is about to be written: see writebuffer.Buffer.FinishSave. It needs the right to edit
 }
 
-// Make makes something under a name that is free.
+// Make creates a file, a directory or a symbolic link under a name that is free.
 func (c Client) Make(ctx context.Context, at dfs.Ref, options MakeOptions) (Touched, error) {
+	// The target is stored as an attribute, so check that it is a valid one.
 	if _, err := client.NewAttributes(map[string]string{dfs.AttrTarget: options.Target}); err != nil {
 		return Touched{}, err
 	}
@@ -204,9 +211,9 @@ func (c Client) SetAttributes(ctx context.Context, at dfs.Ref, set client.Attrib
 	return c.change(ctx, protocol.ChangeNode, protocol.ChangeNodeRequest{At: at, Set: c.pack(set), Remove: remove})
 }
 
-// Changes returns what has changed below a directory after the index since, and the index to go on
-// from. It waits up to a second for a change. With since 0, or one that is too old, it begins now,
-// with an Invalidation of all. The caller needs the grant read on the directory.
+// Changes returns what has changed below a directory after the log index since, and the index for the next call. It
+// waits for a change for up to wait, but at most a second. If since is 0 or too old, it starts from the current index,
+// and returns one Invalidation of everything. The caller needs the grant "read" on the directory.
 func (c Client) Changes(ctx context.Context, dir, since uint64, wait time.Duration) (_ []protocol.Invalidation, next uint64, _ error) {
 	query := queryOf(dfs.Ref{Dir: dir})
 	setNumber(query, protocol.QuerySince, since)

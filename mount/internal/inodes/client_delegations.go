@@ -18,14 +18,14 @@ import (
 // These are the requests for delegations: leases on a subtree, under which a mount answers from its cache or queues
 // changes. mount/internal/delegation/doc.go describes the protocol.
 
-// ActAs has all later requests of the Client count as those of a session, whose delegations they do not recall.
-// A Client that is bound to an exclusive session stays so.
+// ActAs makes all later requests of the Client name a session, so that they do not recall that session's delegations.
+// It has no effect on a Client that is bound to an exclusive session.
 func (c Client) ActAs(session uint64) {
 	clientcore.Of(c.client).NameNodes.SetSession(dfs.Session{Token: session})
 }
 
-// DelegationTime is how long a delegation can be relied on, from when the request was sent that has granted or
-// renewed it without a recall.
+// DelegationTime is how long a delegation can be relied on. It counts from the sending of the request that granted the
+// delegation, or that last renewed it without a recall.
 const DelegationTime = 2 * time.Second
 
 // UnlessAudited returns a Client whose delegations hide no open from an audit log. While the leader writes such a log,
@@ -43,9 +43,9 @@ func (c Client) delegationQuery() url.Values {
 	return query
 }
 
-// Delegate asks for a delegation for the session of ActAs: a subtree that nobody else changes while it lasts.
-// Nobody else reads a subtree that is delegated for writing, and such a delegation reserves so many inode numbers.
-// Errors: ErrLocked where none is granted, ErrUnavailable if none is just now.
+// Delegate asks for a delegation on the subtree dir, for the session of ActAs. Nobody else changes the subtree while
+// the delegation lasts. With write, nobody else reads it either, and the cluster reserves inodes inode numbers.
+// Errors: ErrLocked if this subtree cannot be delegated, ErrUnavailable if it cannot just now.
 func (c Client) Delegate(ctx context.Context, dir string, write bool, inodes int) (protocol.Delegation, error) {
 	var reply protocol.Delegation
 	request := protocol.DelegateRequest{Path: dir, Write: write, Inodes: inodes}
@@ -76,8 +76,8 @@ const (
 // MaxOperations is how many fit into one Operations.
 const MaxOperations = 128
 
-// Operation is a change under a write delegation. The Inode of At is required: for something new, a reserved one
-// that is higher than those used before.
+// Operation is a change under a write delegation. At.Inode is required. For a new file or directory it is a reserved
+// number that is higher than those used before.
 type Operation struct {
 	Kind       string // OperationCreate or one of the constants after it
 	At         dfs.Ref
@@ -85,18 +85,18 @@ type Operation struct {
 	Session    uint64 // pins a file that is made or unlinked, if it can
 
 	// These count only with Operations.Replay.
-	Time     time.Time         // unless zero, that of the change, to the millisecond
-	Version  uint64            // unless 0, what the content of the file must still be after a revocation
-	Previous client.Attributes // the values that Attributes replace, which must still be there then
+	Time     time.Time         // unless zero, the time of the change, to the millisecond
+	Version  uint64            // unless 0, the version that the file's content must still have after a revocation
+	Previous client.Attributes // the values that Attributes replace; after a revocation they must still be set
 }
 
-// Operations are consecutive ones of a delegation. Sending them again does no harm.
+// Operations is a batch of consecutive operations of one delegation. Sending a batch again does no harm.
 type Operations struct {
 	Delegation uint64 // its token
-	After      uint64 // how many come before these
+	After      uint64 // how many operations of the delegation come before List
 	List       []Operation
 	// Replay has the operations applied even after a revocation, unless another client has changed their inodes. An
-	// error then concerns the first operation in List. To give that one up, count it in After in the next request.
+	// error then concerns the first operation in List. To skip that operation, count it in After of the next batch.
 	Replay bool
 }
 
@@ -117,8 +117,9 @@ func (c Client) request(o Operations) *protocol.Operations {
 	return r
 }
 
-// Apply applies operations up to the first that fails, and returns how many of the delegation were applied in all.
-// An error is that of the first which was not applied before, or ErrConflict when the delegation has ended.
+// Apply applies a batch up to the first operation that fails, and returns how many operations of the delegation have
+// been applied so far. It returns an error only if the batch's first new operation fails, or ErrConflict if the
+// delegation has ended.
 func (c Client) Apply(ctx context.Context, operations Operations) (applied uint64, _ error) {
 	var reply protocol.OperationsReply
 	err := c.call(ctx, protocol.ApplyOperations, leader.Request{Body: c.request(operations), Out: &reply})
@@ -131,8 +132,8 @@ type Committed struct {
 	File    Inode  // zero if it is not known
 }
 
-// Around adapts a function for writebuffer.Buffer.Around. The operations that the function gives to send, which may
-// be none, are applied before the changes and in the same commit.
+// Around converts a wrapper of commits, written with this package's types, for writebuffer.Buffer.Around. The wrapper
+// calls send to make the commit. The operations that it passes, if any, are applied first and in the same commit.
 func (c Client) Around(around func(ctx context.Context, send func(before Operations) (Committed, error)) error) upload.Around {
 	return func(ctx context.Context, send func(*protocol.Operations) (*protocol.WriteReply, error)) error {
 		return around(ctx, func(before Operations) (Committed, error) {

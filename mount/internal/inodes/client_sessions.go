@@ -18,8 +18,8 @@ import (
 // after the file is deleted.
 
 // NewSession is client.Client.NewSession with a label, which client.Client.Locks shows with the locks of the session.
-// From then on the Client is taken to pin what it reads: for a file that it has not pinned, the cluster
-// keeps the chunks only for reclaim-grace after a deletion.
+// From then on the cluster relies on the Client to pin the files that it reads: it keeps the chunks of an unpinned
+// file only for the setting reclaim-grace after the file is deleted.
 func (c Client) NewSession(ctx context.Context, ttl time.Duration, label string) (client.Lease, error) {
 	lease, err := clientcore.Of(c.client).TakeLease(ctx, ttl, protocol.LeaseRequest{Owner: label})
 	if err == nil {
@@ -40,15 +40,16 @@ func (c Client) NewExclusiveSession(ctx context.Context, dir string, ttl time.Du
 	if err != nil {
 		return client.Lease{}, c.public(err)
 	}
-	if !clientcore.Of(c.client).NameNodes.SetSession(dfs.Session{Token: lease.Token, Exclusive: true}) {
+	bound := clientcore.Of(c.client).NameNodes.SetSession(dfs.Session{Token: lease.Token, Exclusive: true})
+	if !bound { // give the new lease back
 		clientcore.Of(c.client).Names().Tidy(ctx, protocol.EndLease, leader.Request{Body: protocol.Token{Token: lease.Token}})
 		return client.Lease{}, c.public(dfs.Errorf(dfs.Invalid, "this client is bound to an exclusive session already; make another client"))
 	}
 	return lease, nil
 }
 
-// KeepOpen renews a session, unpins up to 512 files, which ends its locks on them, and pins up to
-// 512. It returns how many of those it has found and pinned. Pins of one file do not add up.
+// KeepOpen renews a session, and unpins and pins up to 512 files each. An unpin also ends the session's locks on the
+// file. It returns how many files of pin it has found and pinned. Pins are not counted: one unpin ends them all.
 func (c Client) KeepOpen(ctx context.Context, session uint64, unpin []uint64, pin []dfs.Ref) (int, error) {
 	request := protocol.KeepOpenRequest{Session: session, Unpin: unpin, Pin: pin}
 	var reply protocol.KeepOpenReply
@@ -56,12 +57,15 @@ func (c Client) KeepOpen(ctx context.Context, session uint64, unpin []uint64, pi
 	return reply.Pinned, err
 }
 
-// OpenToEdit is Preflight.Edit, KeepOpen, client.Client.Open and client.Client.Room in one request. Name is the whole
-// path of the file at the Ref. Pinned says that the session has it already, which spares a commit.
-// The File is for a shared write buffer: of a long layout it has only the start, so do not read from it.
-// The FreeSpace has no ClusterBytes, and is nil if the caller may not know it.
-// After an error the file may be pinned all the same. Errors: those of the four; ErrNotFound if
-// the name has another file or the session is full.
+// OpenToEdit opens a file for writing. In one request it checks the right to edit the file, pins it for the session,
+// and returns the open file and the free space. The file is given both by its whole path, name, and by at. Set pinned
+// if the session has pinned the file already, which saves a commit.
+//
+// The File is only for a shared write buffer. Do not read from it, since it may have only the first of its chunks.
+// The Room has no ClusterBytes, and is nil if the caller may not know the free space.
+//
+// Errors: those of Preflight.Edit, KeepOpen and client.Client.Open; ErrNotFound if another file has the name, or the
+// session can pin no more. After an error the file may be pinned all the same.
 func (c Client) OpenToEdit(ctx context.Context, session uint64, name string, at dfs.Ref, pinned bool) (*client.File, *client.Room, error) {
 	path, err := dfs.ParsePath(name)
 	if err != nil {
@@ -75,7 +79,9 @@ func (c Client) OpenToEdit(ctx context.Context, session uint64, name string, at 
 	if err := c.call(ctx, protocol.KeepOpen, leader.Request{Body: request, Out: &reply}); err != nil {
 		return nil, nil, err
 	}
-	if reply.Pinned < len(request.Pin) || reply.File == nil || reply.File.Inode != at.Inode {
+	pinFailed := reply.Pinned < len(request.Pin)
+	otherFile := reply.File == nil || reply.File.Inode != at.Inode
+	if pinFailed || otherFile {
 		return nil, nil, c.public(dfs.Errorf(dfs.NotFound, "inode %d could not be pinned at %s", at.Inode, path))
 	}
 	opened, err := clientcore.Of(c.client).OpenDescribed(context.WithoutCancel(ctx), path, *reply.File)
@@ -86,7 +92,7 @@ func (c Client) OpenToEdit(ctx context.Context, session uint64, name string, at 
 }
 
 // Renew renews a session, and returns the inodes that were revoked from it, with their locks, while it was
-// unresponsive. Unless acknowledge is 0, it is one of those inodes, which the session may then lock and write again.
+// unresponsive. To lock and write such an inode again, pass it as acknowledge; otherwise pass 0.
 func (c Client) Renew(ctx context.Context, session, acknowledge uint64) (revoked []uint64, _ error) {
 	var reply protocol.KeepOpenReply
 	request := protocol.KeepOpenRequest{Session: session, Acknowledge: acknowledge}
@@ -118,7 +124,7 @@ func (c Client) Lock(ctx context.Context, at dfs.Ref, lock dfs.FileLock, wait ti
 	return c.touchedOf(&reply), c.public(err)
 }
 
-// TestLock returns a lock that is in the way of one, or one of the kind dfs.LockNone.
+// TestLock returns a lock that conflicts with the given one. If there is none, the result has the kind dfs.LockNone.
 func (c Client) TestLock(ctx context.Context, at dfs.Ref, lock dfs.FileLock) (dfs.FileLock, error) {
 	request := protocol.LockFileRequest{At: at, Lock: lock, Test: true}
 	var reply protocol.Inodes

@@ -43,17 +43,18 @@ func (t *Table[F]) Opened(n *Node[F], entry client.Entry) {
 func (t *Table[F]) BeginEdits(n *Node[F]) client.Entry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	n.edits, t.open[n] = &edits{opened: time.Now()}, true
+	n.edits = &edits{opened: time.Now()}
+	t.open[n] = true
 	n.lookups++ // a commit may outlast the kernel's use of the node, and a later open must wait for it
 	return n.info.Entry
 }
 
-// EndEdits follows the last close of a node.
+// EndEdits marks a node as closed, after its last close. A node that still has uncommitted changes becomes lost.
 func (t *Table[F]) EndEdits(n *Node[F]) {
-	defer t.Forget(n.ID, 1)
+	defer t.Forget(n.ID, 1) // the lookup that BeginEdits has counted; this runs after the unlock
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if n.dirty() { // the kernel has cached what no version has
+	if n.dirty() { // the kernel has cached content that was never committed
 		t.abandon(n)
 	}
 	if n.edits.newer != nil {
@@ -63,7 +64,7 @@ func (t *Table[F]) EndEdits(n *Node[F]) {
 	delete(t.open, n)
 }
 
-// TakeNewer returns the version that the write buffer has yet to follow, or nil.
+// TakeNewer returns and clears the newer version in the cluster that the write buffer has yet to adopt, or nil.
 func (t *Table[F]) TakeNewer(n *Node[F]) *Inode {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -90,31 +91,37 @@ const (
 	Appended // not through the kernel's pages
 )
 
-// RecordWriteBuffer takes the size and the version of a write buffer, after an edit or none.
-func (t *Table[F]) RecordWriteBuffer(n *Node[F], d WriteBufferState, what Edit) {
+// RecordWriteBuffer copies the size and the version of a write buffer into its node, and notes whether there is
+// something to commit. Unless edit is NoEdit, it also sets the node's mtime and ctime.
+func (t *Table[F]) RecordWriteBuffer(n *Node[F], state WriteBufferState, edit Edit) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	e, now := n.edits, time.Now()
-	if what != NoEdit {
-		n.info.MTime, n.info.CTime, e.appended = now, ChangeTime(now), e.appended || what == Appended
-		delete(e.deferred, dfs.AttrMTime)
+	if edit != NoEdit {
+		n.info.MTime, n.info.CTime = now, ChangeTime(now)
+		delete(e.deferred, dfs.AttrMTime) // the write supersedes an mtime that was set before it
 	}
-	if d.Foreign || what == Appended {
+	if edit == Appended {
+		e.appended = true
+	}
+	if state.Foreign || edit == Appended {
 		n.pages.outdate()
 	}
-	if d.Version > n.info.Version {
-		n.expire() // for its ctime
+	if state.Version > n.info.Version {
+		n.expire() // only the cluster knows the ctime of the new version
 	}
-	n.info.Version, n.info.Size, n.info.Holes = d.Version, d.Size, max(0, d.Size-d.Allocated)
+	n.info.Version, n.info.Size = state.Version, state.Size
+	n.info.Holes = max(0, state.Size-state.Allocated)
 	switch {
-	case !d.Changed && len(e.deferred) == 0: // nothing is left to commit
-		e.since, e.appended = time.Time{}, false
-	case e.since.IsZero(): // the first change since the last commit
-		e.since = now
+	case !state.Changed && len(e.deferred) == 0: // nothing is left to commit
+		e.dirtySince, e.appended = time.Time{}, false
+	case e.dirtySince.IsZero(): // the first change since the last commit
+		e.dirtySince = now
 	}
 }
 
-// Followed notes that the write buffer has taken a version that the node has described already.
+// Followed notes that the write buffer has adopted the version from TakeNewer. The node has that version's other
+// attributes already, so RecordWriteBuffer need not expire them.
 func (t *Table[F]) Followed(n *Node[F], version uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -129,7 +136,7 @@ func (t *Table[F]) Rewritten(n *Node[F]) {
 	n.expire()
 }
 
-// DeferAttributes has attributes go with the next commit.
+// DeferAttributes sets attributes of an open node at once, but leaves it to the next commit to store them.
 func (t *Table[F]) DeferAttributes(n *Node[F], set map[string]string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -143,7 +150,8 @@ func (t *Table[F]) DeferAttributes(n *Node[F], set map[string]string) {
 	n.info.CTime = ChangeTime(time.Now())
 }
 
-// dropOvertaken gives up the deferred attributes that somebody else has set since. The caller holds mu.
+// dropOvertaken gives up the deferred attributes that another client has set since they were deferred, because the
+// later change must win. stored is what the cluster has now. The caller holds mu.
 func (e *edits) dropOvertaken(stored client.Attributes) {
 	maps.DeleteFunc(e.deferred, func(name, _ string) bool {
 		before, _ := e.replaced.Get(name)
@@ -152,7 +160,7 @@ func (e *edits) dropOvertaken(stored client.Attributes) {
 	})
 }
 
-// MayBeOvertaken tells whether attributes have been deferred for longer than another machine needs to set them.
+// MayBeOvertaken tells whether a node's deferred attributes have waited so long that another client may have set them.
 func (t *Table[F]) MayBeOvertaken(n *Node[F]) bool {
 	const fastestCommit = time.Millisecond
 	t.mu.Lock()
@@ -160,18 +168,21 @@ func (t *Table[F]) MayBeOvertaken(n *Node[F]) bool {
 	return n.edits != nil && len(n.edits.deferred) > 0 && time.Since(n.edits.deferredAt) > fastestCommit
 }
 
-// AttributesSet notes a change that the cluster has made.
+// AttributesSet applies to a node a change of attributes that the cluster has stored. That change supersedes any
+// deferred values of the same attributes.
 func (t *Table[F]) AttributesSet(n *Node[F], set map[string]string, remove []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if n.edits != nil {
-		maps.DeleteFunc(n.edits.deferred, func(name, _ string) bool { _, replaced := set[name]; return replaced })
+		for name := range set {
+			delete(n.edits.deferred, name)
+		}
 		for _, name := range remove {
 			delete(n.edits.deferred, name)
 		}
 	}
 	n.setAttributes(set, remove)
-	n.known = time.Now()
+	n.updatedAt = time.Now()
 }
 
 // BeginCommit returns the attributes that go with a commit, or nil when there is nothing to commit. The mtime among
@@ -187,15 +198,17 @@ func (t *Table[F]) BeginCommit(n *Node[F]) map[string]string {
 	return set
 }
 
-// EndCommit follows a commit that has succeeded, or was given up.
-func (t *Table[F]) EndCommit(n *Node[F], d WriteBufferState) {
+// EndCommit drops the deferred attributes and records the buffer's state, after a commit has succeeded or was given up.
+func (t *Table[F]) EndCommit(n *Node[F], state WriteBufferState) {
 	t.mu.Lock()
-	n.edits.deferred, n.known = nil, time.Now()
+	n.edits.deferred = nil
+	n.updatedAt = time.Now()
 	t.mu.Unlock()
-	t.RecordWriteBuffer(n, d, NoEdit)
+	t.RecordWriteBuffer(n, state, NoEdit)
 }
 
-// Discard has a node describe its last commit again, before EndEdits. It returns false for a node that is lost.
+// Discard drops a node's uncommitted changes, and resets it to the version stored. Call it before EndEdits. It does
+// nothing and returns false if the node is lost.
 func (t *Table[F]) Discard(n *Node[F], stored writebuffer.Committed) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -203,7 +216,7 @@ func (t *Table[F]) Discard(n *Node[F], stored writebuffer.Committed) bool {
 		return false
 	}
 	n.info.Version, n.info.Size, n.info.Holes = stored.Version, stored.Size, stored.Holes
-	n.edits.since = time.Time{}
+	n.edits.dirtySince = time.Time{}
 	n.pages.outdate()
 	n.expire()
 	return true
@@ -215,8 +228,9 @@ func (t *Table[F]) Lose(n *Node[F]) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.abandon(n)
-	if n.pages.outdate(); n.edits != nil {
-		n.edits.since = time.Time{}
+	n.pages.outdate()
+	if n.edits != nil {
+		n.edits.dirtySince = time.Time{}
 	}
 }
 
@@ -227,20 +241,22 @@ func (t *Table[F]) abandon(n *Node[F]) {
 	t.unindex(n)
 }
 
-// LostAt tells whether the file of a name is still open for somebody whose changes were dropped.
+// LostAt tells whether the file with a name is still open through a lost node, whose changes were dropped.
 func (t *Table[F]) LostAt(at Name[F]) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now := at.Dir.children[at.Name]
+	current := at.Dir.children[at.Name]
 	for n := range t.open {
-		if n.lost && slices.Contains(n.names, at) && (now == nil || now.info.Inode == n.info.Inode) {
+		replaced := current != nil && current.info.Inode != n.info.Inode // another file has the name by now
+		if n.lost && !replaced && slices.Contains(n.names, at) {
 			return true
 		}
 	}
 	return false
 }
 
-// Ages returns how long a node has been open, and how long its oldest change has waited.
+// Ages returns how long a node has been open, how long its oldest uncommitted change has waited, and whether an append
+// is uncommitted. All are zero for a node that is closed or lost.
 func (t *Table[F]) Ages(n *Node[F]) (open, dirty time.Duration, appends bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -248,7 +264,7 @@ func (t *Table[F]) Ages(n *Node[F]) (open, dirty time.Duration, appends bool) {
 		return 0, 0, false
 	}
 	if n.dirty() {
-		dirty = time.Since(n.edits.since)
+		dirty = time.Since(n.edits.dirtySince)
 	}
 	return time.Since(n.edits.opened), dirty, n.edits.appended
 }

@@ -18,7 +18,8 @@ var SpecialTypes = map[fs.FileMode]uint32{
 	fs.ModeNamedPipe: syscall.S_IFIFO, fs.ModeSocket: syscall.S_IFSOCK, fs.ModeDevice: syscall.S_IFBLK, fs.ModeDevice | fs.ModeCharDevice: syscall.S_IFCHR,
 }
 
-// SpecialOf returns the zero Node for all but FIFOs, sockets and devices.
+// SpecialOf describes a FIFO, a socket or a device, which are stored as empty files with dfs.AttrNode. It returns the
+// zero Node for any other entry.
 func SpecialOf(entry client.Entry) dfs.Node {
 	if text, _ := entry.Attributes.Get(dfs.AttrNode); text != "" && entry.Type == client.TypeFile && entry.Size == 0 {
 		if special, ok := dfs.ParseNode(text); ok {
@@ -39,7 +40,8 @@ func TypeOf(entry client.Entry) uint32 {
 	return cmp.Or(SpecialTypes[SpecialOf(entry).Type], syscall.S_IFREG)
 }
 
-// SnapshotOf returns the beginning of a path that names a snapshot or the directory of them, or "".
+// SnapshotOf cuts a path after the name of its snapshot, or after dfs.SnapshotDir and a slash if no name follows. It
+// returns "" for a path without dfs.SnapshotDir.
 func SnapshotOf(path string) string {
 	const step = "/" + dfs.SnapshotDir + "/"
 	dir, rest, ok := strings.Cut(path+"/", step)

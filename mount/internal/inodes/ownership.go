@@ -7,8 +7,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Ownership is what the nearest directories above something pass on to it. Its fields are attributes as they
-// are stored, and "" where no directory has one.
+// Ownership is the owner and the group that a file without its own inherits from the nearest directories above it.
+// The fields are attributes as they are stored, and "" where no directory has one.
 type Ownership struct {
 	UID, GID  string
 	GroupMode string // the mode of the directory that has the GID
@@ -28,7 +28,7 @@ func (o *Ownership) Add(dir client.Attributes) {
 	}
 }
 
-// SetAboveRoot takes what the directories above the root have.
+// SetAboveRoot sets the ownership that is inherited from the directories above the root of the mount.
 func (t *Table[F]) SetAboveRoot(o Ownership) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -38,7 +38,8 @@ func (t *Table[F]) SetAboveRoot(o Ownership) {
 // ownershipAbove collects the ownership that a node inherits, walking up from its last name. The caller holds mu.
 func (t *Table[F]) ownershipAbove(n *Node[F]) (o Ownership) {
 	dir := n.last.Dir
-	for depth := 0; dir != nil && !o.Complete() && depth < dfs.MaxPathDepth; depth++ { // renames elsewhere can make a ring of old names
+	// The depth is bounded because renames by other clients can make outdated names form a cycle.
+	for depth := 0; dir != nil && !o.Complete() && depth < dfs.MaxPathDepth; depth++ {
 		o.Add(dir.info.Attributes)
 		dir = dir.last.Dir
 	}

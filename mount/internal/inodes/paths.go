@@ -28,7 +28,7 @@ func (t *Table[F]) Cached(at Name[F], behind bool) (*Node[F], time.Duration) {
 	}
 	// The kernel looks up a name that it still caches only to create, to replace, or after ESTALE. So such a lookup
 	// goes to the cluster.
-	if n == nil || t.believed(n) {
+	if n == nil || t.kernelCaches(n) {
 		return nil, 0
 	}
 	if behind && !n.info.IsDir() {
@@ -38,26 +38,30 @@ func (t *Table[F]) Cached(at Name[F], behind bool) (*Node[F], time.Duration) {
 	if n.info.Type == client.TypeSymlink {
 		return nil, 0
 	}
-	valid := t.confirms(at, n)
+	valid := t.nameValidFor(at, n)
 	if valid == 0 {
 		return nil, 0
 	}
-	if n.lookups++; len(n.names) > 1 {
-		n.attach(at)
+	n.lookups++
+	if len(n.names) > 1 {
+		n.attach(at) // make this the first of its names
 	}
 	return n, valid
 }
 
-// confirms returns how much longer it is known that a name leads to a node. The caller holds mu.
-func (t *Table[F]) confirms(at Name[F], n *Node[F]) time.Duration {
-	if n.missing || n.info.Deleted || n.info.Path != path.Join(at.Dir.info.Path, posix.EscapeName(at.Name)) {
+// nameValidFor returns how much longer a name is known to lead to a node. The caller holds mu.
+func (t *Table[F]) nameValidFor(at Name[F], n *Node[F]) time.Duration {
+	if n.missing || n.info.Deleted {
+		return 0
+	}
+	if n.info.Path != path.Join(at.Dir.info.Path, posix.EscapeName(at.Name)) {
 		return 0
 	}
 	return min(t.validFor(n), t.validFor(at.Dir))
 }
 
-// believed tells whether the kernel still caches the name of a directory. The caller holds mu.
-func (t *Table[F]) believed(dir *Node[F]) bool {
+// kernelCaches tells whether the kernel still caches the name of a directory. The caller holds mu.
+func (t *Table[F]) kernelCaches(dir *Node[F]) bool {
 	until, cached := t.inKernel[dir]
 	return cached && time.Now().Before(until)
 }
@@ -69,15 +73,15 @@ func (t *Table[F]) RecordEntry(dir *Node[F], valid time.Duration) {
 	t.inKernel[dir] = time.Now().Add(valid)
 }
 
-// DoubtfulEntries returns the directories whose names the kernel believes, although they are not known to be current.
+// DoubtfulEntries returns the directories whose names the kernel caches, although they are not known to be current.
 func (t *Table[F]) DoubtfulEntries() (dirs []*Node[F]) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for dir := range t.inKernel {
 		switch {
-		case !t.believed(dir):
+		case !t.kernelCaches(dir):
 			delete(t.inKernel, dir)
-		case t.confirms(dir.last, dir) == 0:
+		case t.nameValidFor(dir.last, dir) == 0:
 			dirs = append(dirs, dir)
 		}
 	}
@@ -90,25 +94,26 @@ type Expected struct {
 	Path string  // from the root of the cluster
 }
 
-// Expect returns the path by which the kernel has reached a node under a name. It returns nil for the root, and
-// in a snapshot. It says ESTALE if the path is known to have changed.
+// Expect returns the path by which the kernel has reached a node under a name, for Client.Expecting. It returns nil for
+// the root and in a snapshot, and ESTALE if the path is known to have changed.
 func (t *Table[F]) Expect(at Name[F], n *Node[F]) (*Expected, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if n == t.root || !identifies(n.info) {
 		return nil, nil
 	}
-	var steps []string
-	for step := n; step != t.root; at = step.last {
-		ring := len(steps) > dfs.MaxPathDepth // renames by other clients can make outdated names form a cycle
-		if ring || at.Dir == nil || at.Dir.children[at.Name] != step {
+	var names []string // from n up to the root
+	for node := n; node != t.root; {
+		cycle := len(names) > dfs.MaxPathDepth // renames by other clients can make outdated names form a cycle
+		if cycle || at.Dir == nil || at.Dir.children[at.Name] != node {
 			return nil, syscall.ESTALE
 		}
-		steps = append(steps, posix.EscapeName(at.Name))
-		step = at.Dir
+		names = append(names, posix.EscapeName(at.Name))
+		node = at.Dir
+		at = node.last
 	}
-	slices.Reverse(steps)
-	relative := strings.Join(steps, "/")
+	slices.Reverse(names)
+	relative := strings.Join(names, "/")
 	return &Expected{
 		Ref:  dfs.Ref{Dir: t.root.info.Inode, Name: relative, Inode: n.info.Inode},
 		Path: path.Join(t.root.info.Path, relative),
@@ -121,18 +126,21 @@ func (t *Table[F]) FormerName(at Name[F], info Inode) (former Name[F], _ *Node[F
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := t.byInode[info.Inode]
-	// No rename can be inferred for an entry in a snapshot, a file with hard links, or a node that no longer has its
-	// last name.
-	if n == nil || !identifies(info) || info.Links > 1 || n.last == at || len(n.names) == 0 || n.last.Dir.children[n.last.Name] != n {
+	// No rename can be inferred for an entry in a snapshot, or for a file with hard links.
+	if n == nil || !identifies(info) || info.Links > 1 {
 		return former, nil
 	}
-	if info.IsDir() && !t.believed(n) {
+	hasLastName := len(n.names) > 0 && n.last.Dir.children[n.last.Name] == n
+	if !hasLastName || n.last == at {
+		return former, nil
+	}
+	if info.IsDir() && !t.kernelCaches(n) { // the kernel no longer uses the former name
 		return former, nil
 	}
 	return n.last, n
 }
 
-// Detach has the cluster asked again for a name.
+// Detach removes a name from the table, so that its next lookup asks the cluster.
 func (t *Table[F]) Detach(at Name[F]) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

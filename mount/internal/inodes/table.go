@@ -26,11 +26,11 @@ const RootID = 1
 // Invariants:
 //   - A node ID is given out once, and stays in byID until all its lookups are forgotten.
 //   - A response never replaces a newer one, nor the size and the times of changes that are not committed.
-//   - A node that has lost changes has no name and is not in byInode, so the next lookup makes another.
+//   - A lost node is in no directory and not in byInode, so the next lookup makes another node.
 type Table[F any] struct {
 	InheritOwner bool // is set before the first use; see View
 
-	timeout time.Duration // how long attributes are believed
+	timeout time.Duration // how long attributes are valid
 	root    *Node[F]
 	newFile func(*Node[F]) *F // see FileOf
 
@@ -42,10 +42,10 @@ type Table[F any] struct {
 	stream    stream              // of invalidations; see cache.go
 	aboveRoot Ownership
 	expired   time.Time              // see ExpireAll
-	inKernel  map[*Node[F]]time.Time // until when the kernel believes the name of a directory
+	inKernel  map[*Node[F]]time.Time // until when the kernel caches the name of a directory
 }
 
-// NewTable returns a table that has only the root. Attributes are believed for the timeout.
+// NewTable returns a table that has only the root. Attributes are valid for the timeout.
 func NewTable[F any](root Inode, timeout time.Duration, newFile func(*Node[F]) *F) *Table[F] {
 	n := &Node[F]{ID: RootID, info: root, lookups: 1}
 	t := &Table[F]{
@@ -66,14 +66,14 @@ func identifies(info Inode) bool { return SnapshotOf(info.Path) == "" }
 // Root returns the node of the mount point.
 func (t *Table[F]) Root() *Node[F] { return t.root }
 
-// Get returns nil for an ID that the kernel has forgotten.
+// Get returns the node with an ID, or nil if the kernel has forgotten it.
 func (t *Table[F]) Get(id uint64) *Node[F] {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.byID[id]
 }
 
-// Child returns nil unless the name has a node.
+// Child returns the node that has a name, or nil.
 func (t *Table[F]) Child(at Name[F]) *Node[F] {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -99,7 +99,8 @@ type Location struct {
 // InSnapshot tells whether the location lies in a snapshot, where nothing changes.
 func (p *Location) InSnapshot() bool { return SnapshotOf(p.Path) != "" }
 
-// LocationOf returns how the cluster is asked for a node.
+// LocationOf returns how the cluster is asked for a node: a directory by its inode, a file by its directory and name,
+// and a file without a name by its inode alone.
 func (t *Table[F]) LocationOf(n *Node[F]) Location {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -127,11 +128,12 @@ func (t *Table[F]) LocationIn(at Name[F]) (Location, error) {
 	return p, nil
 }
 
-// standsFor tells whether info is of the node, and not of something that has replaced it.
-func (t *Table[F]) standsFor(n *Node[F], info Inode) bool {
+// isSameFile tells whether info is of the node, and not of something that has replaced it.
+func (t *Table[F]) isSameFile(n *Node[F], info Inode) bool {
 	if n.lost || info.Inode != n.info.Inode || TypeOf(info.Entry) != TypeOf(n.info.Entry) {
 		return false
 	}
+	// Files in snapshots never change, so newer content under the same inode number belongs to another snapshot.
 	return identifies(info) || info.IsDir() || info.Version <= n.info.Version
 }
 
@@ -139,12 +141,14 @@ func (t *Table[F]) standsFor(n *Node[F], info Inode) bool {
 func (t *Table[F]) Matches(n *Node[F], entry client.Entry) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.standsFor(n, Inode{Entry: entry})
+	return t.isSameFile(n, Inode{Entry: entry})
 }
 
+// stampOf returns the stamp for a response. That is the zero stamp if the stream would not report changes of the inode.
 func (t *Table[F]) stampOf(info Inode) stamp {
 	top := strings.TrimSuffix(t.root.info.Path, "/") + "/"
-	if !identifies(info) || info.Deleted || !strings.HasPrefix(info.Path+"/", top) { // no change of it would be reported
+	inMount := strings.HasPrefix(info.Path+"/", top)
+	if !identifies(info) || info.Deleted || !inMount {
 		return stamp{}
 	}
 	return t.stream.stamp(info.Index)
@@ -153,16 +157,21 @@ func (t *Table[F]) stampOf(info Inode) stamp {
 // take stores info in the node, unless the node has something newer. An open file keeps its own version, size and
 // uncommitted attributes. The caller holds mu.
 func (t *Table[F]) take(n *Node[F], info Inode, requestedAt time.Time) {
-	older := n.known.After(requestedAt) && info.Index <= n.info.Index
-	if older || !info.IsDir() && info.Version < n.info.Version {
+	olderResponse := n.updatedAt.After(requestedAt) && info.Index <= n.info.Index
+	olderContent := !info.IsDir() && info.Version < n.info.Version
+	if olderResponse || olderContent {
 		return
 	}
+	n.updatedAt = time.Now()
 	if n.queued { // its upload is pending, so keep the local size and attributes
-		n.info.Path, n.info.Index, n.known = info.Path, max(n.info.Index, info.Index), time.Now()
+		n.info.Path = info.Path
+		n.info.Index = max(n.info.Index, info.Index)
 		return
 	}
 	own := n.info
-	n.info, n.stamp, n.requestedAt, n.known, n.missing = info, t.stampOf(info), requestedAt, time.Now(), false
+	n.stamp = t.stampOf(info) // before n.info changes, because stampOf reads the path of the root, which n may be
+	n.info, n.requestedAt = info, requestedAt
+	n.missing = false
 	if n.edits == nil {
 		if info.Version != own.Version {
 			n.pages.outdate()
@@ -195,60 +204,66 @@ func laterOf(a, b time.Time) time.Time {
 func (t *Table[F]) Learn(at Name[F], info Inode, requestedAt time.Time) *Node[F] {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	n := at.Dir.children[at.Name]
+	n := at.Dir.children[at.Name] // in a snapshot, only the name finds the node
+	if n != nil && n.queued {     // its upload has not ended, so the response does not apply
+		n.lookups++
+		return n
+	}
 	if identifies(info) {
-		if n = t.byInode[info.Inode]; n == t.root { // which was moved into what is below it by now
+		n = t.byInode[info.Inode]
+		if n == t.root { // the root was moved into one of its former subdirectories, where it needs a node of its own
 			n = nil
 		}
 	}
-	switch waiting := at.Dir.children[at.Name]; {
-	case waiting != nil && waiting.queued: // its upload has not responded yet
-		waiting.lookups++
-		return waiting
-	case n != nil && t.standsFor(n, info): // the known node serves
-	default: // an unknown inode, or one that has replaced the node
+	if n == nil || !t.isSameFile(n, info) { // an unknown inode, or one that has replaced the node
 		t.lastID++
-		n = &Node[F]{ID: t.lastID, info: info, changedAt: t.stream.changedAt(info.Inode)}
-		if t.byID[n.ID] = n; identifies(info) {
+		n = &Node[F]{ID: t.lastID, info: info, changeIndex: t.stream.changeIndex(info.Inode)}
+		t.byID[n.ID] = n
+		if identifies(info) {
 			t.byInode[info.Inode] = n
 		}
 	}
 	t.take(n, info, requestedAt)
-	if n.lookups++; at.Name != "" && !info.Deleted {
+	n.lookups++
+	if at.Name != "" && !info.Deleted {
 		n.attach(at)
 	}
 	return n
 }
 
-// Refresh takes what the cluster has said of a node, and tells whether it was of that node.
+// Refresh updates a node from the cluster's response. It returns false, and changes nothing, if the response describes
+// another file. The root is the exception: it becomes whichever directory has the mounted path now.
 func (t *Table[F]) Refresh(n *Node[F], info Inode, requestedAt time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if n == t.root && info.Inode != n.info.Inode && info.IsDir() { // another directory has its path
+	if n == t.root && info.Inode != n.info.Inode && info.IsDir() {
 		delete(t.byInode, n.info.Inode)
-		if n.info, n.children, n.changedAt = info, nil, info.Index+1; identifies(info) {
+		n.info, n.children = info, nil
+		n.changeIndex = info.Index + 1 // counts as outdated until a response with a later index arrives
+		if identifies(info) {
 			t.byInode[info.Inode] = n
 		}
 	}
-	if !t.standsFor(n, info) {
+	if !t.isSameFile(n, info) {
 		return false
 	}
 	t.take(n, info, requestedAt)
 	return true
 }
 
-// Touched takes the result of a change that this mount has made in some directories.
+// Touched updates the nodes in the result of a change by this mount. The dirs are those whose names it has changed.
 func (t *Table[F]) Touched(result Touched, requestedAt time.Time, dirs ...*Node[F]) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, dir := range dirs {
-		dir.changed = time.Now()
+		dir.namesChangedAt = time.Now()
 		dir.expire()
 	}
 	for _, info := range result.Inodes {
-		if n := t.byInode[info.Inode]; n != nil && t.standsFor(n, info) {
-			if info.Index == n.info.Index { // a change that is queued under a delegation has no index of its own
-				n.known = time.Time{}
+		if n := t.byInode[info.Inode]; n != nil && t.isSameFile(n, info) {
+			// A change that is queued under a delegation has no index of its own. Keep take from dropping it as old.
+			if info.Index == n.info.Index {
+				n.updatedAt = time.Time{}
 			}
 			t.take(n, info, requestedAt)
 		}
@@ -285,10 +300,11 @@ func (t *Table[F]) Exchanged(a, b Name[F], result Touched) {
 	move(wasB, b, a)
 }
 
-// nameChanged keeps a lookup that was under way from bringing an old name back.
+// nameChanged records the log index at which a node's name has changed. The response to an earlier lookup then counts
+// as outdated, and cannot bring the old name back. The caller holds mu.
 func (t *Table[F]) nameChanged(n *Node[F], result Touched) {
 	if len(result.Inodes) > 0 {
-		n.changedAt = max(n.changedAt, result.Inodes[0].Index)
+		n.changeIndex = max(n.changeIndex, result.Inodes[0].Index)
 	}
 }
 
@@ -304,7 +320,9 @@ func (t *Table[F]) Unnamed(at Name[F], n *Node[F], result Touched) {
 	n.detach(at)
 	described := slices.ContainsFunc(result.Inodes, func(info Inode) bool { return info.Inode == result.Inode })
 	if result.Inode == n.info.Inode && !described {
-		n.info.Deleted, n.info.Links, n.info.CTime = n.info.Links < 2, max(0, n.info.Links-1), time.Now()
+		n.info.Deleted = n.info.Links < 2 // Links is 0 for a file without hard links
+		n.info.Links = max(0, n.info.Links-1)
+		n.info.CTime = time.Now()
 		n.expire()
 	}
 }
@@ -318,7 +336,7 @@ func (t *Table[F]) Failed(n *Node[F], err error) error {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	n.distrust()
+	n.expirePath()
 	return syscall.ESTALE
 }
 
@@ -329,11 +347,11 @@ func (t *Table[F]) NotFound(n *Node[F]) {
 	n.missing = true
 }
 
-// Vanished notes that nothing had a name when the cluster was asked.
+// Vanished removes a name that the cluster has not found, unless this mount has changed the directory meanwhile.
 func (t *Table[F]) Vanished(at Name[F], requestedAt time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if n := at.Dir.children[at.Name]; n != nil && at.Dir.changed.Before(requestedAt) {
+	if n := at.Dir.children[at.Name]; n != nil && at.Dir.namesChangedAt.Before(requestedAt) {
 		n.detach(at)
 	}
 }
@@ -342,10 +360,10 @@ func (t *Table[F]) Vanished(at Name[F], requestedAt time.Time) {
 func (t *Table[F]) UnchangedSince(dir *Node[F], since time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return dir.changed.Before(since)
+	return dir.namesChangedAt.Before(since)
 }
 
-// Above returns the directory in which a node was seen last; for the root, itself.
+// Above returns the directory in which a node was seen last. For the root, or a node without a name, it returns n.
 func (t *Table[F]) Above(n *Node[F]) *Node[F] {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -362,7 +380,7 @@ func (t *Table[F]) LastName(n *Node[F]) Name[F] {
 	return n.last
 }
 
-// Forget takes lookups from a node, and drops it with the last.
+// Forget subtracts from a node's count of lookups, and drops the node when the count reaches 0.
 func (t *Table[F]) Forget(id, lookups uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -370,7 +388,8 @@ func (t *Table[F]) Forget(id, lookups uint64) {
 	if n == nil || n == t.root {
 		return
 	}
-	if n.lookups -= lookups; n.lookups == 0 {
+	n.lookups -= lookups
+	if n.lookups == 0 {
 		n.freeNames()
 		t.unindex(n)
 		delete(t.byID, id)
@@ -390,8 +409,8 @@ func (t *Table[F]) NotStored(at dfs.Ref, made bool) []uint64 {
 	t.mu.Lock()
 	n, dir := t.byInode[at.Inode], t.byInode[at.Dir]
 	if n != nil {
-		n.distrust()
-		n.expire()
+		n.expirePath()
+		n.expire() // expirePath skips a node without a name
 		if made {
 			t.abandon(n)
 		}
@@ -423,8 +442,8 @@ type Surplus struct {
 	Directory bool
 }
 
-// Surplus returns nothing to forget while the table has at most limit nodes. Beyond that it picks unused nodes at
-// random, until three quarters of limit would remain. Count is the current number of nodes.
+// Surplus picks nodes for the kernel to forget, once the table has more than limit. It picks unused nodes at random,
+// until three quarters of limit would remain. It also returns the current number of nodes.
 func (t *Table[F]) Surplus(limit int) (picked []Surplus, count int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -442,7 +461,7 @@ func (t *Table[F]) Surplus(limit int) (picked []Surplus, count int) {
 	return picked, len(t.byID)
 }
 
-// OpenNodes returns those that have a write buffer.
+// OpenNodes returns the nodes that have a write buffer.
 func (t *Table[F]) OpenNodes() []*Node[F] {
 	t.mu.Lock()
 	defer t.mu.Unlock()
