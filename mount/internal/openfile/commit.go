@@ -17,35 +17,40 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-// Commit makes the changes durable and visible. It outlasts an outage. After an error the file is Held or Lost.
+// Commit makes the changes durable and visible. It waits through an outage. After an error the file is Held or Lost.
 func (f *File[F]) Commit() error {
 	// Another machine may have set attributes that are deferred here. A fresh stat drops those from the commit.
 	if f.m.Nodes.MayBeOvertaken(f.Node) && f.State() != Lost {
 		_ = f.m.Restat(f.m.persistent(), f.Node) // the commit reports a file that is gone
 	}
-	if err := f.Ready(); err != nil || !f.m.Nodes.IsDirty(f.Node) {
+	if err := f.Ready(); err != nil {
 		return err
 	}
-	requestedAt, wasHeld := time.Now(), f.State() == Held
-	merge := func() error { return f.store((*writebuffer.Buffer).Merge) }
-	err := f.send(f.m.persistent(), merge)
-	if f.saveIfDeleted(err) {
-		wasHeld, err = false, f.send(f.m.persistent(), merge)
+	if !f.m.Nodes.IsDirty(f.Node) {
+		return nil
 	}
-	f.made = false
+	requestedAt := time.Now()
+	wasHeld := f.State() == Held
+	merge := func() error { return f.commitOnce((*writebuffer.Buffer).Merge) }
+	err := f.send(f.m.persistent(), merge)
+	if f.saveIfDeleted(err) { // another client has deleted the file; the open handles still need the changes
+		wasHeld = false // the changes were reported as lost, so do not log that they are stored
+		err = f.send(f.m.persistent(), merge)
+	}
+	f.isNew = false
 	switch {
 	case err == nil:
 		if wasHeld {
 			f.m.Log.Info("the changes of a file that were refused are stored", "path", f.path())
 		}
-		return f.record(inodes.NoEdit, nil)
+		return f.afterUse(inodes.NoEdit, nil)
 	case f.State() == Lost || f.writeBuffer.Err() != nil || !f.m.mayRetry(err): // no retry can succeed
 		return f.Lose(err)
 	}
 	// The rejection may end: hold the file, and have the timer retry.
-	f.describe(inodes.NoEdit)
+	f.updateNode(inodes.NoEdit)
 	f.apply(refused, err)
-	f.postpone(time.Since(requestedAt))
+	f.retryLater(time.Since(requestedAt))
 	return AboutContent(err)
 }
 
@@ -53,20 +58,22 @@ func (f *File[F]) Commit() error {
 // has ended that is true of every error: Abandon then saves the changes.
 func (m *Mount[F]) mayRetry(err error) bool {
 	switch client.CodeOf(err) {
-	case client.ErrUnknownOutcome: // the login has ended before the response came; the write buffer sends no append twice
+	case client.ErrUnknownOutcome:
+		// The login has ended before the response came. A retry is safe: the write buffer sends no append twice.
 		return true
-	case client.ErrUnavailable, client.ErrTimeout: // of reading back a chunk, which does not wait through an outage
+	case client.ErrUnavailable, client.ErrTimeout:
+		// The commit had to read a chunk back, and reads do not wait through an outage.
 		return true
 	}
 	return waiting.IsRejection(err) || m.Life.Err() != nil
 }
 
-// store sends the changes once, with the attributes that go with them.
-func (f *File[F]) store(merge func(*writebuffer.Buffer, dfs.Attributes) error) error {
+// commitOnce sends the changes by calling merge, together with the attributes that go with them.
+func (f *File[F]) commitOnce(merge func(*writebuffer.Buffer, dfs.Attributes) error) error {
 	nodes, requestedAt := f.m.Nodes, time.Now()
 	attributes, err := client.NewAttributes(nodes.BeginCommit(f.Node))
-	f.described = inodes.Inode{}
-	f.pending.Store(0) // the cluster may count them at any moment
+	f.committedInode = inodes.Inode{}
+	f.pendingQuota.Store(0) // the cluster may charge these bytes at any moment now, and they must not count twice
 	switch {
 	case err != nil: // returned below
 	case f.writeBuffer.Changed():
@@ -80,8 +87,9 @@ func (f *File[F]) store(merge func(*writebuffer.Buffer, dfs.Attributes) error) e
 	f.commits++
 	f.mapped = false
 	nodes.EndCommit(f.Node, f.writeBufferState())
-	if f.described.Inode != 0 && !f.m.Writeback { // a queue may know better by now
-		nodes.Touched(inodes.Touched{Inodes: []inodes.Inode{f.described}}, requestedAt)
+	// Update the node from the response. With Writeback the response may be older than changes that are still queued.
+	if f.committedInode.Inode != 0 && !f.m.Writeback {
+		nodes.Touched(inodes.Touched{Inodes: []inodes.Inode{f.committedInode}}, requestedAt)
 	}
 	return nil
 }
@@ -130,8 +138,9 @@ const (
 	Replacing               // it is moved over another file
 )
 
-// Publish commits before a file, or a directory above it, gets a name. Otherwise a program that renames before it closes, or that ignores
-// the error of close, would publish a file without its content. A held log can be rotated all the same.
+// Publish commits before a file, or a directory above it, gets a name. Otherwise a program that renames before it
+// closes, or that ignores the error of close, would publish a file without its content. The rename of a Held file is
+// allowed only if it looks like the rotation of a log.
 func (f *File[F]) Publish(how Naming) error {
 	if f.State() == Lost {
 		return syscall.EIO
@@ -149,13 +158,19 @@ func (f *File[F]) Publish(how Naming) error {
 // name.
 func (f *File[F]) isLog(how Naming) bool {
 	open := f.AnyHandle(func(h *Handle) bool { return h.Writable })
-	return f.appends && open || (f.appends || open) && how == Moved && f.writeBuffer.Entry().Size > 0
+	switch {
+	case f.appends && open:
+		return true
+	case f.appends || open:
+		return how == Moved && f.writeBuffer.Entry().Size > 0
+	}
+	return false
 }
 
 // DeferAttributes has attributes go with the first commit of a new file, as tar and cp set them before the close. It
 // returns false, and does nothing, unless the file is new: nobody else has seen its content yet.
 func (f *File[F]) DeferAttributes(set map[string]string) (deferred bool, _ error) {
-	if !f.made || f.State() == Lost || !f.writeBuffer.Changed() {
+	if !f.isNew || f.State() == Lost || !f.writeBuffer.Changed() {
 		return false, nil
 	}
 	if _, err := client.NewAttributes(set); err != nil {
@@ -165,7 +180,8 @@ func (f *File[F]) DeferAttributes(set map[string]string) (deferred bool, _ error
 	return true, nil
 }
 
-// finishSave tells the cluster that a file is whole, once all handles that have changed it are gone.
+// finishSave tells the cluster that a file is whole, once all handles that have changed it are gone. A save is the
+// series of commits up to then: it makes one version in a versioned bucket, and webhooks hear only of its end.
 func (f *File[F]) finishSave() error {
 	stillSaving := f.AnyHandle(func(h *Handle) bool { return h.saving.Load() })
 	if !f.unfinished || f.State() != Clean || stillSaving {
@@ -175,7 +191,7 @@ func (f *File[F]) finishSave() error {
 	if err := f.m.Cluster.FlushInode(f.m.Life, f.writeBuffer.Entry().Inode); err != nil {
 		return err
 	}
-	return f.record(inodes.NoEdit, f.writeBuffer.FinishSave())
+	return f.afterUse(inodes.NoEdit, f.writeBuffer.FinishSave())
 }
 
 // finish commits the file for the last time, at the end of the mount.
@@ -183,15 +199,19 @@ func (f *File[F]) finish() error {
 	if f.State() == Closed {
 		return nil
 	}
-	if !f.writeBuffer.Changed() || f.mapped { // else no program has said that the save is complete
+	// The kernel may have dropped the release of a handle, so end the saves of all handles. But uncommitted writes
+	// that are not from a mapping show that no close has come: the program has not completed that save.
+	if !f.writeBuffer.Changed() || f.mapped {
 		for _, h := range f.Handles() {
 			h.saving.Store(false)
 		}
 	}
-	if err := cmp.Or(f.CommitIfOpen(), f.finishSave()); !f.endsWithItsHandles() {
-		return err
+	commitErr := f.CommitIfOpen()
+	finishErr := f.finishSave()
+	if f.endsWithItsHandles() {
+		return nil // the file is deleted, so nobody misses its changes
 	}
-	return nil
+	return cmp.Or(commitErr, finishErr)
 }
 
 // CloseLater starts the commit of a close in the background, and returns true, if Mount.Writeback lets the close
@@ -203,40 +223,55 @@ func (f *File[F]) CloseLater(h *Handle) bool {
 		return false
 	}
 	var late *delegation.LateClose
-	if f.made && f.Check(h) == nil && len(f.holders) == 0 && !f.mapped && f.State() != Held {
+	if f.mayCloseLater(h) {
 		late = m.Cluster.BeginClose(m.Nodes.LocationOf(f.Node).Ref, f.writeBuffer.Size(), m.Nodes.Info(f.Node).CTime)
 	}
 	if late == nil {
 		f.Give()
 		return false
 	}
-	f.late.Store(late)
+	f.lateClose.Store(late)
 	dirs := m.Nodes.Lineage(m.Nodes.Above(f.Node))
 	m.Go(func() {
 		batch.GrowStack()
-		if f.writeBuffer.Changed() {
-			<-late.Started()
-		}
-		f.writeBuffer.Fence(late.Token())
-		err := f.Commit()
-		for f.State() == Held && late.Repeats(err) { // it stays a part of the queue, for which fsync and rm wait
-			err = f.Commit()
-		}
-		if err != nil {
-			m.Losses.record(err, true, dirs...)
-		}
-		f.writeBuffer.Fence(f.term.Token)
-		f.late.Store(nil)
-		late.End(err != nil)
+		f.commitLateClose(late, dirs)
 		f.Give()
 	})
 	return true
 }
 
-// LateClose returns a channel that is closed when the commit of CloseLater has ended, or nil if there is none.
-// To ask for the lock would hurry that commit. It needs no lock.
+// mayCloseLater tells whether the file is new, and nothing requires its commit to end before the close returns.
+func (f *File[F]) mayCloseLater(h *Handle) bool {
+	if !f.isNew || f.Check(h) != nil {
+		return false
+	}
+	hasLocks := len(f.holders) > 0
+	return !hasLocks && !f.mapped && f.State() != Held
+}
+
+// commitLateClose is the background work of CloseLater. A failure is recorded for dirs, the directories above the file.
+func (f *File[F]) commitLateClose(late *delegation.LateClose, dirs []uint64) {
+	if f.writeBuffer.Changed() {
+		<-late.Started()
+	}
+	f.writeBuffer.Fence(late.Token()) // this commit depends on the delegation, not on the session
+	err := f.Commit()
+	// Retry here and not by the timer, so that fsync and rm, which wait for late closes, wait for the retries too.
+	for f.State() == Held && late.Repeats(err) {
+		err = f.Commit()
+	}
+	if err != nil {
+		f.m.Losses.record(err, afterClose, dirs...)
+	}
+	f.writeBuffer.Fence(f.term.Token)
+	f.lateClose.Store(nil)
+	late.End(err != nil)
+}
+
+// LateClose returns a channel that is closed when the commit of CloseLater has ended, or nil if there is none. Unlike
+// waiting in Take, waiting on the channel does not hurry that commit. It needs no lock.
 func (f *File[F]) LateClose() <-chan struct{} {
-	if late := f.late.Load(); late != nil {
+	if late := f.lateClose.Load(); late != nil {
 		return late.Done()
 	}
 	return nil

@@ -23,5 +23,7 @@
 //     file that another has deleted. So an unlock need not wait for ever. (session.go, locks.go)
 //  5. Lost bytes are saved in a local file, which the log names. (losses.go)
 //
+// A "late close" is unrelated to rule 4: it is a commit that goes on after its close has returned (File.CloseLater).
+//
 // One goroutine at a time has the lock of a file (lock.go). All methods of File need it, unless they say otherwise.
 package openfile

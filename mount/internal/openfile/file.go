@@ -24,13 +24,15 @@ type File[F any] struct {
 	Node *inodes.Node[F]
 
 	m       *Mount[F]
-	lock    chan struct{}                        // holds a token while the file is locked
-	state   atomic.Uint32                        // it changes only under the lock, as do the next two
-	fence   atomic.Uint64                        // the session of its locks; 0 without any
-	pending atomic.Int64                         // quota bytes that its next commit will take; see charge
-	retryAt atomic.Pointer[time.Time]            // nil unless the timer is set
-	late    atomic.Pointer[delegation.LateClose] // the background commit of CloseLater; may be nil
+	lock    chan struct{} // holds a token while the file is locked
 	handles handleSet
+
+	// These can be read without the lock. The first three change only under it.
+	state        atomic.Uint32
+	lockSession  atomic.Uint64                        // the session of its fcntl and flock locks; 0 without any
+	pendingQuota atomic.Int64                         // quota bytes that its next commit will take; see quotaCost
+	retryAt      atomic.Pointer[time.Time]            // when Retry is due; nil unless the timer is set
+	lateClose    atomic.Pointer[delegation.LateClose] // the background commit of CloseLater; may be nil
 
 	writeBuffer *writebuffer.Buffer // nil while it is Closed
 	cause       error               // why it is Held or Lost
@@ -40,33 +42,37 @@ type File[F any] struct {
 // whileOpen holds the fields of a File that are reset when it is closed. "Late" changes are those of rule 4 in
 // doc.go.
 type whileOpen struct {
-	// Shown is a size that programs are known to see at least. It shrinks with the write buffer; the caller raises it.
+	// Shown is a lower bound of the size that the kernel shows to programs. This package lowers it when the write
+	// buffer shrinks. The caller raises it when the kernel has learned a larger size.
 	Shown int64
 
-	users     int          // between Enter and Leave
-	commits   uint64       // that have stored changes
-	described inodes.Inode // by the response to the last commit; may be zero
-	heldSince time.Time    // when it last became Held
-	saved     string       // the local file with its lost bytes; "" for none
+	users          int          // callers between Enter and Leave, and open handles
+	commits        uint64       // how many commits have stored changes
+	committedInode inodes.Inode // from the response to the last commit; may be zero
+	heldSince      time.Time    // when the file last became Held
+	saved          string       // the local file with its lost bytes; "" for none
 
-	made       bool // the current open created it, and nothing was committed since
-	removed    bool // this mount has deleted it, or knew it to be deleted before its changes were late
-	unfinished bool // it was made or changed since finishSave last told the cluster that it is whole
-	appends    bool // its changes are appends
-	mapped     bool // one of them was written through a mapping
-	everEdited bool // it was written other than by appends
-	everMapped bool // it was written through a mapping
+	// deletionKnown says that the changes are knowingly made to a deleted file: this mount has deleted it, or learned
+	// of the deletion before the changes were late. Otherwise a late commit to a deleted file fails.
+	deletionKnown bool
 
-	term      Term      // the session that its commits name; see session.go
-	revoked   bool      // the cluster has revoked it from the session, and waits for Rejoin
-	guardedAt time.Time // what was written before is late
-	foreignAt time.Time // when the write buffer has last met the commit of another writer
-	deletedAt time.Time // when it has heard that another has deleted it
-	first     uint64    // the version that it was opened with
+	isNew      bool // the current open created the file, and nothing was committed since
+	unfinished bool // the file was created or changed since finishSave last told the cluster that it is whole
+	appends    bool // the uncommitted changes are appends
+	mapped     bool // an uncommitted change was written through a mapping
+	everEdited bool // the file was written other than by appends
+	everMapped bool // the file was written through a mapping
 
-	holders          map[Holder]*holderLocks // that may have locks
-	lockedIn         uint64                  // its directory when the first of those came
-	lossesBeforeLock int                     // Losses.queuedIn of that directory then
+	term          Term      // the session that its commits name; see session.go
+	revoked       bool      // the cluster has revoked the file from the session, and waits for Rejoin
+	guardedAt     time.Time // of the last change of session or revocation; what was written before is late
+	foreignAt     time.Time // when the write buffer last met the commit of another writer
+	deletedAt     time.Time // when the mount learned that another client has deleted the file
+	openedVersion uint64    // the version that the file was opened with
+
+	holders          map[Holder]*holderLocks // all that may have fcntl or flock locks
+	lockDir          uint64                  // the inode of the file's directory when the first holder came
+	lossesBeforeLock int                     // Losses.queuedIn(lockDir) at that time
 }
 
 // NewFile returns a File that is Closed.
@@ -100,10 +106,11 @@ func (f *File[F]) Enter(ctx context.Context, stored *client.File) error {
 	if f.State() == Lost {
 		f.closeIfUnused()
 	}
-	if !nodes.LocationOf(f.Node).Attached {
+	switch {
+	case !nodes.LocationOf(f.Node).Attached:
 		err = syscall.ESTALE
-	} else if f.State() == Closed {
-		return f.begin(ctx, stored)
+	case f.State() == Closed: // also a Lost file that was just closed: its error ends with that
+		return f.open(ctx, stored)
 	}
 	closeFile(stored)
 	if err == nil {
@@ -112,7 +119,8 @@ func (f *File[F]) Enter(ctx context.Context, stored *client.File) error {
 	return err
 }
 
-func (f *File[F]) begin(ctx context.Context, stored *client.File) (err error) {
+// open gives a Closed file a write buffer and its first user. It takes ownership of stored, as Enter does.
+func (f *File[F]) open(ctx context.Context, stored *client.File) (err error) {
 	entry := f.m.Nodes.BeginEdits(f.Node)
 	// The write buffer must begin with the version that the node describes.
 	if stored != nil && stored.Entry().Version != entry.Version {
@@ -131,7 +139,10 @@ func (f *File[F]) begin(ctx context.Context, stored *client.File) (err error) {
 		f.m.Nodes.EndEdits(f.Node)
 		return err
 	}
-	f.whileOpen = whileOpen{users: 1, Shown: entry.Size, first: entry.Version, removed: f.m.Nodes.Info(f.Node).Deleted, term: f.m.Session.Term()}
+	f.whileOpen = whileOpen{
+		users: 1, Shown: entry.Size, openedVersion: entry.Version,
+		deletionKnown: f.m.Nodes.Info(f.Node).Deleted, term: f.m.Session.Term(),
+	}
 	f.writeBuffer.Fence(f.term.Token)
 	f.apply(opened, nil)
 	f.m.setOpen(f, true)
@@ -149,18 +160,21 @@ func (f *File[F]) newWriteBuffer(entry client.Entry, stored *client.File) (*writ
 	if err != nil {
 		return nil, err
 	}
-	writeBuffer.Around(m.requests().Around(func(ctx context.Context, send func(inodes.Operations) (inodes.Committed, error)) error {
-		if f.sleptUnnoticed() { // while the chunks were sent
+	// Each commit goes through the delegator, which adds the queued operations that must come before it.
+	commit := func(ctx context.Context, send func(inodes.Operations) (inodes.Committed, error)) error {
+		if f.sleptUnnoticed() { // while the chunks were uploaded
 			return errSlept
 		}
-		return m.Cluster.Commit(ctx, entry.Inode, func(before inodes.Operations) (inodes.Committed, error) {
-			committed, err := send(before)
-			f.described = committed.File
+		return m.Cluster.Commit(ctx, entry.Inode, func(queued inodes.Operations) (inodes.Committed, error) {
+			committed, err := send(queued)
+			f.committedInode = committed.File
 			return committed, err
 		})
-	}))
+	}
+	writeBuffer.Around(m.requests().Around(commit))
 	writeBuffer.BeginSave()
-	writeBuffer.Supervise(m.CommitInterval, func() bool { return !f.removed })
+	mustHaveName := func() bool { return !f.deletionKnown } // a late commit then fails if the file is deleted
+	writeBuffer.Supervise(m.CommitInterval, mustHaveName)
 	return writeBuffer, nil
 }
 
@@ -173,13 +187,15 @@ func (f *File[F]) Leave() {
 // HasOneUser tells whether the caller is the only one that has entered.
 func (f *File[F]) HasOneUser() bool { return f.users == 1 }
 
-// closeIfUnused leaves a file open while it has changes, or locks that the cluster has yet to release.
+// closeIfUnused closes the file, unless it has users, uncommitted changes, or locks that the cluster has yet to
+// release.
 func (f *File[F]) closeIfUnused() {
 	if f.State() == Closed || f.users > 0 || len(f.holders) > 0 {
 		return
 	}
 	wasLost := f.State() == Lost
-	if f.apply(unused, nil); f.State() != Closed {
+	f.apply(unused, nil)
+	if f.State() != Closed { // it is Dirty or Held
 		return
 	}
 	if wasLost && f.m.Nodes.Discard(f.Node, f.writeBuffer.Entry()) {
@@ -192,7 +208,7 @@ func (f *File[F]) closeIfUnused() {
 	f.m.Session.Done(inode)
 	f.writeBuffer, f.whileOpen = nil, whileOpen{}
 	f.retryAt.Store(nil)
-	f.fence.Store(0)
+	f.lockSession.Store(0)
 }
 
 // Follow tells the write buffer where the file is, and of the newest version that is known. It makes no request, and
@@ -201,24 +217,29 @@ func (f *File[F]) Follow() {
 	if state := f.State(); state == Closed || state == Lost {
 		return
 	}
-	_ = f.writeBuffer.Moved(f.path()) // a path that has grown too long: the pin finds the file
+	// Moved fails if the path has grown too long. That does no harm: the cluster finds an open file by its pin.
+	_ = f.writeBuffer.Moved(f.path())
 	// A late close commits on condition of the version that it began with, so it must not follow a newer one.
-	if f.late.Load() != nil {
+	if f.lateClose.Load() != nil {
 		return
 	}
-	// If writeBuffer.Follow fails, the call that has broken the write buffer has already marked the file as Lost.
 	newer := f.m.Nodes.TakeNewer(f.Node)
-	if newer == nil || f.writeBuffer.Follow(clientcore.Of(f.m.Client).Committed(newer.Entry)) != nil {
+	if newer == nil {
 		return
+	}
+	entry := clientcore.Of(f.m.Client).Committed(newer.Entry)
+	if f.writeBuffer.Follow(entry) != nil {
+		return // the write buffer is broken, and the call that broke it has marked the file as Lost
 	}
 	f.m.Nodes.Followed(f.Node, newer.Version)
-	f.describe(inodes.NoEdit)
+	f.updateNode(inodes.NoEdit)
 	if f.writeBuffer.Overtaken() {
-		f.hurry()
+		f.retryNow()
 	}
 }
 
-// Ready comes before each use of the write buffer. It is Follow that also finds out whether the file is lost.
+// Ready brings the file up to date with the session and the node table, and returns an error if the file is Lost,
+// or becomes so. It makes no request. Call it before each use of the write buffer.
 func (f *File[F]) Ready() error {
 	f.checkSession()
 	f.Follow()
@@ -226,8 +247,12 @@ func (f *File[F]) Ready() error {
 	case f.State() == Lost: // Err returns the cause
 	case f.writeBuffer.Overtaken(): // another client has written to it, so its late commit would fail
 		return f.Lose(errOvertaken)
-	case f.State() != Held && !f.writeBuffer.Late() && f.removed != f.m.Nodes.Info(f.Node).Deleted:
-		f.removed, f.deletedAt = !f.removed, time.Now() // the changes are not late, so removed follows the node
+	case f.State() == Held || f.writeBuffer.Late(): // late changes must not accept a deletion that came after them
+	default:
+		if deleted := f.m.Nodes.Info(f.Node).Deleted; deleted != f.deletionKnown {
+			f.deletionKnown = deleted
+			f.deletedAt = time.Now()
+		}
 	}
 	return f.Err()
 }
@@ -244,37 +269,42 @@ func (f *File[F]) Read(h *Handle, read func(*writebuffer.Buffer) error) error {
 	if err := f.Usable(h); err != nil {
 		return err
 	}
-	return f.record(inodes.NoEdit, read(f.writeBuffer))
+	return f.afterUse(inodes.NoEdit, read(f.writeBuffer))
 }
 
-// describe copies the size and the version of the write buffer to the node table, and updates Shown and pending.
-func (f *File[F]) describe(what inodes.Edit) {
+// updateNode copies the size and the version of the write buffer to the node table, and updates Shown and
+// pendingQuota.
+func (f *File[F]) updateNode(what inodes.Edit) {
 	state := f.writeBufferState()
 	f.Shown = min(f.Shown, state.Size)
-	f.pending.Store(charge(f.writeBuffer.Entry(), state, 0))
+	f.pendingQuota.Store(quotaCost(f.writeBuffer.Entry(), state, 0))
 	f.m.Nodes.RecordWriteBuffer(f.Node, state, what)
 }
 
+// writeBufferState describes the write buffer for the node table. It also sets foreignAt, because the write buffer
+// reports the commit of another writer only once.
 func (f *File[F]) writeBufferState() inodes.WriteBufferState {
-	d := f.writeBuffer
-	state := inodes.WriteBufferState{Version: d.Version(), Size: d.Size(), Allocated: d.Allocated(), Changed: d.Changed(), Foreign: d.Foreign()}
+	b := f.writeBuffer
+	state := inodes.WriteBufferState{
+		Version: b.Version(), Size: b.Size(), Allocated: b.Allocated(), Changed: b.Changed(), Foreign: b.Foreign(),
+	}
 	if state.Foreign {
 		f.foreignAt = time.Now()
 	}
 	return state
 }
 
-// record updates the node and the state after a use of the write buffer, which may have committed, met another
-// writer, or been rejected. It returns the error for the caller. The next Commit decides whether a rejection is
-// temporary.
-func (f *File[F]) record(what inodes.Edit, err error) error {
+// afterUse updates the node and the state after a use of the write buffer, which may have committed, met another
+// writer, or been rejected. It takes the error of that use, and returns the error for the caller. Any rejection makes
+// the file Held; the next Commit decides whether the rejection is temporary.
+func (f *File[F]) afterUse(what inodes.Edit, err error) error {
 	if f.State() == Lost {
 		return f.cause
 	}
 	if lost := f.writeBuffer.Err(); lost != nil {
 		return f.Lose(lost)
 	}
-	f.describe(what)
+	f.updateNode(what)
 	if f.m.Nodes.IsDirty(f.Node) {
 		f.apply(changed, nil)
 	} else {

@@ -33,59 +33,64 @@ const (
 type spaceCache struct {
 	mu      sync.Mutex
 	written int64 // bytes by which files have grown
-	byDir   map[string]allowance
+	byDir   map[string]cachedSpace
 }
 
-// allowance is the cached free space of one directory.
-type allowance struct {
+// cachedSpace is the cached free space of one directory.
+type cachedSpace struct {
 	free    int64 // under its quotas
 	full    bool  // the DataNodes are full
 	written int64 // spaceCache.written when free was measured
 	until   time.Time
 }
 
-// spend counts the growth of a write, and tells whether the cache admits the write without a request. A write that
+// admit counts the growth of a write, and tells whether the cache admits the write without a request. A write that
 // does not grow its file needs a request only after the DataNodes were reported full, so that a database does not
 // wait for one every second.
-func (r *spaceCache) spend(dir string, growth int64) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	known := r.byDir[dir]
+func (c *spaceCache) admit(dir string, growth int64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	known := c.byDir[dir]
 	if growth <= 0 {
 		return !known.full
 	}
-	r.written += growth
-	return time.Now().Before(known.until) && !known.full && r.written-known.written <= known.free
+	c.written += growth
+	fresh := time.Now().Before(known.until)
+	writtenSince := c.written - known.written
+	return fresh && !known.full && writtenSince <= known.free
 }
 
-// knows tells whether the cached free space of a directory is still believed.
-func (r *spaceCache) knows(dir string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return time.Now().Before(r.byDir[dir].until)
+// isFresh tells whether the cache has an entry for a directory that has not expired.
+func (c *spaceCache) isFresh(dir string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.Now().Before(c.byDir[dir].until)
 }
 
-func (r *spaceCache) learn(dir string, free int64, full bool, age time.Duration) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.byDir == nil || len(r.byDir) >= maxSpaces {
-		r.byDir = make(map[string]allowance)
+func (c *spaceCache) put(dir string, free int64, full bool, age time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byDir == nil || len(c.byDir) >= maxSpaces {
+		c.byDir = make(map[string]cachedSpace)
 	}
-	r.byDir[dir] = allowance{free, full, r.written, time.Now().Add(age)}
+	c.byDir[dir] = cachedSpace{free, full, c.written, time.Now().Add(age)}
 }
 
 // RecordSpace caches the free space, which may be nil, that came with the opening of a file. It replaces a valid
 // cache entry only if the DataNodes are now full.
 func (m *Mount[F]) RecordSpace(file string, freeSpace *client.Room) {
 	dir := path.Dir(file)
-	if freeSpace == nil || m.space.knows(dir) && !freeSpace.Full {
+	if freeSpace == nil {
+		return
+	}
+	if m.space.isFresh(dir) && !freeSpace.Full {
 		return
 	}
 	free := freeSpace.QuotaBytes
 	for _, bytes := range m.pendingByDir(free, nil) {
 		free -= bytes
 	}
-	m.space.learn(dir, free, freeSpace.Full, spaceAge)
+	m.space.put(dir, free, freeSpace.Full, spaceAge)
 }
 
 // pendingByDir sums, by directory, the quota bytes that the next commits of all files other than except will take. It
@@ -96,7 +101,7 @@ func (m *Mount[F]) pendingByDir(quota int64, except *File[F]) map[string]int64 {
 	}
 	pending := make(map[string]int64)
 	for _, f := range m.files() {
-		bytes := f.pending.Load()
+		bytes := f.pendingQuota.Load()
 		if f == except || bytes == 0 {
 			continue
 		}
@@ -110,9 +115,10 @@ func (m *Mount[F]) pendingByDir(quota int64, except *File[F]) map[string]int64 {
 // refusedGrowth is a write that has not fitted, and the size that its file had.
 type refusedGrowth struct{ bytes, size int64 }
 
-// checkSpaceOf is checkSpace, but after a write of the handle was rejected, a smaller write at the same file size is
-// checked as if it were as large. A local disk would be full after the first failure, so programs such as zip check
-// only their last write, and would take a file with a gap for whole.
+// checkSpaceOf is checkSpace for a write through a handle, with two more rules. A write that reusesTruncated is
+// admitted. And once a write has exceeded a quota, a smaller write at the same file size counts as equally large, so
+// that it fails too. Programs such as zip check only their last write, because a full local disk stays full. They
+// would take a file with a gap for whole.
 func (f *File[F]) checkSpaceOf(h *Handle, growth int64) error {
 	size := f.writeBuffer.Size()
 	if growth > 0 && size == h.refused.size {
@@ -122,7 +128,7 @@ func (f *File[F]) checkSpaceOf(h *Handle, growth int64) error {
 	if growth > 0 && dfs.CodeOf(err) == dfs.OverQuota {
 		h.refused = refusedGrowth{growth, size}
 	}
-	if f.reusesTruncated(h, growth, err) && f.m.held.Load() < maxHeld {
+	if f.reusesTruncated(h, growth, err) && f.m.heldFiles.Load() < maxHeld {
 		return nil
 	}
 	return err
@@ -137,10 +143,10 @@ func (f *File[F]) reusesTruncated(h *Handle, growth int64, rejection error) bool
 }
 
 // checkSpace refuses a write whose commit would certainly fail: shells do not check close, and a refused commit holds
-// up the earlier writes too.
+// up the earlier writes too. The write adds growth bytes to the file; 0 or less if it only overwrites.
 func (f *File[F]) checkSpace(growth int64) error {
 	m, info := f.m, f.m.Nodes.Info(f.Node)
-	if m.Session.Rejection() != nil {
+	if m.Session.Rejection() != nil { // the cluster has refused the mount's key: ask whether it still does
 		ctx, cancel := context.WithTimeout(m.Life, spaceWait)
 		defer cancel()
 		m.Session.Renew(ctx)
@@ -148,26 +154,28 @@ func (f *File[F]) checkSpace(growth int64) error {
 			return rejection
 		}
 	}
-	if m.held.Load() >= maxHeld {
+	if m.heldFiles.Load() >= maxHeld {
 		return dfs.Errorf(dfs.NoSpace, "the cluster refuses the changes of %d files of this mount; make room for them, or delete them", maxHeld)
 	}
-	if covered, quota := m.Cluster.Writable(info.Inode); covered && !quota { // a write delegation without a quota
+	if delegated, hasQuota := m.Cluster.Writable(info.Inode); delegated && !hasQuota {
 		return nil
 	}
-	dir, growth := path.Dir(info.Path), min(growth, maxGrowth)
-	if m.space.spend(dir, growth) {
+	dir := path.Dir(info.Path)
+	growth = min(growth, maxGrowth)
+	if m.space.admit(dir, growth) {
 		return nil
 	}
 	return f.askSpace(dir, growth)
 }
 
-// askSpace is checkSpace with a request. Without a response there is no limit.
+// askSpace asks the NameNode for the free space of dir, caches it, and refuses the write if it does not fit. If no
+// response comes, the write is accepted.
 func (f *File[F]) askSpace(dir string, growth int64) error {
 	m := f.m
 	ctx, cancel := context.WithTimeout(m.Life, spaceWait)
 	defer cancel()
 	var freeSpace client.Room
-	err := m.Cluster.Flush(ctx)
+	err := m.Cluster.Flush(ctx) // so that the response includes the queued operations
 	if err == nil {
 		freeSpace, err = m.Client.Room(ctx, dir)
 	}
@@ -175,12 +183,13 @@ func (f *File[F]) askSpace(dir string, growth int64) error {
 		return err
 	}
 	if err != nil {
-		m.space.learn(dir, math.MaxInt64, false, spaceBackoff) // no limit for a while
+		m.space.put(dir, math.MaxInt64, false, spaceBackoff) // no limit for a while
 		return nil
 	}
 	state := inodes.WriteBufferState{Size: f.writeBuffer.Size(), Allocated: f.writeBuffer.Allocated()}
-	free := m.leftByOthers(ctx, f, dir, freeSpace.QuotaBytes, charge(f.writeBuffer.Entry(), state, max(0, growth)))
-	m.space.learn(dir, free, freeSpace.Full, spaceAge)
+	own := quotaCost(f.writeBuffer.Entry(), state, max(0, growth))
+	free := m.quotaLeft(ctx, f, dir, freeSpace.QuotaBytes, own)
+	m.space.put(dir, free, freeSpace.Full, spaceAge)
 	switch {
 	case freeSpace.Full:
 		return dfs.Errorf(dfs.NoSpace, "the DataNodes are full; delete files or add a DataNode")
@@ -190,16 +199,22 @@ func (f *File[F]) askSpace(dir string, growth int64) error {
 	return nil
 }
 
-// leftByOthers returns what remains of quota, the free bytes of dir, after own bytes of f and the pending bytes of
-// all other files. If the remainder is negative, it asks for the free bytes of the other directories. One that
-// reports another figure is taken to lie under another quota, and its pending bytes do not count.
-func (m *Mount[F]) leftByOthers(ctx context.Context, f *File[F], dir string, quota, own int64) int64 {
-	pending, free := m.pendingByDir(quota, f), quota-own
+// quotaLeft returns how much of quota, the free bytes of dir, remains after all pending commits: that of f, which
+// takes own bytes, and those of the other files. The result is negative if they do not fit.
+func (m *Mount[F]) quotaLeft(ctx context.Context, f *File[F], dir string, quota, own int64) int64 {
+	// Assume at first that all directories share the quota.
+	pending := m.pendingByDir(quota, f)
+	free := quota - own
 	for _, bytes := range pending {
 		free -= bytes
 	}
+	if own > quota { // f alone does not fit, whatever the others take
+		return free
+	}
+	// While the bytes do not fit, test that assumption. A directory that reports other free bytes, or none, is taken
+	// to lie under another quota, so its pending bytes do not count.
 	for other, bytes := range pending {
-		if free >= 0 || own > quota || other == dir {
+		if free >= 0 || other == dir {
 			continue
 		}
 		if freeSpace, err := m.Client.Room(ctx, other); err != nil || freeSpace.QuotaBytes != quota {
@@ -209,10 +224,12 @@ func (m *Mount[F]) leftByOthers(ctx context.Context, f *File[F], dir string, quo
 	return free
 }
 
-// charge returns the least that the commit of a write buffer takes of client.Room.QuotaBytes, if the file grows by
-// more bytes first. QuotaBytes may stand for a quota of raw bytes, so holes count as nothing, and a file with fewer
-// replicas than the default counts proportionally less.
-func charge(stored writebuffer.Committed, writeBuffer inodes.WriteBufferState, more int64) int64 {
-	bytes := more + min(writeBuffer.Size-stored.Size, writeBuffer.Allocated-(stored.Size-stored.Holes))
+// quotaCost returns a lower bound of the client.Room.QuotaBytes that the commit of a write buffer takes, after a write
+// has added growth bytes. QuotaBytes may stand for a quota of raw bytes, so holes count as nothing, and a file with
+// fewer replicas than the default counts proportionally less.
+func quotaCost(stored writebuffer.Committed, writeBuffer inodes.WriteBufferState, growth int64) int64 {
+	addedSize := writeBuffer.Size - stored.Size
+	addedData := writeBuffer.Allocated - (stored.Size - stored.Holes)
+	bytes := growth + min(addedSize, addedData)
 	return max(0, bytes) * int64(min(stored.Replication, dfs.DefaultReplication)) / dfs.DefaultReplication
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // Handle is a file that a program has opened. The exported fields never change. The file's lock guards the fields
-// from closeCommits on.
+// from neededCommits on.
 type Handle struct {
 	Opener   uint32 // the thread
 	Writable bool
@@ -28,7 +28,7 @@ type Handle struct {
 	reader atomic.Pointer[writebuffer.Reader] // nil unless Check passes
 	saving atomic.Bool                        // it has made or changed the file
 
-	closeCommits  uint64    // its close commits until File.commits has reached this
+	neededCommits uint64    // its writes are stored once File.commits has reached this
 	closed        time.Time // when a descriptor of it was last closed
 	released      bool
 	refused       refusedGrowth // its last write that exceeded a quota; see checkSpaceOf
@@ -44,7 +44,7 @@ func (h *Handle) closeReader() {
 	}
 }
 
-// handleSet holds the handles of a file. It needs no lock.
+// handleSet holds the handles of a file. It has its own mutex, and does not need the file's lock.
 type handleSet struct {
 	mu   sync.Mutex
 	list []*Handle // its elements are never overwritten
@@ -74,7 +74,7 @@ func (f *File[F]) AnyHandle(match func(*Handle) bool) bool {
 	return slices.ContainsFunc(f.Handles(), match)
 }
 
-// Add takes a new handle. It follows Enter, and the Release of the handle takes the place of Leave.
+// Add registers a new handle. Call it after Enter; the Release of the handle then takes the place of Leave.
 func (f *File[F]) Add(h *Handle) {
 	if h.Writable {
 		f.writeBuffer.BeginSave()
@@ -85,24 +85,25 @@ func (f *File[F]) Add(h *Handle) {
 	f.handles.add(h)
 }
 
-// Made notes that the open of a handle has made the file, and whether that is still empty.
+// Made notes that the open of a handle has created the file, and whether the file is still empty.
 func (f *File[F]) Made(h *Handle, empty bool) {
-	f.made = empty
+	f.isNew = empty
 	f.recordSave(h)
-	if f.m.Writeback { // its name may be queued
+	if f.m.Writeback { // the creation may still be queued, so the close must commit as after a write
 		f.recordWrite(h)
 	}
 }
 
-// recordSave comes before each change through a handle, and recordWrite before one that is buffered.
+// recordSave notes that a handle changes the file, so that finishSave waits for the release of that handle.
 func (f *File[F]) recordSave(h *Handle) {
 	h.saving.Store(true)
 	f.unfinished = true
 }
 
+// recordWrite is recordSave for a change that stays in the write buffer. The close of the handle must commit it.
 func (f *File[F]) recordWrite(h *Handle) {
 	f.recordSave(h)
-	h.closeCommits = f.commits + 1 // the next commit stores this write
+	h.neededCommits = f.commits + 1 // the next commit stores this write
 }
 
 // Check returns why a handle cannot be used, or nil.
@@ -121,36 +122,40 @@ func (f *File[F]) Usable(h *Handle) error {
 	return f.Ready()
 }
 
-// closeCommits tells whether closing a handle must commit: a write through it is not committed yet, or mapped pages
+// closeMustCommit tells whether closing a handle must commit: a write through it is not committed yet, or mapped pages
 // are not. The kernel writes mapped pages through any mappable handle.
-func (f *File[F]) closeCommits(h *Handle) bool {
-	return f.commits < h.closeCommits || h.Mappable && f.mapped
+func (f *File[F]) closeMustCommit(h *Handle) bool {
+	hasWrites := f.commits < h.neededCommits
+	hasPages := h.Mappable && f.mapped
+	return hasWrites || hasPages
 }
 
 // Idle tells whether a close is known to have nothing to commit or unlock. It needs no lock, and does not wait.
-// Mapped says that pages of a mapping may be on their way.
-func (f *File[F]) Idle(h *Handle, mapped bool) bool {
+// The caller sets everMapped if the kernel may be writing back pages of a mapping.
+func (f *File[F]) Idle(h *Handle, everMapped bool) bool {
 	if !f.TryTake() {
 		// The lock is taken, so estimate without it. A background commit (CloseLater) already has all writes so far.
-		mayCommit := h.saving.Load() && f.late.Load() == nil || h.Mappable && mapped
-		return !mayCommit && !f.Locked()
+		mayHaveWrites := h.saving.Load() && f.lateClose.Load() == nil
+		mayHavePages := h.Mappable && everMapped
+		return !mayHaveWrites && !mayHavePages && !f.Locked()
 	}
 	defer f.Give()
-	return !f.closeCommits(h) && len(f.holders) == 0
+	return !f.closeMustCommit(h) && len(f.holders) == 0
 }
 
-// Flush is for each close of a descriptor, by a process that loses its locks with it. It leaves the
-// changes of others alone: that a reader closes does not make them complete.
+// Flush handles the close of a descriptor: it commits if the handle has uncommitted writes, and releases the fcntl
+// locks of the closing process. The close of a reader does not commit, because the writes of others may be incomplete.
 func (f *File[F]) Flush(h *Handle, closer Holder) (err error) {
-	if f.closeCommits(h) {
+	if f.closeMustCommit(h) {
 		err = f.Sync(h)
 	}
-	unlocked := f.unlockAll(func(holder Holder, _ *Handle) bool { return holder == closer })
+	unlockErr := f.unlockAll(func(holder Holder, _ *Handle) bool { return holder == closer })
 	h.closed = time.Now()
-	return cmp.Or(err, unlocked)
+	return cmp.Or(err, unlockErr)
 }
 
-// Release ends a handle. What is left to commit was written through a mapping after the close, or was refused.
+// Release ends a handle, and releases the locks that were taken through it. It commits what the close has left:
+// pages that were written through a mapping afterwards, and changes that were refused. Errors are only logged.
 func (f *File[F]) Release(h *Handle) {
 	f.handles.remove(h)
 	h.released = true
@@ -158,12 +163,13 @@ func (f *File[F]) Release(h *Handle) {
 	f.users--
 	f.giveUpIfDeleted()
 	last := len(f.Handles()) == 0
-	var committed error
-	if f.closeCommits(h) || last {
-		committed = f.CommitIfOpen()
+	var commitErr error
+	if f.closeMustCommit(h) || last {
+		commitErr = f.CommitIfOpen()
 	}
-	unlocked := f.unlockAll(func(_ Holder, through *Handle) bool { return through == h || last })
-	if err := errors.Join(committed, unlocked, f.finishSave()); err != nil {
+	unlockErr := f.unlockAll(func(_ Holder, through *Handle) bool { return through == h || last })
+	finishErr := f.finishSave()
+	if err := errors.Join(commitErr, unlockErr, finishErr); err != nil {
 		f.m.Log.Warn("a file was closed with an error", "path", f.path(), "error", err)
 	}
 	f.closeIfUnused()
@@ -175,31 +181,36 @@ var errDeleted = dfs.Errorf(dfs.Conflict, "another client has deleted the file w
 // is still open here. That client has missed the changes, so they are saved locally and reported as lost. It then
 // returns true, and the caller commits again: the handles go on, so the deleted file must get the changes too.
 func (f *File[F]) saveIfDeleted(failure error) bool {
-	if !errors.Is(failure, client.ErrConflict) || f.removed || f.users == 0 || f.State() == Lost || f.late.Load() != nil {
+	if !errors.Is(failure, client.ErrConflict) || f.deletionKnown { // no unnoticed deletion has caused it
 		return false
 	}
-	if info, err := f.m.requests().Stat(f.m.persistent(), f.m.Nodes.LocationOf(f.Node).Ref); err != nil || !info.Deleted {
+	if f.users == 0 || f.State() == Lost || f.lateClose.Load() != nil { // no handle goes on with the file
+		return false
+	}
+	info, err := f.m.requests().Stat(f.m.persistent(), f.m.Nodes.LocationOf(f.Node).Ref)
+	if err != nil || !info.Deleted {
 		return false // the file is lost with that failure
 	}
 	f.saveChanges(errDeleted)
-	f.m.Losses.record(errDeleted, false, f.inode())
-	f.removed, f.deletedAt = true, time.Now() // older mapped pages may follow
+	f.m.Losses.record(errDeleted, beforeClose, f.inode())
+	f.deletionKnown = true
+	f.deletedAt = time.Now() // for backdate: mapped pages from before the deletion may follow
 	return true
 }
 
-// Removed notes that this mount has taken a name from the file. No handle is disturbed.
+// Removed notes that this mount has removed a name of the file. Open handles go on working.
 func (f *File[F]) Removed() {
 	if f.State() == Closed {
 		return
 	}
-	f.removed = f.m.Nodes.Info(f.Node).Deleted // else it has another
+	f.deletionKnown = f.m.Nodes.Info(f.Node).Deleted // false if the file has another name
 	f.giveUpIfDeleted()
 	f.closeIfUnused()
 }
 
-// endsWithItsHandles tells whether the last close gives up the changes. Then they are no concern of an unmount,
-// which can overtake the release of that close, or make the kernel drop it.
-func (f *File[F]) endsWithItsHandles() bool { return f.removed && f.m.Nodes.Info(f.Node).Deleted }
+// endsWithItsHandles tells whether the file is known to be deleted, so that its last release gives up the changes.
+// An unmount can come before that release, or make the kernel drop it, and must not report such changes as lost.
+func (f *File[F]) endsWithItsHandles() bool { return f.deletionKnown && f.m.Nodes.Info(f.Node).Deleted }
 
 // giveUpIfDeleted ends the changes of a held file that nobody can reach any more. Another client that has deleted
 // the file meanwhile has missed them, so that is a loss.
@@ -207,7 +218,7 @@ func (f *File[F]) giveUpIfDeleted() {
 	if f.State() != Held || f.users > 0 || !f.m.Nodes.Info(f.Node).Deleted {
 		return
 	}
-	if !f.removed {
+	if !f.deletionKnown {
 		_ = f.Lose(errDeleted) // it is recorded
 		return
 	}
@@ -217,5 +228,5 @@ func (f *File[F]) giveUpIfDeleted() {
 	f.m.Nodes.Rewritten(f.Node)
 	f.m.Discarded(f.Node.ID)
 	f.unfinished = false
-	_ = f.record(inodes.NoEdit, nil) // the write buffer has not failed
+	_ = f.afterUse(inodes.NoEdit, nil) // the write buffer has not failed
 }

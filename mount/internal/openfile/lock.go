@@ -17,8 +17,7 @@ import (
 var ErrLeftRunning = errors.New("the request was interrupted")
 
 // Take waits for the lock. If a late close (the background commit of CloseLater) holds the lock, Take hurries that
-// commit, and fails once the cluster has been rejecting it for long, as does every call that waits for a delegation's
-// queue.
+// commit. It fails when ctx ends, or once the cluster has been rejecting that commit for long.
 func (f *File[F]) Take(ctx context.Context) error { return f.take(ctx, true) }
 
 // TakeAtLast is Take, but keeps waiting through rejections. It fails only when ctx ends.
@@ -28,8 +27,8 @@ func (f *File[F]) take(ctx context.Context, mayBeRefused bool) error {
 	if f.TryTake() {
 		return nil
 	}
-	var lasting <-chan struct{} // closed once the rejections have gone on too long; nil never is
-	late := f.late.Load()
+	var lasting <-chan struct{} // closed once the rejections have gone on too long; while nil, it blocks for ever
+	late := f.lateClose.Load()
 	if late != nil {
 		late.Hurry()
 		if mayBeRefused {
@@ -59,20 +58,21 @@ func (f *File[F]) TryTake() bool {
 // Give releases the lock.
 func (f *File[F]) Give() { <-f.lock }
 
-// WithLock runs do with the lock. A commit must not end with the caller's timeout, so do is left running when
-// ctx ends, and must not use the memory of the request.
-func (f *File[F]) WithLock(ctx context.Context, do func() error) error {
+// WithLock runs work with the lock, in another goroutine. If ctx ends meanwhile, it returns ErrLeftRunning and the
+// work goes on, so that the caller's timeout aborts no commit. So the work must not use the memory of the request.
+func (f *File[F]) WithLock(ctx context.Context, work func() error) error {
 	if err := f.Take(ctx); err != nil {
 		return err
 	}
-	done, left := make(chan error), make(chan struct{})
+	done := make(chan error) // unbuffered, so that a result is either received or logged
+	abandoned := make(chan struct{})
 	f.m.Go(func() {
 		batch.GrowStack()
-		err := do()
+		err := work()
 		f.Give()
 		select {
 		case done <- err:
-		case <-left:
+		case <-abandoned:
 			if err != nil {
 				f.m.Log.Warn("an interrupted operation has failed", "error", err)
 			}
@@ -82,21 +82,21 @@ func (f *File[F]) WithLock(ctx context.Context, do func() error) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		close(left)
+		close(abandoned)
 		return ErrLeftRunning
 	}
 }
 
 // Eventually is WithLock for work that must be done even if ctx ends before its lock comes.
-func (f *File[F]) Eventually(ctx context.Context, do func() error) error {
-	taken := f.TryTake()
+func (f *File[F]) Eventually(ctx context.Context, work func() error) error {
+	taken := f.TryTake() // before the goroutine starts, so that no later caller gets a free lock first
 	done := make(chan error, 1)
 	f.m.Go(func() {
 		batch.GrowStack()
 		if !taken && f.TakeAtLast(f.m.Life) != nil {
 			return // the mount has ended, and so has ctx
 		}
-		err := do()
+		err := work()
 		f.Give()
 		done <- err
 	})

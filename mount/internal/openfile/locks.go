@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// unlockWait is for how long after a rejection the cluster keeps the locks that programs release, so that the next
-	// holder finds the changes. Afterwards rule 4 in doc.go protects what that holder writes.
+	// unlockWait is for how long the unlocks of a Held file are deferred, so that the next holder finds the changes
+	// if the rejection ends soon. Afterwards rule 4 in doc.go protects what that holder writes.
 	unlockWait = 30 * time.Second
 	// recentClose is for how long after a close its release may still be on its way, on a machine that is overloaded.
 	recentClose = time.Second
@@ -34,6 +34,7 @@ type Holder struct {
 
 func holderOf(l dfs.FileLock) Holder { return Holder{l.Owner, l.Flock} }
 
+// unlock returns the request that releases all locks of the holder.
 func (holder Holder) unlock() dfs.FileLock {
 	return dfs.FileLock{Owner: holder.Owner, Flock: holder.Flock, Kind: dfs.LockNone, End: dfs.MaxOffset}
 }
@@ -49,7 +50,8 @@ type holderLocks struct {
 
 type byteRange struct{ first, last int64 }
 
-// apply notes a lock or an unlock that the cluster has confirmed.
+// apply notes a lock or an unlock that the cluster has confirmed. It cuts the range of l out of the granted ranges,
+// and adds it again if l is a lock.
 func (h *holderLocks) apply(l dfs.FileLock) {
 	var ranges []byteRange
 	for _, r := range h.granted {
@@ -67,18 +69,18 @@ func (h *holderLocks) apply(l dfs.FileLock) {
 }
 
 // Locked tells whether the file may have fcntl or flock locks. The caller need not hold the file's lock.
-func (f *File[F]) Locked() bool { return f.fence.Load() != 0 }
+func (f *File[F]) Locked() bool { return f.lockSession.Load() != 0 }
 
 // LocksLost tells whether its locks are known to have been revoked, or to have ended with their session. The caller
 // need not hold the file's lock.
 func (f *File[F]) LocksLost() bool {
-	fence := f.fence.Load()
-	return fence != 0 && (fence != f.m.Session.Term().Token || f.m.Session.IsRevoked(f.inode()))
+	token := f.lockSession.Load()
+	return token != 0 && (token != f.m.Session.Term().Token || f.m.Session.IsRevoked(f.inode()))
 }
 
 func (f *File[F]) reliesOnLocks() bool {
-	for _, held := range f.holders {
-		if len(held.granted) > 0 {
+	for _, locks := range f.holders {
+		if len(locks.granted) > 0 {
 			return true
 		}
 	}
@@ -88,89 +90,103 @@ func (f *File[F]) reliesOnLocks() bool {
 // Holds tells whether the holder of a lock has any on the file, and whether others on this mount have.
 func (f *File[F]) Holds(wanted dfs.FileLock) (holds, contended bool) {
 	holds = f.holders[holderOf(wanted)] != nil
-	return holds, len(f.holders) > 1 || len(f.holders) == 1 && !holds
+	others := len(f.holders)
+	if holds {
+		others--
+	}
+	return holds, others > 0
 }
 
-// AwaitCloses waits, for longest at most, while another holder has a lock through a handle that was closed within
+// AwaitCloses waits, up to the timeout, while another holder has a lock through a handle that was closed within
 // recentClose. The release of that handle, which ends the lock, may be on its way. The caller does not hold the
 // file's lock.
-func (f *File[F]) AwaitCloses(ctx context.Context, wanted dfs.FileLock, longest time.Duration) error {
+func (f *File[F]) AwaitCloses(ctx context.Context, wanted dfs.FileLock, timeout time.Duration) error {
 	const poll = time.Millisecond // the time is counted in polls, so that a pause of the process does not use it up
 	for waited := time.Duration(0); ; waited += poll {
 		if err := f.Take(ctx); err != nil {
 			return err
 		}
 		closing := false
-		for holder, held := range f.holders {
-			closing = closing || holder != holderOf(wanted) && time.Since(held.through.closed) < recentClose
+		for holder, locks := range f.holders {
+			if holder != holderOf(wanted) && time.Since(locks.through.closed) < recentClose {
+				closing = true
+			}
 		}
 		f.Give()
-		if !closing || waited >= longest {
+		if !closing || waited >= timeout {
 			return nil
 		}
 		time.Sleep(poll)
 	}
 }
 
-// PrepareLock commits before an exclusive lock may become a shared one. As on Linux, a flock is
-// dropped before it is made exclusive: otherwise two that do so would wait for each other.
+// PrepareLock does what must come before the request for a lock. It sends the holder's deferred unlocks. It commits
+// before an exclusive lock may become a shared one. And as on Linux, it drops a shared flock that is to become
+// exclusive: otherwise two holders that upgrade would wait for each other.
 func (f *File[F]) PrepareLock(h *Handle, wanted dfs.FileLock) error {
 	if err := f.Check(h); err != nil {
 		return err
 	}
 	holder := holderOf(wanted)
-	if err := f.commitAndUnlock(holder); err != nil { // those unlocks would take the new lock away
+	if err := f.commitAndUnlock(holder); err != nil { // sent later, a deferred unlock would take the new lock away
 		return err
 	}
-	switch held := f.holders[holder]; {
-	case held == nil: // the holder's first lock
+	switch locks := f.holders[holder]; {
+	case locks == nil: // the holder's first lock
 	case wanted.Kind == dfs.LockShared: // perhaps a downgrade
 		return f.Commit()
-	case holder.Flock && !held.exclusive: // the upgrade of a flock
-		held.deferred = append(held.deferred, holder.unlock())
+	case holder.Flock && !locks.exclusive: // the upgrade of a flock
+		locks.deferred = append(locks.deferred, holder.unlock())
 		return f.commitAndUnlock(holder)
 	}
 	return f.Ready()
 }
 
-// RecordLock notes a lock in a directory that was granted, or may have been: it ends with the close in either case.
-// From now on the file is lost with that lock.
+// RecordLock notes a lock, so that the close releases it. The argument granted is false if the outcome of the request
+// is unknown, and dir is the inode of the file's directory. If a granted lock is lost later, the file becomes Lost.
 func (f *File[F]) RecordLock(h *Handle, l dfs.FileLock, dir uint64, granted bool) error {
-	if f.State() == Closed { // after an interrupt; the lock ends with the pin
+	if f.State() == Closed { // the request was interrupted; the cluster drops the lock when the file is unpinned
 		return syscall.EBADF
 	}
 	f.checkSession() // a new lock must not hide the loss of an earlier one
 	if len(f.holders) == 0 {
 		f.holders = make(map[Holder]*holderLocks)
-		f.lockedIn, f.lossesBeforeLock = dir, f.m.Losses.queuedIn(dir)
+		f.lockDir = dir
+		f.lossesBeforeLock = f.m.Losses.queuedIn(dir)
 	}
-	held := cmp.Or(f.holders[holderOf(l)], new(holderLocks))
-	held.through, held.exclusive = h, l.Kind == dfs.LockExclusive
+	locks := cmp.Or(f.holders[holderOf(l)], new(holderLocks))
+	locks.through = h
+	locks.exclusive = l.Kind == dfs.LockExclusive
 	if granted {
-		held.apply(l)
+		locks.apply(l)
 	}
-	f.holders[holderOf(l)] = held
-	f.fence.Store(l.Session)
-	if h.released {
+	f.holders[holderOf(l)] = locks
+	f.lockSession.Store(l.Session)
+	if h.released { // the release that would have unlocked it has come already
 		return f.Unlock(holderOf(l).unlock())
 	}
 	return f.Ready()
 }
 
-// Unlock commits, and then releases a range, also if the changes were lost. It outlasts an outage. After a rejection
-// it succeeds, and the cluster keeps the range locked until Retry has sent it: SQLite would take an error
-// to mean that it still has the lock, and never ask for it again.
+// Unlock commits, and then releases a range, also if the changes were lost. It waits through an outage. If the cluster
+// rejects the commit or the unlock, Unlock succeeds all the same, and leaves the unlock to Retry: SQLite would take an
+// error to mean that it still has the lock, and never ask for it again.
 func (f *File[F]) Unlock(l dfs.FileLock) error {
-	held := f.holders[holderOf(l)]
-	if held == nil {
+	locks := f.holders[holderOf(l)]
+	if locks == nil {
 		return nil
 	}
-	l.PID = 0
-	if !slices.Contains(held.deferred, l) {
-		held.deferred = append(held.deferred, l)
+	l.PID = 0 // so that equal unlocks by different threads are deferred only once
+	if !slices.Contains(locks.deferred, l) {
+		locks.deferred = append(locks.deferred, l)
 	}
 	err := f.commitAndUnlock(holderOf(l))
-	if state := f.State(); state == Held || state != Lost && waiting.IsRejection(err) && len(held.deferred) > 0 {
+	switch {
+	case f.State() == Lost:
+		return err
+	case f.State() == Held: // the commit was rejected
+		return nil
+	case waiting.IsRejection(err) && len(locks.deferred) > 0: // the unlock was rejected
 		return nil
 	}
 	return err
@@ -178,17 +194,16 @@ func (f *File[F]) Unlock(l dfs.FileLock) error {
 
 // unlockAll releases all locks of the holders that match.
 func (f *File[F]) unlockAll(match func(Holder, *Handle) bool) (err error) {
-	for holder, held := range f.holders {
-		if match(holder, held.through) {
+	for holder, locks := range f.holders {
+		if match(holder, locks.through) {
 			err = cmp.Or(err, f.Unlock(holder.unlock()))
 		}
 	}
 	return err
 }
 
-// unlocksWait returns for how much longer unlocks are held back (see unlockWait). It is 0 or less unless the file is
-// Held.
-func (f *File[F]) unlocksWait() time.Duration {
+// unlockDelay returns for how much longer unlocks are deferred (see unlockWait). It is 0 or less if they may be sent.
+func (f *File[F]) unlockDelay() time.Duration {
 	if f.State() != Held {
 		return 0
 	}
@@ -197,12 +212,12 @@ func (f *File[F]) unlocksWait() time.Duration {
 
 // commitAndUnlock commits, and then sends the deferred unlocks of a holder. It does nothing if there are none.
 func (f *File[F]) commitAndUnlock(holder Holder) error {
-	if held := f.holders[holder]; held == nil || len(held.deferred) == 0 {
+	if locks := f.holders[holder]; locks == nil || len(locks.deferred) == 0 {
 		return nil
 	}
 	err := f.Commit()
 	switch {
-	case f.unlocksWait() > 0: // the unlocks stay deferred
+	case f.unlockDelay() > 0: // the unlocks stay deferred
 		return err
 	case f.State() == Held: // unlockWait is over: unlock without the commit
 		err = nil
@@ -213,31 +228,31 @@ func (f *File[F]) commitAndUnlock(holder Holder) error {
 // sendUnlocks sends the deferred unlocks of a holder, after the late closes and the queue of a write delegation are
 // stored. Unlocks that must still wait, or that are rejected, stay for Retry.
 func (f *File[F]) sendUnlocks(holder Holder) error {
-	held := f.holders[holder]
-	if held == nil || len(held.deferred) == 0 || f.unlocksWait() > 0 {
+	locks := f.holders[holder]
+	if locks == nil || len(locks.deferred) == 0 || f.unlockDelay() > 0 {
 		return nil
 	}
 	lost := f.m.Cluster.Drain(f.m.Life)
 	// Fail if a queued change in the file's directory was lost under the lock: SQLite commits by unlinking the journal
 	// beside the database.
-	if lost == nil && f.m.Losses.queuedIn(f.lockedIn) != f.lossesBeforeLock {
+	if lost == nil && f.m.Losses.queuedIn(f.lockDir) != f.lossesBeforeLock {
 		lost = syscall.EIO
 	}
-	for len(held.deferred) > 0 {
-		l := held.deferred[0]
+	for len(locks.deferred) > 0 {
+		l := locks.deferred[0]
 		if err := f.sendUnlock(l); err != nil {
-			f.postpone(0)
+			f.retryLater(0)
 			return cmp.Or(lost, err)
 		}
-		held.deferred = held.deferred[1:]
-		held.apply(l)
+		locks.deferred = locks.deferred[1:]
+		locks.apply(l)
 		if l.Start == 0 && l.End == dfs.MaxOffset { // the whole file is unlocked
 			delete(f.holders, holder)
-			held.deferred = nil
+			locks.deferred = nil
 		}
 	}
 	if len(f.holders) == 0 {
-		f.fence.Store(0)
+		f.lockSession.Store(0)
 	}
 	return cmp.Or(lost, f.Err())
 }
@@ -245,9 +260,9 @@ func (f *File[F]) sendUnlocks(holder Holder) error {
 // sendUnlock returns nil once the range is free, also if that is because the locks are lost.
 func (f *File[F]) sendUnlock(l dfs.FileLock) error {
 	if len(f.holders) == 0 {
-		return nil
+		return nil // checkSession has dropped all locks, after a conflict of an earlier unlock
 	}
-	l.Session = f.fence.Load()
+	l.Session = f.lockSession.Load()
 	_, err := f.m.requests().Lock(f.m.persistent(), f.m.Nodes.LocationOf(f.Node).Ref, l, 0)
 	if !errors.Is(err, client.ErrConflict) {
 		return err

@@ -27,8 +27,8 @@ type Audience int
 
 // The audiences.
 const (
-	RootFsync   Audience = iota // fsync of the mount point, which a program may only mean for its names
-	SyncCommand                 // the same, by sync(1)
+	RootFsync   Audience = iota // fsync of the mount point, by a program that may only care about that directory
+	SyncCommand                 // fsync of the mount point by sync(1)
 	Unmounter                   // mount.Unmount
 	audiences                   // how many there are
 )
@@ -42,7 +42,13 @@ type Losses struct {
 	untold  error            // the first loss of a closed file since any audience asked
 }
 
-// record keeps a loss for the inodes and for every audience. Closed says that no handle is left to report it.
+// Values for the argument closed of Losses.record.
+const (
+	beforeClose = false // a handle of the file may still report the loss
+	afterClose  = true  // no handle is left to report it
+)
+
+// record keeps a loss for the inodes and for every audience. The loss of a closed file is also kept for Unreported.
 func (l *Losses) record(err error, closed bool, inodes ...uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -65,7 +71,7 @@ func (l *Losses) record(err error, closed bool, inodes ...uint64) {
 
 // RecordQueued notes that a queued operation was lost. That concerns its inode, and the directories above it.
 func (l *Losses) RecordQueued(at dfs.Ref, above []uint64) {
-	l.record(syscall.EIO, true, append(above, at.Inode, at.Dir)...)
+	l.record(syscall.EIO, afterClose, append(above, at.Inode, at.Dir)...)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.queued == nil {
@@ -118,16 +124,17 @@ func NeverStale(err error) error {
 	return err
 }
 
-// Lose saves the changes that the cluster will not store, and returns what the caller is told.
+// Lose makes the file Lost, saves its uncommitted changes in a local file, and returns the error for the caller.
 //
-// No handle goes on from the last commit: a database would take that for the file that it has written. For the same
-// reason the file cannot be opened again until its last handle is closed. The exception is a conflict, which says that
-// the file or its locks now belong to somebody else. A new open then gets a new node.
+// All handles fail from now on. If they went on from the last commit, a database would mistake that content for what
+// it has written. For the same reason the file cannot be opened again until its last handle is closed. The exception is
+// a conflict, which says that the file or its locks now belong to somebody else. A new open then gets a new node.
 func (f *File[F]) Lose(cause error) error {
 	if state := f.State(); state == Closed || state == Lost {
 		return cmp.Or(f.cause, cause)
 	}
-	m, err := f.m, AboutContent(cause)
+	m := f.m
+	err := AboutContent(cause)
 	conflict := client.CodeOf(cause) == client.ErrConflict || m.Cluster.WasLost(f.inode())
 	if conflict {
 		err = syscall.EIO
@@ -138,10 +145,11 @@ func (f *File[F]) Lose(cause error) error {
 		m.Log.Error("the times and the mode of a file were not stored", "path", f.path(), "error", cause)
 	}
 	if f.writeBuffer.Changed() || m.Nodes.IsDirty(f.Node) {
-		m.Losses.record(err, len(f.Handles()) == 0, f.inode())
+		closed := len(f.Handles()) == 0
+		m.Losses.record(err, closed, f.inode())
 	}
 	f.apply(failed, err)
-	f.pending.Store(0)
+	f.pendingQuota.Store(0)
 	for _, h := range f.Handles() {
 		h.closeReader()
 	}
@@ -165,7 +173,7 @@ func (f *File[F]) LoseWrite(w *Write, cause error) {
 		n, err := to.WriteAt(w.Data, offset)
 		return []writebuffer.Range{{Offset: offset, Length: int64(n)}}, err
 	})
-	f.m.Losses.record(cause, false, f.inode())
+	f.m.Losses.record(cause, beforeClose, f.inode())
 }
 
 // Abandon is for the end of the mount. It saves the changes that are left, and says so in its error.
@@ -194,7 +202,7 @@ func (f *File[F]) isSavedWhole() bool {
 
 // LoseUpload records that the cluster has not stored a whole new file, and saves its content unless that is nil.
 func (m *Mount[F]) LoseUpload(name string, content *io.SectionReader, cause error) {
-	m.Losses.record(AboutContent(cause), true)
+	m.Losses.record(AboutContent(cause), afterClose)
 	if content == nil {
 		m.Log.Error("a new file was not stored", "path", name, "error", cause)
 		return
@@ -213,18 +221,22 @@ func (f *File[F]) save(cause error, write func(io.WriterAt) ([]writebuffer.Range
 	f.saved = f.m.save(f.saved, f.path(), cause, write)
 }
 
-// save has write put lost bytes of the file name into the sparse local file local, or into a new one if local is "",
-// and returns the local path ("" if nothing was saved). If a new file fails in SavedDir, save tries SpareDir and
-// keeps the better copy. An incomplete copy gets incompleteSuffix, because missing bytes read as zeros, like those
-// that were never written.
-func (m *Mount[F]) save(local, name string, cause error, write func(io.WriterAt) ([]writebuffer.Range, error)) string {
-	saved, ranges, err := saveIn(m.SavedDir, local, name, write)
-	if local == "" && isLocalFailure(err) {
+// save calls write to put lost bytes into a sparse local file, logs the outcome, and returns the path of that file
+// ("" if nothing was saved). The argument name is the path in the cluster. The argument existing is the result of an
+// earlier save for the same file, which is then added to, or "".
+//
+// If a new file fails in SavedDir, save tries SpareDir and keeps the better copy. An incomplete copy gets
+// incompleteSuffix, because missing bytes read as zeros, like those that were never written.
+func (m *Mount[F]) save(existing, name string, cause error, write func(io.WriterAt) ([]writebuffer.Range, error)) string {
+	saved, ranges, err := saveIn(m.SavedDir, existing, name, write)
+	if existing == "" && isLocalFailure(err) {
 		if dir := m.SpareDir(); dir != "" {
 			spare, spareRanges, spareErr := saveIn(dir, "", name, write)
+			spareIsBetter := saved == "" || spareErr == nil || lengthOf(spareRanges) > lengthOf(ranges)
 			worse := spare
-			if saved == "" || spareErr == nil || lengthOf(spareRanges) > lengthOf(ranges) {
-				worse, saved, ranges, err = saved, spare, spareRanges, spareErr
+			if spareIsBetter {
+				worse = saved
+				saved, ranges, err = spare, spareRanges, spareErr
 			}
 			_ = os.Remove(worse) // if there is one, it only wastes space
 		}
@@ -240,22 +252,24 @@ func (m *Mount[F]) save(local, name string, cause error, write func(io.WriterAt)
 	return saved
 }
 
-// saveIn is one try of save. Dir is for a new file.
-func saveIn(dir, local, name string, write func(io.WriterAt) ([]writebuffer.Range, error)) (saved string, _ []writebuffer.Range, err error) {
+// saveIn is one try of save. It writes to the existing file, or to a new file in dir if existing is "".
+func saveIn(dir, existing, name string, write func(io.WriterAt) ([]writebuffer.Range, error)) (saved string, _ []writebuffer.Range, err error) {
 	var file *os.File
-	if local == "" {
+	if existing == "" {
 		file, err = os.CreateTemp(dir, fmt.Sprintf("%s%.40s-*", savedPrefix, path.Base(name)))
 	} else {
-		file, err = os.OpenFile(local, os.O_WRONLY|syscall.O_NOFOLLOW, 0)
+		file, err = os.OpenFile(existing, os.O_WRONLY|syscall.O_NOFOLLOW, 0)
 	}
 	if err != nil {
-		return local, nil, err
+		return existing, nil, err
 	}
 	saved = file.Name()
 	ranges, err := write(file)
 	err = errors.Join(err, file.Sync(), file.Close())
-	if err != nil && !strings.HasSuffix(saved, incompleteSuffix) && os.Rename(saved, saved+incompleteSuffix) == nil {
-		saved += incompleteSuffix
+	if err != nil && !strings.HasSuffix(saved, incompleteSuffix) {
+		if marked := saved + incompleteSuffix; os.Rename(saved, marked) == nil {
+			saved = marked
+		}
 	}
 	return saved, ranges, errors.Join(err, syncDir(path.Dir(saved)))
 }

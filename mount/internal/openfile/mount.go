@@ -30,8 +30,8 @@ type Mount[F any] struct {
 	Log      hclog.Logger
 	Client   *client.Client
 	Scratch  *writebuffer.Scratch // the temporary storage that the write buffers share
-	SavedDir string               // takes the bytes that are lost
-	SpareDir func() string        // makes and returns one for those that do not fit there, or ""
+	SavedDir string               // the local directory in which lost bytes are saved
+	SpareDir func() string        // creates a directory for when SavedDir fails, and returns its path or ""
 	Outages  *waiting.OutageMonitor
 	Nodes    *inodes.Table[F]
 	Cluster  *delegation.Delegator
@@ -46,10 +46,10 @@ type Mount[F any] struct {
 
 	Losses Losses
 
-	space spaceCache
-	held  atomic.Int64 // files that are Held
-	holds atomic.Int64 // how often a file has become Held
-	told  atomic.Int64 // holds, when the Unmounter was last told of a rejection
+	space             spaceCache
+	heldFiles         atomic.Int64 // files that are Held
+	timesHeld         atomic.Int64 // how often a file has become Held
+	timesHeldAtReport atomic.Int64 // timesHeld when the Unmounter was last told of a rejection
 
 	mu   sync.Mutex
 	open map[*File[F]]bool // those that are not Closed
@@ -89,21 +89,24 @@ func (m *Mount[F]) CommitAll(ctx context.Context) error {
 // commitAll calls commit for every file that may have changes. It returns the rejection of a held file apart from
 // other errors.
 func (m *Mount[F]) commitAll(ctx context.Context, commit func(*File[F]) error) (err, rejection error) {
-	var uncollected error
-	for _, f := range m.files() { // first, so that no stalled commit keeps the pages of other files from being saved
+	// Collect the mapped pages of all files first, so that a stalled commit does not keep them from being saved.
+	var collectErr error
+	for _, f := range m.files() {
 		if f.mayHaveChanges() {
-			uncollected = cmp.Or(uncollected, m.Collect(ctx, f.Node))
+			collectErr = cmp.Or(collectErr, m.Collect(ctx, f.Node))
 		}
 	}
-	err = cmp.Or(m.Cluster.Drain(ctx), uncollected)
+	err = cmp.Or(m.Cluster.Drain(ctx), collectErr)
 	for _, f := range m.files() {
-		if err != nil && f.late.Load() != nil { // its background commit holds the lock, and may wait for free space
+		// A late close that Drain has not seen to its end holds the lock, and may be waiting for free space.
+		if err != nil && f.lateClose.Load() != nil {
 			continue
 		}
 		if !f.mayHaveChanges() || ctx.Err() != nil {
 			continue
 		}
-		if failure := f.WithLock(ctx, func() error { return commit(f) }); f.State() == Held {
+		failure := f.WithLock(ctx, func() error { return commit(f) })
+		if f.State() == Held {
 			rejection = cmp.Or(rejection, f.asHeld(failure))
 		} else {
 			err = cmp.Or(err, failure)
@@ -112,7 +115,7 @@ func (m *Mount[F]) commitAll(ctx context.Context, commit func(*File[F]) error) (
 	return cmp.Or(ctx.Err(), err), rejection
 }
 
-// ErrHeld is wrapped by the error for a file that is Held, when all files are committed.
+// ErrHeld is wrapped by the error that CommitAll and Mount.Sync return for a file that is Held.
 var ErrHeld = errors.New("the cluster refuses the changes")
 
 func (f *File[F]) asHeld(failure error) error {
@@ -122,21 +125,24 @@ func (f *File[F]) asHeld(failure error) error {
 	return fmt.Errorf("%w of %s: %w", ErrHeld, f.path(), failure)
 }
 
-// mayHaveChanges is also true for every file with a writable handle, because the changes of a mapping may still be in
-// the kernel. The caller need not hold the lock.
+// mayHaveChanges tells whether the file has uncommitted changes, or a writable handle: the changes of a mapping may
+// still be in the kernel. The caller need not hold the lock.
 func (f *File[F]) mayHaveChanges() bool {
-	_, dirty, _ := f.m.Nodes.Ages(f.Node)
-	return dirty > 0 || f.AnyHandle(func(h *Handle) bool { return h.Writable })
+	_, dirtyFor, _ := f.m.Nodes.Ages(f.Node)
+	return dirtyFor > 0 || f.AnyHandle(func(h *Handle) bool { return h.Writable })
 }
 
-// PublishBelow is File.Publish for all files in and below a node, which may be nil or no directory.
+// PublishBelow is File.Publish for all files below a directory. It does nothing if dir is nil or no directory.
 func (m *Mount[F]) PublishBelow(ctx context.Context, dir *inodes.Node[F], how Naming) error {
 	if dir == nil || !m.Nodes.Info(dir).IsDir() {
 		return nil
 	}
 	inode := m.Nodes.Info(dir).Inode
 	for _, f := range m.files() {
-		if !f.mayHaveChanges() || !slices.Contains(m.Nodes.Lineage(m.Nodes.Above(f.Node)), inode) {
+		if !f.mayHaveChanges() {
+			continue
+		}
+		if ancestors := m.Nodes.Lineage(m.Nodes.Above(f.Node)); !slices.Contains(ancestors, inode) {
 			continue
 		}
 		if err := m.Collect(ctx, f.Node); err != nil {
@@ -149,23 +155,26 @@ func (m *Mount[F]) PublishBelow(ctx context.Context, dir *inodes.Node[F], how Na
 	return nil
 }
 
-// Sync is CommitAll that also reports what was lost since the audience has last asked. The Unmounter hears of the
-// same held files only once. When it asks again, their changes are saved, so that it can end the mount.
+// Sync is CommitAll that also reports what was lost since the audience has last asked. Held files fail an unmount only
+// once: if the Unmounter asks again, and no other file has become Held, their changes are saved locally instead.
 func (m *Mount[F]) Sync(ctx context.Context, who Audience) error {
 	err, rejection := m.commitAll(ctx, func(f *File[F]) error {
-		if err := f.CommitIfOpen(); who != Unmounter || !f.endsWithItsHandles() {
-			return err
+		err := f.CommitIfOpen()
+		if who == Unmounter && f.endsWithItsHandles() {
+			return nil // the file is deleted, so nobody misses its changes
 		}
-		return nil
+		return err
 	})
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	err = cmp.Or(m.Losses.report(who), err)
-	holds := m.holds.Load()
-	repeated := who == Unmounter && rejection != nil && m.told.Swap(holds) == holds
-	if err == nil && repeated {
-		return m.saveHeld(ctx)
+	if who == Unmounter && rejection != nil {
+		timesHeld := m.timesHeld.Load()
+		alreadyReported := m.timesHeldAtReport.Swap(timesHeld) == timesHeld
+		if err == nil && alreadyReported {
+			return m.saveHeld(ctx)
+		}
 	}
 	return cmp.Or(err, rejection)
 }
@@ -183,14 +192,15 @@ func (m *Mount[F]) saveHeld(ctx context.Context) (err error) {
 				return nil
 			}
 			hasBytes := f.writeBuffer.Changed()
-			if lost := f.Abandon(); hasBytes && !f.isSavedWhole() {
+			lost := f.Abandon()
+			if hasBytes && !f.isSavedWhole() {
 				return lost
 			}
 			return nil
 		}))
 	}
 	if err != nil {
-		return cmp.Or(m.Losses.report(Unmounter), err) // so that the next request does not repeat it
+		return cmp.Or(m.Losses.report(Unmounter), err) // report clears the loss, so the next unmount can succeed
 	}
 	return nil
 }
@@ -199,7 +209,7 @@ func (m *Mount[F]) saveHeld(ctx context.Context) (err error) {
 func (m *Mount[F]) Finish(ctx context.Context) error {
 	err := m.Cluster.Drain(ctx)
 	for _, f := range m.files() {
-		if f.late.Load() == nil { // else Drain has said why it is not stored
+		if f.lateClose.Load() == nil { // else Drain has said why it is not stored
 			err = errors.Join(err, f.WithLock(ctx, f.finish))
 		}
 	}

@@ -21,7 +21,7 @@ import (
 // Session is the lease of the mount, and the files that it pins.
 type Session interface {
 	Term() Term
-	// Rejection returns why the cluster has refused the last renewal for the sake of the key, or nil.
+	// Rejection returns the error of the last renewal if the cluster has refused the mount's access key, else nil.
 	Rejection() error
 	// Renew keeps the lease or takes another, and returns its token.
 	Renew(context.Context) uint64
@@ -55,48 +55,63 @@ func (f *File[F]) checkSession() {
 		return
 	}
 	term, revoked := f.m.Session.Term(), f.m.Session.IsRevoked(f.inode())
-	if fence := f.fence.Load(); fence != 0 && (fence != term.Token || revoked) {
+	lockSession := f.lockSession.Load()
+	if hasLocks := lockSession != 0; hasLocks && (lockSession != term.Token || revoked) { // the locks are gone
 		if f.reliesOnLocks() {
 			f.m.Log.Warn("a file has lost its locks, and must be opened again", "path", f.path(), "error", errLocksLost)
 			_ = f.Lose(errLocksLost) // the caller finds the state
 			return
 		}
 		clear(f.holders)
-		f.fence.Store(0)
+		f.lockSession.Store(0)
 	}
-	// Even without changes in the write buffer, older ones can follow: pages that the kernel has yet to write back, or the
-	// rest of a transaction under the lock of another file, as SQLite writes its WAL.
-	if revoked && (f.everMapped || f.everEdited && slices.ContainsFunc(f.m.files(), (*File[F]).LocksLost)) {
+	if revoked && f.staleWritesMayFollow() {
 		f.m.Log.Warn("a file was written elsewhere while the mount was silent, and must be opened again", "path", f.path())
 		_ = f.Lose(errOvertaken) // likewise
 		return
 	}
-	if (revoked || term != f.term) && f.late.Load() == nil { // its delegation fences a late close
-		f.term, f.revoked, f.guardedAt = term, revoked, time.Now()
+	if f.lateClose.Load() != nil { // a late close depends on its delegation, not on the session
+		return
+	}
+	if revoked || term != f.term {
+		f.term, f.revoked = term, revoked
+		f.guardedAt = time.Now()
 		f.writeBuffer.Guard()
 		f.writeBuffer.Fence(term.Token)
 	}
 }
 
-// backdate follows the write of a mapped page, which a program changed at some time after since. The kernel may have
-// kept the page for long, so backdate treats it as written at since: before any other writer's commit, guard or
-// deletion that came later.
+// staleWritesMayFollow tells whether writes that a program began before a revocation may have yet to reach the write
+// buffer, where a guard would miss them. They are pages that the kernel has not written back, or the rest of a
+// transaction under the lost lock of another file, as when SQLite writes its WAL.
+func (f *File[F]) staleWritesMayFollow() bool {
+	if f.everMapped {
+		return true
+	}
+	return f.everEdited && slices.ContainsFunc(f.m.files(), (*File[F]).LocksLost)
+}
+
+// backdate treats the mapped page that was just written as a change made at since, the earliest time at which the
+// program may have made it. The kernel may have kept the page for long. If another writer's commit, a change of the
+// session or a deletion came in between, rule 4 in doc.go must apply to the page too.
 func (f *File[F]) backdate(since time.Time) {
 	version := f.writeBuffer.Version()
 	if since.Before(f.foreignAt) {
-		version = f.first // any that is outdated will do
+		version = f.openedVersion // any that is outdated will do
 	}
 	f.writeBuffer.Backdate(since, version)
 	if since.Before(f.guardedAt) {
 		f.writeBuffer.Guard()
 	}
 	if since.Before(f.deletedAt) && f.writeBuffer.Late() {
-		f.removed = false
+		f.deletionKnown = false
 	}
 }
 
+// sleptUnnoticed tells whether the process has stood still since checkSession last ran, so that the session may have
+// ended. That does not concern a late close.
 func (f *File[F]) sleptUnnoticed() bool {
-	return f.late.Load() == nil && f.m.Session.Term().Sleeps != f.term.Sleeps
+	return f.lateClose.Load() == nil && f.m.Session.Term().Sleeps != f.term.Sleeps
 }
 
 // Rejoin is Ready that also acknowledges a revocation of the file, so that the session may lock and write it again.
@@ -115,21 +130,22 @@ func (f *File[F]) Rejoin(ctx context.Context) error {
 func (f *File[F]) send(ctx context.Context, request func() error) (err error) {
 	session := f.m.Session
 	for range sendTries {
-		if err = f.Rejoin(ctx); err == nil {
-			err = ctx.Err() // the caller was told that it has failed
+		err = f.Rejoin(ctx)
+		if err == nil {
+			err = ctx.Err() // once ctx has ended, the program was told of a failure, so nothing may be sent
 		}
 		if err == nil {
 			err = request()
 		}
-		if !errors.Is(err, client.ErrConflict) || f.State() == Lost || f.late.Load() != nil {
+		if !errors.Is(err, client.ErrConflict) || f.State() == Lost || f.lateClose.Load() != nil {
 			return err
 		}
-		session.Renew(ctx)
+		session.Renew(ctx) // to learn whether the session has caused the conflict
 		if rejection := session.Rejection(); rejection != nil {
 			return rejection
 		}
 		if session.Term() == f.term && !session.IsRevoked(f.inode()) {
-			return err
+			return err // the conflict has another cause
 		}
 	}
 	return err

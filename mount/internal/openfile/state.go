@@ -56,12 +56,12 @@ func (f *File[F]) apply(e event, cause error) {
 	case from != Held && to == Held:
 		f.m.Log.Warn("the cluster refuses the changes of a file; they are kept and sent again", "path", f.path(), "error", cause)
 		f.heldSince = time.Now()
-		f.m.held.Add(1)
-		f.m.holds.Add(1)
-		f.postpone(0)
+		f.m.heldFiles.Add(1)
+		f.m.timesHeld.Add(1)
+		f.retryLater(0)
 	case from == Held && to != Held:
-		f.m.held.Add(-1)
-		f.hurry() // its unlocks can go, and it may be unused
+		f.m.heldFiles.Add(-1)
+		f.retryNow() // its unlocks can go, and it may be unused
 	}
 }
 
@@ -75,29 +75,35 @@ func (f *File[F]) Err() error {
 
 const (
 	retryPause  = time.Second           // between two tries of the timer, at least
-	retryShare  = 10                    // the timer spends at most one part in so many on a large write buffer
+	retryShare  = 10                    // a pause is so many times as long as the try before it, up to a minute
 	retrySpread = 20 * time.Millisecond // between the tries of all held files, on average
 )
 
-// postpone schedules the next Retry, after a try that lasted took. The pause grows with took, and with the number of
-// held files.
-func (f *File[F]) postpone(took time.Duration) {
-	pause := max(retryPause, min(retryShare*took, time.Minute), retrySpread*time.Duration(f.m.held.Load()))
-	if left := f.unlocksWait(); left > 0 {
+// retryLater schedules the next Retry. The pause grows with the duration of the last try (0 if unknown), and with the
+// number of held files.
+func (f *File[F]) retryLater(lastTry time.Duration) {
+	forSize := min(retryShare*lastTry, time.Minute)
+	forCount := retrySpread * time.Duration(f.m.heldFiles.Load())
+	pause := max(retryPause, forSize, forCount)
+	if left := f.unlockDelay(); left > 0 { // deferred unlocks must be sent when their wait ends
 		pause = min(pause, left)
 	}
 	f.retryAt.Store(new(time.Now().Add(pause)))
 }
 
-// hurry has the timer look at the file at once. It needs no lock.
-func (f *File[F]) hurry() { f.retryAt.Store(new(time.Now())) }
+// retryNow makes Retry due at once. It needs no lock.
+func (f *File[F]) retryNow() { f.retryAt.Store(new(time.Now())) }
 
 // RetryDue tells whether it is time for Retry: the timer has expired, or none is set and the file has lost its locks
 // or was revoked from the session. It needs no lock.
 func (f *File[F]) RetryDue() bool {
-	at := f.retryAt.Load()
-	due := at != nil && !time.Now().Before(*at)
-	return due || at == nil && f.State() != Lost && (f.LocksLost() || f.m.Session.IsRevoked(f.inode()))
+	if at := f.retryAt.Load(); at != nil {
+		return !time.Now().Before(*at)
+	}
+	if f.State() == Lost {
+		return false
+	}
+	return f.LocksLost() || f.m.Session.IsRevoked(f.inode())
 }
 
 // Retry does the work that cannot wait for a program's next call, which may never come: it commits a held file, sends
@@ -118,8 +124,10 @@ func (f *File[F]) Retry() {
 	if err := f.finishSave(); err != nil {
 		f.m.Log.Warn("the end of a save was not announced", "path", f.path(), "error", err)
 	}
-	if f.retryAt.Load() == nil && (f.State() == Held || err != nil && f.State() != Lost) {
-		f.postpone(0)
+	failedForNow := err != nil && f.State() != Lost
+	needsRetry := f.State() == Held || failedForNow
+	if needsRetry && f.retryAt.Load() == nil {
+		f.retryLater(0)
 	}
 	f.closeIfUnused()
 }

@@ -549,7 +549,7 @@ func TestAChangeIsLateByItsAge(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			withRigs(t, func(next func() *rig) {
 				r, began := next(), time.Now()
-				r.writeBuffer.Supervise(interval, func() bool { return !r.removed })
+				r.writeBuffer.Supervise(interval, func() bool { return !r.deletionKnown })
 				time.Sleep(time.Second)
 				row.do(r, began)
 				if err := errors.Join(r.sync(), r.m.Sync(r.ctx, SyncCommand)); r.result(err) != row.want {

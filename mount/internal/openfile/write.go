@@ -16,16 +16,17 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-// Write is bytes for a file.
+// Write is one write request.
 type Write struct {
 	Data        []byte
 	Offset      int64
 	Appends     bool // wherever the end of the file is at the commit
 	Synchronous bool // it is committed before it returns, or has no effect
 	Mapped      bool // it is a page that a program has changed through a mapping
-	// Forced has the write buffer take it also while the cluster refuses the file: its failure would cost mapped pages.
+	// Forced has the write accepted even while the cluster refuses the file. It is for pages that may be mapped: if
+	// their write failed, the kernel would drop what a program has stored in them.
 	Forced bool
-	Since  time.Time // of a mapped page: when the kernel was last known to have no changed one
+	Since  time.Time // for Mapped: the earliest time at which the program may have changed the page
 }
 
 // growth returns how many bytes the write adds to a file of some size.
@@ -50,7 +51,8 @@ func (f *File[F]) Admit(h *Handle, w *Write) error {
 	}
 	// A write buffer holds either appends or other changes, so a switch between them commits first. A held file takes
 	// a write only if its commit now succeeds.
-	if state := f.State(); state == Held || state == Dirty && w.Appends != f.appends {
+	switchesKind := f.State() == Dirty && w.Appends != f.appends
+	if switchesKind || f.State() == Held {
 		if err := f.Commit(); err != nil {
 			return err
 		}
@@ -58,15 +60,24 @@ func (f *File[F]) Admit(h *Handle, w *Write) error {
 	return f.checkSpaceOf(h, w.growth(f.writeBuffer.Size()))
 }
 
-// Write returns how many bytes the file has taken, also with an error. Only a synchronous write looks at ctx.
+// Write puts an admitted write into the write buffer, and commits it if it is synchronous. It returns how many bytes
+// the file has taken, also with an error. Only a synchronous write looks at ctx.
 func (f *File[F]) Write(ctx context.Context, h *Handle, w *Write) (n int, err error) {
-	what, put := inodes.Wrote, func() (int, error) { return f.writeBuffer.WriteAt(w.Data, w.Offset) }
-	if w.Appends {
-		what, put = inodes.Appended, func() (int, error) { return f.writeBuffer.Append(w.Data) }
+	what := inodes.Appended
+	if !w.Appends {
+		what = inodes.Wrote
+		f.everEdited = true
 	}
-	f.everEdited = f.everEdited || !w.Appends
+	put := func() (int, error) {
+		if w.Appends {
+			return f.writeBuffer.Append(w.Data)
+		}
+		return f.writeBuffer.WriteAt(w.Data, w.Offset)
+	}
 	if w.Synchronous && !w.Forced {
-		if lost := f.m.Losses.Take(f.inode()); lost != nil { // else the fsync that follows would fail a write that is stored
+		// Report an earlier loss now. Otherwise the fsync that the kernel sends next would report it, and fail a
+		// write that is stored.
+		if lost := f.m.Losses.Take(f.inode()); lost != nil {
 			return 0, lost
 		}
 		err = f.storeNow(ctx, h, what, func() (err error) {
@@ -80,45 +91,54 @@ func (f *File[F]) Write(ctx context.Context, h *Handle, w *Write) (n int, err er
 	}
 	n, err = put()
 	// The spool, the local disk space for changes, is full. A commit frees it, so a mapped page gets a second try.
-	if w.Mapped && errors.Is(err, client.ErrNoSpace) && f.record(inodes.NoEdit, nil) == nil && f.Commit() == nil {
-		n, err = put()
+	if w.Mapped && errors.Is(err, client.ErrNoSpace) {
+		usable := f.afterUse(inodes.NoEdit, nil) == nil
+		if usable && f.Commit() == nil {
+			n, err = put()
+		}
 	}
 	if n == 0 {
-		return 0, f.record(inodes.NoEdit, err)
+		return 0, f.afterUse(inodes.NoEdit, err)
 	}
 	f.recordWrite(h)
 	f.appends = w.Appends
-	f.mapped = f.mapped || w.Mapped
-	f.everMapped = f.everMapped || w.Mapped
-	if err = f.record(what, err); w.Mapped && f.State() != Lost {
+	if w.Mapped {
+		f.mapped, f.everMapped = true, true
+	}
+	err = f.afterUse(what, err)
+	if w.Mapped && f.State() != Lost {
 		f.backdate(w.Since)
 	}
 	return n, err
 }
 
-// storeNow makes a change and commits it by itself, after all earlier ones. If that fails, the write buffer has nothing
-// of it. It waits through no outage, because it would take effect after its caller was told of a failure.
+// storeNow commits all earlier changes, and then makes one change and commits it by itself. If that fails, the change
+// is discarded. It is not retried through an outage: it could then take effect after its caller was told of a failure.
 func (f *File[F]) storeNow(ctx context.Context, h *Handle, what inodes.Edit, change func() error) error {
 	if err := f.Sync(h); err != nil {
 		return err
 	}
 	f.recordSave(h)
 	request := func() error {
-		defer f.describe(inodes.NoEdit)
-		if err := cmp.Or(change(), ctx.Err()); err != nil || !f.writeBuffer.Changed() {
+		defer f.updateNode(inodes.NoEdit)
+		err := change()
+		if err == nil {
+			err = ctx.Err()
+		}
+		if err != nil || !f.writeBuffer.Changed() { // there is nothing to commit
 			f.writeBuffer.Discard()
 			return err
 		}
-		f.describe(what)
-		return f.store((*writebuffer.Buffer).MergeOrDiscard)
+		f.updateNode(what)
+		return f.commitOnce((*writebuffer.Buffer).MergeOrDiscard)
 	}
 	err := f.send(ctx, request)
 	if errors.Is(err, client.ErrNotFound) && !waiting.IsRejection(err) { // its upload has expired during a stall
 		err = f.send(ctx, request)
 	}
-	f.made = false
-	if err = f.record(inodes.NoEdit, err); err != nil {
-		f.m.Nodes.Rewritten(f.Node) // it may have been read meanwhile
+	f.isNew = false
+	if err = f.afterUse(inodes.NoEdit, err); err != nil {
+		f.m.Nodes.Rewritten(f.Node) // the kernel may have read and cached the discarded change
 	}
 	return err
 }
@@ -135,7 +155,8 @@ func (f *File[F]) Allocate(ctx context.Context, h *Handle, offset, length int64,
 	if !grows && !punches {
 		return nil
 	}
-	if f.State() == Held || f.State() == Dirty && f.appends { // commit first, as in Admit
+	hasAppends := f.State() == Dirty && f.appends
+	if hasAppends || f.State() == Held { // commit first, as in Admit
 		if err := f.Commit(); err != nil {
 			return err
 		}
@@ -148,18 +169,21 @@ func (f *File[F]) Allocate(ctx context.Context, h *Handle, offset, length int64,
 		grow = func() error { return f.writeBuffer.Grow(offset + length) }
 	}
 	if punches {
-		return f.storeNow(ctx, h, inodes.Wrote, func() error { return cmp.Or(f.writeBuffer.Punch(offset, length), grow()) })
+		return f.storeNow(ctx, h, inodes.Wrote, func() error {
+			punchErr := f.writeBuffer.Punch(offset, length)
+			return cmp.Or(punchErr, grow())
+		})
 	}
 	if err := grow(); err != nil {
-		return f.record(inodes.NoEdit, err)
+		return f.afterUse(inodes.NoEdit, err)
 	}
 	f.recordWrite(h)
 	f.appends = false
-	return f.record(inodes.Wrote, nil)
+	return f.afterUse(inodes.Wrote, nil)
 }
 
-// Truncate sets the size, through a handle or for truncate(2) with nil. It takes effect now or never, as a hole does.
-// A held file can still shrink, which gives up its changes behind that size.
+// Truncate sets the size of the file. The handle is nil for truncate(2). Like a hole, the new size is committed at
+// once or not at all. A held file can still shrink, which gives up its changes beyond that size.
 func (f *File[F]) Truncate(ctx context.Context, h *Handle, size int64) error {
 	if h == nil {
 		f.writeBuffer.BeginSave()
@@ -181,31 +205,34 @@ func (f *File[F]) Truncate(ctx context.Context, h *Handle, size int64) error {
 		err = f.send(ctx, func() error { return f.writeBuffer.Resize(size, clientcore.Of(f.m.Client).Pack(attributes)) })
 	}
 	if err != nil {
-		return f.record(inodes.NoEdit, err)
+		return f.afterUse(inodes.NoEdit, err)
 	}
-	f.unfinished, f.Shown = true, size
-	if err := f.record(inodes.Wrote, nil); err != nil {
+	f.unfinished = true
+	f.Shown = size
+	if err := f.afterUse(inodes.Wrote, nil); err != nil {
 		return err
 	}
 	if f.State() == Held {
-		f.hurry() // it may fit now
+		f.retryNow() // it may fit now
 	}
 	if h != nil {
 		return nil
 	}
-	if err := f.Commit(); err != nil && f.State() != Held { // what is still refused are the writes of others
+	// No close follows truncate(2), so commit and finish the save here. If the file stays Held, the cluster refuses
+	// the writes of other programs, which is no failure of this call.
+	if err := f.Commit(); err != nil && f.State() != Held {
 		return err
 	}
-	return f.finishSave() // no close follows
+	return f.finishSave()
 }
 
 // ErrCannotClone says that a range has to be copied.
 var ErrCannotClone = errors.New("the range cannot be cloned")
 
-// Clone has a file share a range of another, or of itself, and returns how many bytes that were. The caller holds the
-// locks of both files.
-func (f *File[F]) Clone(ctx context.Context, h *Handle, to int64, source *File[F], through *Handle, from, length int64) (copied int64, err error) {
-	if err := cmp.Or(source.Check(through), f.Check(h)); err != nil {
+// Clone commits both files, and has f share a range of source, which may be f itself. It returns how many bytes were
+// cloned. The caller holds the locks of both files.
+func (f *File[F]) Clone(ctx context.Context, h *Handle, to int64, source *File[F], sourceHandle *Handle, from, length int64) (copied int64, err error) {
+	if err := cmp.Or(source.Check(sourceHandle), f.Check(h)); err != nil {
 		return 0, err
 	}
 	for _, file := range []*File[F]{source, f} {
@@ -222,5 +249,5 @@ func (f *File[F]) Clone(ctx context.Context, h *Handle, to int64, source *File[F
 		err = ErrCannotClone // the caller can still copy the bytes
 	}
 	f.m.Nodes.Rewritten(f.Node)
-	return copied, f.record(inodes.NoEdit, err)
+	return copied, f.afterUse(inodes.NoEdit, err)
 }
