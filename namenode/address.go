@@ -9,8 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// checkSharedAddress refuses a value of the setting address that
-// is a node's own: the cluster would lose that node whenever the address moves.
+// checkSharedAddress checks a value of the setting "address", which all servers share and which may move between
+// them. It refuses the address of a single server: the cluster would lose that server whenever the address moves.
 func checkSharedAddress(value string, status *health.Status) error {
 	hosts := clusterconfig.Hosts(value)
 	if len(hosts) == 0 {

@@ -15,11 +15,11 @@ import (
 // maxBackups is how many callers may wait for a backup, including the one that is being served.
 const maxBackups = 8
 
-// backups gives copies of the state to whoever asks, one caller after the other.
+// backups serves the requests for a backup of the state, one at a time.
 type backups struct {
 	*self
-	waiting chan struct{} // one token for each caller
-	serving chan struct{} // one for the caller who is served
+	waiting chan struct{} // a semaphore with a token for each caller, waiting or served
+	serving chan struct{} // a semaphore with one token, for the caller who is served
 }
 
 func newBackups(n *self) *backups {
@@ -42,8 +42,8 @@ func (b *backups) enter(ctx context.Context) (leave func(), err error) {
 	}
 }
 
-// backupCluster sends a backup of the state, once that has reached the requested log index. With the flag leader, only
-// a confirmed leader responds. Applying goes on meanwhile, however slow the caller is.
+// backupCluster sends a backup, once the state has reached the requested log index. With the flag "leader", only a
+// confirmed leader responds. The backup is of a frozen copy, so a slow caller does not hold up the Raft log.
 func (b *backups) backupCluster(c *api.Request) (api.Reply, error) {
 	atLeast, err := c.Index(protocol.QueryAtLeast)
 	if err != nil {
@@ -81,7 +81,8 @@ func (b *backups) backupCluster(c *api.Request) (api.Reply, error) {
 		leave()
 		return api.Reply{}, err
 	}
-	if leader := b.current.Leading(); leader != nil { // the caller may stop this NameNode right afterwards
+	// Record the new backup in the replicated state at once, because the caller may stop this NameNode next.
+	if leader := b.current.Leading(); leader != nil {
 		leader.RecordBackups()
 	}
 	name := backup.Name(header.ClusterID, b.config.ID, state.AppliedIndex())
@@ -94,9 +95,9 @@ func (b *backups) backupCluster(c *api.Request) (api.Reply, error) {
 	}}), nil
 }
 
-// clusterToBackUp returns the cluster ID, or "" while no backup should be made. That is so until the state has caught
-// up, because the state of the last Raft snapshot may be older than the last backup. It is also so until the members
-// are known: a NameNode that joins gets the state first.
+// clusterToBackUp returns the cluster ID, or "" while no backup should be made. A backup must wait until the state has
+// caught up, because the last Raft snapshot may be older than the last backup. It must also wait until the members are
+// known, which a NameNode that joins learns only after it has got the state.
 func (n *NameNode) clusterToBackUp() (id dfs.ClusterID) {
 	if _, err := n.group.Members(); err != nil || !n.settings.Current().CaughtUp {
 		return ""
@@ -120,27 +121,27 @@ func (b *backups) freeze() (*fsm.State, backup.Header, error) {
 	}
 	header := backup.Header{NodeID: b.config.ID, Created: b.asOf(state), Term: b.group.Term(), ClusterID: state.ClusterID(), Members: []backup.Member{}}
 	header.ClockJumpedFrom = b.member.Meta.Current().ClockJumpedFrom
-	for _, m := range members { // the state knows only those that have announced themselves
+	for _, m := range members { // from Raft, because the state knows only the members that have announced themselves
 		header.Members = append(header.Members, backup.Member{ID: m.ID, URL: b.member.URLOf(m.ID), RaftAddr: m.RaftAddr})
 	}
 	b.member.Backups.Begun.Store(state.AppliedIndex())
 	return state, header, nil
 }
 
-// asOf returns the time up to which a state is known to be current. That is now, unless this NameNode has not heard
-// from the leader for a heartbeat interval and may be cut off. Then it is the time of the last contact or of the last
+// asOf returns the time up to which a state is known to be current. Normally that is now. But a NameNode that has not
+// heard from the leader for a heartbeat interval may be cut off. Then it is the time of the last contact or of the last
 // applied entry, whichever is later.
 func (b *backups) asOf(s *fsm.State) time.Time {
 	now := b.config.Now()
 	var heard time.Time
 	if contact := b.group.LastContact(); !contact.IsZero() {
-		heard = now.Add(-time.Since(contact))
+		heard = now.Add(-time.Since(contact)) // contact is by time.Now, which config.Now may differ from
 	}
-	if last := s.Clock(); last.After(heard) {
-		heard = last
+	if lastEntry := s.Clock(); lastEntry.After(heard) {
+		heard = lastEntry
 	}
 	if heard.After(now) || now.Sub(heard) < b.config.HeartbeatInterval {
-		heard = now
+		return now.UTC()
 	}
 	return heard.UTC()
 }

@@ -17,7 +17,7 @@ func (n *NameNode) tlsConfig() *tls.Config {
 	forProxies := native.Clone()
 	forProxies.MinVersion = tls.VersionTLS12 // nginx before 1.23.4 offers no more by default
 	forBrowsers := forProxies.Clone()
-	forBrowsers.ClientAuth = tls.NoClientCert // or they ask their user for one
+	forBrowsers.ClientAuth = tls.NoClientCert // otherwise browsers ask their user for a certificate
 	if n.certificate != nil {
 		forBrowsers.GetCertificate = n.certificate.Get
 	}
@@ -28,7 +28,7 @@ func (n *NameNode) tlsConfig() *tls.Config {
 		case n.proxies().Has(hello.Conn.RemoteAddr().String()):
 			return forProxies, nil
 		}
-		return nil, nil
+		return nil, nil // use native
 	}
 	return native
 }
@@ -47,8 +47,9 @@ func (n *NameNode) behindProxies(next http.Handler) http.Handler {
 	})
 }
 
-// servePage serves the dashboard. Besides the trusted proxies, it believes the forwarding headers of a server without
-// a NameNode, which passes on the requests of browsers and proves by its certificate that it has the secret.
+// servePage serves the dashboard. A server without a NameNode passes the requests of browsers on to here. Its client
+// certificate proves that it has the cluster's secret, so its forwarding headers count like those of a trusted proxy.
+// A request with any other certificate is served as it is.
 func (n *NameNode) servePage(w http.ResponseWriter, r *http.Request) {
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
 		_, err := n.guard.TLSIdentity().Verify(r.TLS.PeerCertificates, credential.Identity{Role: dfs.RoleOperator})

@@ -25,8 +25,10 @@ func (n *NameNode) Check() error {
 	if err := n.guard.Check(identity.Trust); err != nil {
 		return err
 	}
-	host, _, _ := net.SplitHostPort(c.RaftAddr) // an address without a host is none that others can dial
-	if len(c.Join) > 0 && c.RaftAdvertise == "" && c.RaftListener == nil && (host == "" || net.ParseIP(host).IsUnspecified()) {
+	host, _, _ := net.SplitHostPort(c.RaftAddr) // after an error the host is ""
+	undialable := host == "" || net.ParseIP(host).IsUnspecified()
+	advertisesRaftAddr := c.RaftAdvertise == "" && c.RaftListener == nil
+	if len(c.Join) > 0 && advertisesRaftAddr && undialable {
 		return dfs.Errorf(dfs.Invalid, "other NameNodes cannot connect to %q: with -join, set -raft-advertise to the HOST:PORT that they should use", c.RaftAddr)
 	}
 	return nil

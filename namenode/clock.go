@@ -6,7 +6,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
-// acceptClock makes the leader's clock the cluster's time.
+// acceptClock makes the leader's clock the cluster's time, and responds with how far that time has moved.
 func (n *NameNode) acceptClock(c *api.Request) (api.Reply, error) {
 	if c.ContentLength != 0 {
 		if err := c.Decode(&protocol.Empty{}); err != nil {
@@ -25,10 +25,11 @@ func (n *NameNode) acceptClock(c *api.Request) (api.Reply, error) {
 		return api.OK(protocol.AcceptClockReply{Time: before.Time.UTC()}), nil
 	}
 	from := before.Time
-	if !before.JumpedFrom.IsZero() && before.Ahead <= leader.ClockTolerance { // expiry has waited at that time
+	// If the operator confirms a jump of the clock, count the move from before that jump: nothing has expired since.
+	if !before.JumpedFrom.IsZero() && before.Ahead <= leader.ClockTolerance {
 		from = before.JumpedFrom
 	}
-	now := before.Time.Add(-before.Ahead)
+	now := before.Time.Add(-before.Ahead) // the leader's wall clock
 	n.logger.Warn("the operator has set the cluster's time", "from", from.UTC(), "to", now.UTC())
 	return api.OK(protocol.AcceptClockReply{Time: now.UTC(), MovedSeconds: now.Sub(from).Seconds()}), nil
 }

@@ -61,13 +61,12 @@ type Config struct {
 	// The intervals, rates and timeouts of a leader's work.
 	leader.Config
 
-	// LocalSettings returns what this machine says about the settings of the cluster; by default nothing.
-	// Where NameNodes differ, the value that deletes least applies.
+	// LocalSettings returns this machine's own values for settings of the cluster; by default none.
+	// Where NameNodes differ, the value that deletes the least data applies.
 	LocalSettings func() *health.LocalSettings
 
-	// StateBytes is how much memory the namespace may take, as it is estimated, before
-	// changes that make it grow are refused; default half of Memory, which leaves memory
-	// for snapshots and requests.
+	// StateBytes limits the estimated memory of the namespace. Above it, changes that make the namespace grow are
+	// refused. The default is half of Memory.
 	StateBytes int64
 
 	// SecretFile has the secrets of the cluster. Without one only this machine is answered.
@@ -96,8 +95,8 @@ type Config struct {
 	BackupDir   string       // where backups of the namespace are kept; "" for nowhere
 	BackupShelf backup.Shelf // the store for BackupDir, such as a bucket; default that local directory
 
-	// Memory is what the process may take in all; default admission.DefaultMemory. What
-	// bodies and responses may take follows from it.
+	// Memory is the memory limit of the whole process; default admission.DefaultMemory. The limits for request
+	// bodies and responses are derived from it.
 	Memory admission.Memory
 
 	Logger hclog.Logger
@@ -110,7 +109,7 @@ type Config struct {
 	// RecentLog returns the latest lines of Logger's output; nil when none are remembered.
 	RecentLog func() []byte
 
-	// Page, when set, makes what answers browsers. Its work ends with the context.
+	// Page, when set, creates the handler of the dashboard. The handler's background work ends with the context.
 	Page func(context.Context, Site) Page
 
 	// Listener and RaftListener, when set, are used in place of Addr and
@@ -121,11 +120,11 @@ type Config struct {
 	Network network.Network
 
 	// For tests.
-	checkSpace   func() error                              // default: what the group says
+	checkSpace   func() error                              // replaces cluster.Group.CheckSpace
 	foundingTime time.Duration                             // how long a group counts as new; default 10 minutes
 	maxLevel     uint64                                    // the feature level that it reports; 0 for fsm.MaxLevel
-	carry        func(http.RoundTripper) http.RoundTripper // wraps what dials others
-	wrapFSM      func(*metadir.StateMachine) raft.FSM      // wraps what Raft applies entries to
+	carry        func(http.RoundTripper) http.RoundTripper // wraps the transport to other daemons
+	wrapFSM      func(*metadir.StateMachine) raft.FSM      // wraps the state machine
 }
 
 // WithDefaults returns the configuration as New fills it in.
@@ -139,7 +138,7 @@ func (c *Config) setDefaults() {
 	set(&c.ID, "nn1")
 	set(&c.Addr, ":8000")
 	set(&c.MetaDir, "./meta")
-	c.SetDefaults()
+	c.Config.SetDefaults() // of the embedded leader.Config
 	set(&c.Keyring, new(encryption.Keyring))
 	set(&c.foundingTime, foundingTime)
 	if c.BackupShelf == nil {
@@ -169,7 +168,7 @@ func (c *Config) setDefaults() {
 	if c.RaftAddr == "" {
 		c.RaftAddr = ":7000"
 		if len(c.Peers) == 0 && len(c.Join) == 0 {
-			c.RaftAddr = "127.0.0.1:7000" // nobody else has business there
+			c.RaftAddr = "127.0.0.1:7000" // a group of one needs no access from other machines
 		}
 	}
 	for _, peer := range c.Peers {
@@ -190,7 +189,7 @@ func set[T comparable](field *T, value T) {
 
 // validate normalizes the URLs in c, and reports all faults at once.
 func (c *Config) validate() error {
-	var faults []error
+	var faults []error // may hold nils, which joined ignores
 	if _, err := dfs.ParseNodeID(string(c.ID)); err != nil {
 		faults = append(faults, err)
 	}
@@ -221,12 +220,13 @@ func (c *Config) validate() error {
 		faults = append(faults, dfs.Errorf(dfs.Invalid, "%s of memory is too little for a NameNode: give it at least %s", c.Memory, admission.MinMemory))
 	}
 	faults = append(faults, c.checkLocalSettings()...)
-	faults = append(faults, c.Faults(c.LocalValues().Duration(clusterconfig.DownAfter))...)
+	downAfter := c.LocalValues().Duration(clusterconfig.DownAfter)
+	faults = append(faults, c.Config.Faults(downAfter)...)
 	faults = append(faults, c.checkBackupDir(), c.checkSecretFile())
 	return joined(faults)
 }
 
-// checkSecretFile refuses what needs a secret when there is none.
+// checkSecretFile refuses an incomplete TLS certificate, and the options that need a secret when there is none.
 func (c *Config) checkSecretFile() error {
 	switch {
 	case (c.CertFile == "") != (c.KeyFile == ""):
@@ -290,11 +290,11 @@ func guessedURL(listening net.Addr, mode dfs.Mode) string {
 	return "http://" + net.JoinHostPort(host, port)
 }
 
-// checkLoopbackPeers refuses to start under an address that the other peers
-// cannot reach.
+// checkLoopbackPeers refuses a loopback address for this NameNode if one of its peers is on another machine.
 func (c *Config) checkLoopbackPeers() error {
 	i := slices.IndexFunc(c.Peers, func(p cluster.Peer) bool {
-		return p.ID != c.ID && (!dfs.IsLoopback(p.URL) || !dfs.IsLoopback(p.RaftAddr))
+		local := dfs.IsLoopback(p.URL) && dfs.IsLoopback(p.RaftAddr)
+		return p.ID != c.ID && !local
 	})
 	if i < 0 {
 		return nil

@@ -37,8 +37,8 @@ func (d *dataNodeClient) Await(ctx context.Context, node fsm.Node, id dfs.ChunkI
 
 func (d *dataNodeClient) askHolding(ctx context.Context, node fsm.Node, request protocol.StatChunksRequest) (namespace.Holding, error) {
 	var response protocol.StatChunksReply
-	req := peer.Request{Route: protocol.StatChunks, To: protocol.Target{ID: node.ID, URL: node.URL}}
-	if err := d.peers.Ask(ctx, req, request, &response); err != nil {
+	call := peer.Request{Route: protocol.StatChunks, To: protocol.Target{ID: node.ID, URL: node.URL}}
+	if err := d.peers.Ask(ctx, call, request, &response); err != nil {
 		return nil, err
 	}
 	held := make(namespace.Holding, len(response.Chunks))
@@ -54,6 +54,7 @@ const assembleTimeout = time.Minute // for one DataNode to put a chunk together
 func (d *dataNodeClient) Assemble(ctx context.Context, node protocol.Target, request protocol.AssembleRequest) (info protocol.ChunkInfo, err error) {
 	ctx, cancel := context.WithTimeout(ctx, assembleTimeout)
 	defer cancel()
+	// Add the access tokens with which the DataNode reads the ranges, to a copy that the caller does not see.
 	request.Ranges = slices.Clone(request.Ranges)
 	for i, c := range request.Ranges {
 		request.Ranges[i].Locations = d.guard.Mint().Decoders(c.Locations, c.ID)
@@ -79,9 +80,11 @@ func (d *dataNodeClient) Examine(ctx context.Context, node protocol.Target, requ
 	expected := len(request.IDs)
 	if stripe := request.Stripe; stripe != nil {
 		expected = len(stripe.Shards) - stripe.Data // the response describes the parity shards
+		// Send a copy of the stripe, with the access tokens for reading its shards.
 		request.Stripe = &protocol.Stripe{Data: stripe.Data}
 		for _, shard := range stripe.Shards {
-			shard.Holders = d.guard.Mint().Targets(slices.Clone(shard.Holders), accesstoken.Scope{Operation: accesstoken.Read, Chunk: shard.ID})
+			scope := accesstoken.Scope{Operation: accesstoken.Read, Chunk: shard.ID}
+			shard.Holders = d.guard.Mint().Targets(slices.Clone(shard.Holders), scope)
 			request.Stripe.Shards = append(request.Stripe.Shards, shard)
 		}
 	}

@@ -26,12 +26,13 @@ const (
 	maxNamedDirs       = 20              // in a rejection
 )
 
-// unlockMetaDir comes before anything else looks at the meta-dir. It writes nothing.
+// unlockMetaDir unlocks an encrypted meta-dir, and refuses a plain one if encryption is required. It writes nothing.
+// Call it before anything else looks at the meta-dir.
 func (n *self) unlockMetaDir() error {
 	if err := n.config.Keyring.Unlock(n.config.MetaDir); err != nil {
 		return err
 	}
-	if n.config.Keyring.Master() != nil && n.metaDirIsNew() {
+	if n.config.Keyring.Master() != nil && n.metaDirIsNew() { // protectMetaDir is going to encrypt it
 		return nil
 	}
 	return n.config.Keyring.CheckRequired(n.config.MetaDir)
@@ -44,7 +45,10 @@ func (n *self) metaDirIsNew() bool {
 		return false
 	}
 	found, err := owner.Look(n.config.MetaDir)
-	return err == nil && !found.Identified && found.ForNameNode() == nil // else metadir.Open says what is wrong
+	if err != nil {
+		return false // metadir.Open reports the error
+	}
+	return !found.Identified && found.ForNameNode() == nil
 }
 
 // protectMetaDir unlocks the meta-dir, or encrypts a new one.
@@ -61,8 +65,8 @@ func (n *self) protectMetaDir() error {
 	return nil
 }
 
-// backupKey returns what supplies the key for backups, or nil if they are written as they are:
-// without a master key, and in a server's own directory, which protects them like the meta-dir.
+// backupKey returns a function that supplies the key for backups. It returns nil if backups are not encrypted by
+// themselves: there is no master key, or their directory protects them as well as the meta-dir is protected.
 func (c *Config) backupKey() func() *agekey.Key {
 	if c.Keyring.Master() == nil || c.serverProtectsBackups() {
 		return nil
@@ -74,20 +78,30 @@ func (c *Config) backupKey() func() *agekey.Key {
 // backup would be stored unencrypted.
 func (n *NameNode) freezeForScheduler() (*fsm.State, backup.Header, error) {
 	state, header, err := n.backups.freeze()
-	if err != nil || !state.RequiresEncryption() || n.backupScheduler.Key != nil {
+	if err != nil {
 		return state, header, err
 	}
-	if isBucket := strings.Contains(n.config.BackupDir, "://"); !isBucket && encryption.Protects(n.config.BackupDir) {
-		return state, header, nil
+	if state.RequiresEncryption() && !n.backupsAreEncrypted() {
+		return nil, backup.Header{}, dfs.Errorf(dfs.Invalid, "this cluster requires encryption at rest, and %s is not encrypted; start with a master key, or choose an encrypted backup-dir", n.config.BackupDir)
 	}
-	return nil, backup.Header{}, dfs.Errorf(dfs.Invalid, "this cluster requires encryption at rest, and %s is not encrypted; start with a master key, or choose an encrypted backup-dir", n.config.BackupDir)
+	return state, header, nil
 }
 
-// describeEncryption says how the meta-dir is encrypted. While a kept backup needs a previous master
-// key, it names that one: operators delete a key when no directory shows it any more.
+// backupsAreEncrypted tells whether scheduled backups are encrypted with a master key, or by their local directory.
+func (n *NameNode) backupsAreEncrypted() bool {
+	if n.backupScheduler.Key != nil {
+		return true
+	}
+	isBucket := strings.Contains(n.config.BackupDir, "://")
+	return !isBucket && encryption.Protects(n.config.BackupDir)
+}
+
+// describeEncryption says how the meta-dir is encrypted. While a kept backup needs a previous master key, the report
+// names that key instead of the meta-dir's, because operators delete a key once no report names it.
 func (n *NameNode) describeEncryption() health.Encryption {
 	report := n.config.Keyring.Report(n.config.MetaDir)
-	if n.backupScheduler == nil || n.backupInterval() == 0 || report.KeyLost() {
+	makesBackups := n.backupInterval() != 0
+	if !makesBackups || report.KeyLost() {
 		return report
 	}
 	if previous := n.backupScheduler.PreviousKey(); previous != "" {
@@ -105,7 +119,7 @@ func (c *Config) serverProtectsBackups() bool {
 		return false
 	}
 	if !c.Keyring.Report(dir).Encrypted() {
-		return true
+		return true // the meta-dir is plain too
 	}
 	err := c.Keyring.UnlockDisks([]string{c.BackupDir}, hclog.NewNullLogger())
 	return err == nil && c.Keyring.Report(c.BackupDir).Encrypted()
@@ -135,7 +149,6 @@ func (n *NameNode) requireEncryption(c *api.Request) (api.Reply, error) {
 	if n.machine.Policy().EncryptedAtRest {
 		return api.OK(protocol.Empty{}), nil
 	}
-	command := new(fsm.RequireEncryption)
 	status, err := n.overview.Status(c.Context())
 	if err != nil {
 		return api.Reply{}, err
@@ -146,7 +159,7 @@ func (n *NameNode) requireEncryption(c *api.Request) (api.Reply, error) {
 	if err := checkAllEncrypted(status.Directories()); err != nil {
 		return api.Reply{}, err
 	}
-	if _, err := n.member.State.Propose(c.Context(), command, c.RequestInfo()); err != nil {
+	if _, err := n.member.State.Propose(c.Context(), new(fsm.RequireEncryption), c.RequestInfo()); err != nil {
 		return api.Reply{}, err
 	}
 	return api.OK(protocol.Empty{}), nil
@@ -178,11 +191,10 @@ func checkAllEncrypted(dirs []health.Directory) error {
 
 // proposeEncryption requires encryption in a cluster that was founded with a master key.
 func (n *NameNode) proposeEncryption(ctx context.Context) {
-	command := new(fsm.RequireEncryption)
 	if n.machine.Policy().EncryptedAtRest {
 		return
 	}
-	if _, err := n.member.State.Propose(ctx, command, fsm.RequestInfo{}); err != nil {
+	if _, err := n.member.State.Propose(ctx, new(fsm.RequireEncryption), fsm.RequestInfo{}); err != nil {
 		n.logger.Debug("encryption at rest is required later", "error", err)
 	}
 }

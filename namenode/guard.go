@@ -9,8 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// openGuard is called when the meta-dir is open, and no port yet. It returns the audit log, which
-// the settings of the cluster turn on and off, and give its size.
+// openGuard opens the audit log and the guard, which authenticates requests. It needs the meta-dir, and must come
+// before any port is opened. It returns the audit log, whose size and use the settings of the cluster decide later.
 func (n *NameNode) openGuard() (log *audit.Log, err error) {
 	if n.config.AuditFile == "" {
 		log = audit.Standby(cmp.Or(n.config.DefaultAuditFile, filepath.Join(n.config.MetaDir, "audit.log")), n.logger)

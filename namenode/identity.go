@@ -21,8 +21,7 @@ func (n *NameNode) getIdentity(*api.Request) (api.Reply, error) {
 	return api.OK(n.identify()), nil
 }
 
-// reachFor dials another daemon for somebody who wants to know whether it can
-// be reached from here.
+// reachFor dials the daemon that a request names, and responds whether that daemon can be reached from here.
 func (n *NameNode) reachFor(c *api.Request) (api.Reply, error) {
 	var request protocol.ReachRequest
 	if err := c.Decode(&request); err != nil {

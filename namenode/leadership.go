@@ -67,7 +67,7 @@ func (n *NameNode) establish(ctx context.Context, l *leader.Leader) error {
 	if err := n.member.RecordURL(ctx, n.urlToLeadWith(ctx, l)); err != nil {
 		return err
 	}
-	n.member.URLSettled.Store(true) // not before the state says it
+	n.member.URLSettled.Store(true) // only now does the state have the URL
 	n.settings.StoreReports(ctx)
 	if n.member.Founding() { // a new group has no older version to go back to: raise its feature level now
 		l.Upgrade.RaiseFounded()
@@ -75,7 +75,7 @@ func (n *NameNode) establish(ctx context.Context, l *leader.Leader) error {
 	return nil
 }
 
-// runTasks starts all that a leader does of its own accord until ctx ends.
+// runTasks starts the background tasks of a leader, which run until ctx ends.
 func (n *NameNode) runTasks(ctx context.Context, tasks *errgroup.Group, l *leader.Leader) {
 	l.RunTasks(tasks)
 	l.WatchNodes(tasks)
@@ -97,11 +97,12 @@ func (n *NameNode) runTasks(ctx context.Context, tasks *errgroup.Group, l *leade
 
 // markServers notes in the state that the cluster is run by 'dfs server'.
 func (n *NameNode) markServers(ctx context.Context) {
-	command, marked := new(fsm.MarkServers), false
-	if n.machine.Read(func(s *fsm.State) { marked = s.Servers() }); marked {
+	var marked bool
+	n.machine.Read(func(s *fsm.State) { marked = s.Servers() })
+	if marked {
 		return
 	}
-	if _, err := n.member.State.Propose(ctx, command, fsm.RequestInfo{}); err != nil {
+	if _, err := n.member.State.Propose(ctx, new(fsm.MarkServers), fsm.RequestInfo{}); err != nil {
 		n.logger.Debug("the cluster is marked as one of servers later", "error", err)
 	}
 }

@@ -25,8 +25,8 @@ const (
 	loadStandstill = 10 * time.Minute
 )
 
-// loading is a NameNode from the opening of its port until it has read its snapshot and its log.
-// It tells callers how far it is, so that they neither wait for it nor take it for dead.
+// loading is the outermost HTTP handler of a NameNode. Until the snapshot and the log are read, it tells callers the
+// progress, so that they neither wait for the NameNode nor take it for dead. Afterwards it passes all requests on.
 type loading struct {
 	*self
 	steps func() uint64 // grows while the load makes progress
@@ -43,8 +43,8 @@ func newLoading(n *self, steps func() uint64) *loading {
 	return &loading{self: n, steps: steps, slow: make(chan struct{}), done: make(chan struct{})}
 }
 
-// record stores the progress of the load. Once briefLoad has passed it returns the error of ctx, which aborts the
-// load.
+// record stores the progress of the load. If ctx has ended it returns the error, which aborts the load. A load that
+// takes less than briefLoad is never aborted.
 func (l *loading) record(ctx context.Context, read, size int64) error {
 	l.read.Store(read)
 	l.size.Store(size)
@@ -77,38 +77,42 @@ func (l *loading) describe() string {
 // watch fails the NameNode when the load makes no progress. It returns when ctx ends.
 func (l *loading) watch(ctx context.Context) {
 	work := watchdog.Work{Name: "loading the namespace", Limit: loadStandstill, Look: func() (uint64, bool) { return l.steps(), true }}
-	watchdog.NewWatch(work).Run(ctx, func(still error) {
-		if still != nil {
+	watchdog.NewWatch(work).Run(ctx, func(stall error) {
+		if stall != nil {
 			l.stalled.Store(true)
-			l.member.Fatal(dfs.Errorf(dfs.Internal, "this NameNode is stalled (%w); check the disk of %s", still, l.config.MetaDir))
+			l.member.Fatal(dfs.Errorf(dfs.Internal, "this NameNode is stalled (%w); check the disk of %s", stall, l.config.MetaDir))
 		}
 	})
 }
 
-// log writes the progress into the log until ctx ends.
+// log marks the load as slow after briefLoad, and from then on logs its progress until ctx ends.
 func (l *loading) log(ctx context.Context) {
 	if dfs.Sleep(ctx, briefLoad) != nil {
 		return
 	}
 	close(l.slow)
-	for ok := true; ok; ok = dfs.Sleep(ctx, loadLogPause) == nil {
+	for {
 		l.logger.Info("this NameNode " + l.describe())
+		if dfs.Sleep(ctx, loadLogPause) != nil {
+			return
+		}
 	}
 }
 
-// ServeHTTP waits for the load, for briefLoad from its start at most. It then passes the request to the open NameNode,
-// or reports the progress. Only a request for the identity waits until the load ends.
+// ServeHTTP waits until the load has ended or turned out slow. It then passes the request to the open NameNode, or
+// reports the progress. Only a request for the identity always waits for the end.
 func (l *loading) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	slow := l.slow
 	if r.URL.Path == protocol.Identity.Pattern {
-		slow = nil // a rejection would say that another process has this address
+		slow = nil // the caller would take a rejection to mean that another process has this address
 	}
 	select {
 	case <-l.done:
 	case <-slow:
 	case <-r.Context().Done():
-		panic(http.ErrAbortHandler) // a return would be a success
+		panic(http.ErrAbortHandler) // a plain return would send status 200
 	}
+	// If both channels are closed, the select above picks either. The end of the load must win.
 	select {
 	case <-l.done:
 		l.handler.ServeHTTP(w, r)

@@ -37,7 +37,8 @@ func (n *self) askForAdmission(ctx context.Context, group dfs.ClusterID) error {
 	if dfs.CodeOf(rejection) != dfs.Conflict || len(n.config.Join) == 0 {
 		return rejection
 	}
-	// The leader gives that code also to one that it has not added yet, which only has to wait.
+	// A Conflict normally means that this NameNode has lost its state. But one that joins also gets a Conflict until
+	// it has been added, and then only has to wait. The list of members tells the two cases apart.
 	var view protocol.LeaderReply
 	if err := caller.Do(ctx, protocol.GetLeader, leader.Request{Out: &view}); err != nil {
 		return err
@@ -50,7 +51,7 @@ func (n *self) askForAdmission(ctx context.Context, group dfs.ClusterID) error {
 
 // announceTo sends the leader this NameNode's identity and addresses, and an entry that is committed here. If the
 // leader's log conflicts with that entry, the others were rolled back, and this NameNode stops taking entries to
-// preserve its own log.
+// preserve its own log. A NameNode without state passes the zero entry.
 func (n *self) announceTo(ctx context.Context, caller *leader.Caller, committed cluster.EntryID) error {
 	url, guessed := n.member.AdvertisedURL()
 	var reply protocol.AnnounceReply
@@ -59,8 +60,11 @@ func (n *self) announceTo(ctx context.Context, caller *leader.Caller, committed 
 		Incarnation: n.member.Incarnation.Count, Nonce: n.member.Incarnation.Nonce, GuessedRaftAddr: !n.group.AddressSaid(),
 		LastCommitted: n.member.DescribeCommitted(committed),
 	}})
-	if err != nil || reply.Conflict == "" || n.group.Preserved() {
+	if err != nil {
 		return err
+	}
+	if reply.Conflict == "" || n.group.Preserved() { // no conflict, or one is known already
+		return nil
 	}
 	n.logger.Error("the other NameNodes were rolled back and have lost acknowledged changes, which only this one has; it takes no more entries; keep its directories, and follow 'dfs status'", "proof", reply.Conflict)
 	if err := n.group.Preserve(reply.Conflict); err != nil {
@@ -105,40 +109,41 @@ func (n *self) others() []string {
 // is a log entry that this NameNode saw committed, and that the current leader has yet to confirm having.
 type membershipWatch struct {
 	*self
-	outcast chan struct{} // signals that another member has rejected this process
+	rejected chan struct{} // signals that another member has rejected this process
 
 	// What follows belongs to the goroutine of run.
 	wasMember  bool      // this NameNode was a member at some time
-	compared   bool      // -peers was compared with the membership
+	compared   bool      // the flag -peers was compared with the membership
 	problem    string    // why its announcement was last refused, so that each reason is logged once
 	announced  bool      // the leader has accepted an announcement since the start
 	lastLeader time.Time // when a leader was last known
 }
 
 func newMembershipWatch(n *self) *membershipWatch {
-	return &membershipWatch{self: n, outcast: make(chan struct{}, 1)}
+	return &membershipWatch{self: n, rejected: make(chan struct{}, 1)}
 }
 
-// DoubtsLeader tells whether the leader may be of a history that was rolled back: it lacks a committed
-// entry of this NameNode, or was not asked since this one started or the leader changed. It may be called after Open.
+// DoubtsLeader tells whether the leader's log may have been rolled back. It is true if the leader lacks an entry that
+// this NameNode saw committed. After a start or a change of leader, it is also true until the leader has confirmed
+// having that entry. Call it only after Open.
 func (n *NameNode) DoubtsLeader() bool {
 	return n.member.Doubts.Any() || n.group.Preserved()
 }
 
-// recordOutcast makes this NameNode ask the leader at once whether it may go on.
-func (w *membershipWatch) recordOutcast(err error) {
+// recordRejection makes this NameNode ask the leader at once whether it may go on.
+func (w *membershipWatch) recordRejection(err error) {
 	w.logger.Warn("another NameNode rejects this one's membership claim, or contradicts its log", "error", err)
 	select {
-	case w.outcast <- struct{}{}:
+	case w.rejected <- struct{}{}:
 	default: // about to ask
 	}
 }
 
-// run makes this NameNode's address known to the leader after each start, and notices
-// when it is no longer a member: the leader stops talking to a removed NameNode, so that
-// it has to ask.
+// run makes this NameNode's address known to the leader after each start, and notices when this NameNode is no longer
+// a member. It has to ask for that, because the leader simply stops talking to a removed NameNode.
 func (w *membershipWatch) run(ctx context.Context) {
-	w.wasMember, w.lastLeader = w.group.HasState(), time.Now()
+	w.wasMember = w.group.HasState()
+	w.lastLeader = time.Now()
 	w.doubt()
 	ticker := time.NewTicker(watchInterval)
 	defer ticker.Stop()
@@ -148,7 +153,7 @@ func (w *membershipWatch) run(ctx context.Context) {
 			return
 		case <-ticker.C:
 			w.look(ctx)
-		case <-w.outcast:
+		case <-w.rejected:
 			w.doubt()
 			w.announce(ctx) // the leader decides whether this NameNode may go on
 		}
@@ -158,8 +163,11 @@ func (w *membershipWatch) run(ctx context.Context) {
 // look runs every watchInterval. A leader has nothing to announce. A member that knows a leader announces itself if
 // necessary. A member that has been without a leader for leaderlessTimeout asks the other NameNodes.
 func (w *membershipWatch) look(ctx context.Context) {
-	if doubted := w.member.Doubts.All(); w.current.Leads() {
-		w.wasMember, w.lastLeader = true, time.Now()
+	// A leader settles its own doubts. Read them first, so that a doubt about a successor is not among them.
+	doubted := w.member.Doubts.All()
+	if w.current.Leads() {
+		w.wasMember = true
+		w.lastLeader = time.Now()
 		w.member.Doubts.Settle(doubted...)
 		w.comparePeers()
 		return
@@ -170,7 +178,7 @@ func (w *membershipWatch) look(ctx context.Context) {
 	if _, ok := w.member.KnownLeader(); ok && w.wasMember {
 		w.lastLeader = time.Now()
 		w.comparePeers()
-		w.announceOnce(ctx)
+		w.announceIfNeeded(ctx)
 		return
 	}
 	w.doubt()
@@ -191,10 +199,13 @@ func (w *membershipWatch) comparePeers() {
 	}
 }
 
-// announceOnce announces this NameNode, unless the leader knows its addresses and no entry is in doubt. After a
+// announceIfNeeded announces this NameNode, unless the leader knows its addresses and no entry is in doubt. After a
 // failure the next look tries again.
-func (w *membershipWatch) announceOnce(ctx context.Context) {
-	known := w.announced || w.knownAsIs() && !w.group.NeedsAddressUpdate()
+func (w *membershipWatch) announceIfNeeded(ctx context.Context) {
+	known := w.announced
+	if !known {
+		known = w.isRecordedAsIs() && !w.group.NeedsAddressUpdate()
+	}
 	if known && !w.member.Doubts.Any() {
 		return
 	}
@@ -203,10 +214,10 @@ func (w *membershipWatch) announceOnce(ctx context.Context) {
 	}
 }
 
-// announce tells the leader where this NameNode is, and learns from its response
-// when it may not go on: it was removed, or it has lost its memory. The leader
-// answers that only after it has made sure that it leads.
-func (w *membershipWatch) announce(ctx context.Context) (done bool) {
+// announce tells the leader this NameNode's addresses, and returns whether the leader has accepted them. It ends this
+// NameNode if the leader responds that it was removed, or has lost its state. Those responses can be trusted: a leader
+// confirms its leadership before it gives them.
+func (w *membershipWatch) announce(ctx context.Context) (accepted bool) {
 	caller, err := w.caller()
 	if err != nil {
 		return false // nobody else is known
@@ -262,13 +273,16 @@ func (w *membershipWatch) leaveForGood() {
 	w.member.Fatal(dfs.Errorf(dfs.Conflict, "%s", metadir.RemovedAdvice(w.config.ID, w.config.MetaDir)))
 }
 
-// knownAsIs tells whether the state already has this NameNode's current instance, addresses and incarnation.
-func (n *self) knownAsIs() (same bool) {
+// isRecordedAsIs tells whether the state already has this NameNode's current instance, addresses and incarnation.
+func (n *self) isRecordedAsIs() (same bool) {
 	url, _ := n.member.AdvertisedURL()
 	n.machine.Read(func(s *fsm.State) {
 		m, ok := s.Member(n.config.ID)
-		same = ok && !m.Removed && m.Instance == n.member.Meta.Current().Instance && m.URL == url && m.RaftAddr == n.group.RaftAddr() &&
-			m.Incarnation == fsm.Incarnation(n.member.Incarnation)
+		if !ok || m.Removed || m.Instance != n.member.Meta.Current().Instance {
+			return
+		}
+		sameAddresses := m.URL == url && m.RaftAddr == n.group.RaftAddr()
+		same = sameAddresses && m.Incarnation == fsm.Incarnation(n.member.Incarnation)
 	})
 	return same
 }

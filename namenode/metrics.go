@@ -81,12 +81,13 @@ func (m *metrics) handler() http.Handler {
 // stateCollector reads the state when it is asked, so that nothing has to be
 // kept up to date.
 type stateCollector struct {
-	n                                                  *NameNode
-	leads, term, applied, inodes, chunks, uploads, dns *prometheus.Desc
-	weight, mostWeight                                 *prometheus.Desc
-	garbage, orphans, kept, backupAge                  *prometheus.Desc
-	under, missing, draining, over, copies, trims      *prometheus.Desc // of the leader only
-	unreachable, skew, scan                            *prometheus.Desc // likewise
+	n *NameNode
+
+	leads, term, applied, inodes, chunks, uploads, dataNodes *prometheus.Desc
+	stateBytes, stateLimit                                   *prometheus.Desc
+	garbage, orphans, kept, backupAge                        *prometheus.Desc
+	under, missing, draining, over, copies, trims            *prometheus.Desc // of the leader only
+	unreachable, skew, scan                                  *prometheus.Desc // likewise
 }
 
 func newStateCollector(n *NameNode) *stateCollector {
@@ -101,9 +102,9 @@ func newStateCollector(n *NameNode) *stateCollector {
 		inodes:      describe("dfs_namenode_inodes", "Files and directories."),
 		chunks:      describe("dfs_namenode_chunks", "Chunks that the namespace knows."),
 		uploads:     describe("dfs_namenode_uploads", "Uploads that are open."),
-		weight:      describe("dfs_namenode_state_bytes", "Memory that the namespace takes, as it is estimated."),
-		mostWeight:  describe("dfs_namenode_state_limit_bytes", "Memory limit of the namespace; above it, changes that grow it are refused."),
-		dns:         describe("dfs_namenode_datanodes", "DataNodes by state; down nodes that are drained or fully re-replicated count as drained or healed.", "state"),
+		stateBytes:  describe("dfs_namenode_state_bytes", "Memory that the namespace takes, as it is estimated."),
+		stateLimit:  describe("dfs_namenode_state_limit_bytes", "Memory limit of the namespace; above it, changes that grow it are refused."),
+		dataNodes:   describe("dfs_namenode_datanodes", "DataNodes by state; down nodes that are drained or fully re-replicated count as drained or healed.", "state"),
 		under:       describe("dfs_namenode_chunks_under_replicated", "Chunks with too few live replicas, at the last replication scan."),
 		missing:     describe("dfs_namenode_chunks_missing", "Chunks without a live replica, at the last replication scan."),
 		draining:    describe("dfs_namenode_chunks_draining", "Chunks with too few replicas on DataNodes in service, but enough in all, at the last replication scan."),
@@ -122,7 +123,11 @@ func newStateCollector(n *NameNode) *stateCollector {
 
 // Describe implements prometheus.Collector.
 func (s *stateCollector) Describe(descriptions chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{s.leads, s.term, s.applied, s.inodes, s.chunks, s.uploads, s.weight, s.mostWeight, s.dns, s.garbage, s.orphans, s.kept, s.backupAge, s.under, s.missing, s.draining, s.over, s.copies, s.trims, s.unreachable, s.skew, s.scan} {
+	for _, d := range []*prometheus.Desc{
+		s.leads, s.term, s.applied, s.inodes, s.chunks, s.uploads, s.stateBytes, s.stateLimit, s.dataNodes,
+		s.garbage, s.orphans, s.kept, s.backupAge,
+		s.under, s.missing, s.draining, s.over, s.copies, s.trims, s.unreachable, s.skew, s.scan,
+	} {
 		descriptions <- d
 	}
 }
@@ -131,7 +136,7 @@ func (s *stateCollector) Describe(descriptions chan<- *prometheus.Desc) {
 // as drained, or as healed (its chunks were re-replicated), so that it does not keep an alarm on.
 func alarmState(node *fsm.Node) string {
 	switch {
-	case !leader.MissedByNobody(node): // it is up, or still needed
+	case !leader.MissedByNobody(node): // the node is not down, or is still needed
 		return leader.StateOf(node)
 	case node.Service == fsm.Drained:
 		return protocol.StateDrained
@@ -162,11 +167,14 @@ func (s *stateCollector) Collect(values chan<- prometheus.Metric) {
 			}
 		}
 		// After a restore, zeros would say that all is well before the DataNodes have reported.
-		if report := l.Repair.Surveyed(); report != nil && (len(report.Unreported) == 0 || report.Under > 0) { // the last scan
-			gauge(s.under, float64(report.Under))
-			gauge(s.missing, float64(report.Missing))
-			gauge(s.draining, float64(report.Draining))
-			gauge(s.over, float64(report.Over))
+		if scan := l.Repair.Surveyed(); scan != nil {
+			allReported := len(scan.Unreported) == 0
+			if allReported || scan.Under > 0 {
+				gauge(s.under, float64(scan.Under))
+				gauge(s.missing, float64(scan.Missing))
+				gauge(s.draining, float64(scan.Draining))
+				gauge(s.over, float64(scan.Over))
+			}
 		}
 	}
 	var inodes, chunks, uploads, garbage, orphans int
@@ -191,8 +199,8 @@ func (s *stateCollector) Collect(values chan<- prometheus.Metric) {
 	gauge(s.inodes, float64(inodes))
 	gauge(s.chunks, float64(chunks))
 	gauge(s.uploads, float64(uploads))
-	gauge(s.weight, float64(weight))
-	gauge(s.mostWeight, float64(s.n.config.StateBytes))
+	gauge(s.stateBytes, float64(weight))
+	gauge(s.stateLimit, float64(s.n.config.StateBytes))
 	gauge(s.garbage, float64(garbage))
 	gauge(s.orphans, float64(orphans))
 	gauge(s.kept, float64(kept))
@@ -202,6 +210,6 @@ func (s *stateCollector) Collect(values chan<- prometheus.Metric) {
 		}
 	}
 	for state, count := range states {
-		gauge(s.dns, float64(count), state)
+		gauge(s.dataNodes, float64(count), state)
 	}
 }

@@ -67,11 +67,11 @@ type NameNode struct {
 	certificate *edge.CertFiles // the operator's; nil for none
 
 	membership *membershipWatch // announces this NameNode, and notices its removal
-	desk       *probe.Desk      // where others ask what this NameNode reaches
+	desk       *probe.Desk      // tests for other daemons whether this NameNode can reach an address
 
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
-	serving    context.Context // ends before ctx: files are not sent to their end then
+	serving    context.Context // ends at the start of Close, so that long downloads do not hold up the shutdown
 	endServing context.CancelFunc
 	background sync.WaitGroup // the goroutines that Close waits for
 }
@@ -142,10 +142,9 @@ func newMember(c *Config, logger hclog.Logger) *member.Self {
 	return m
 }
 
-// Open takes the meta-dir and the ports, starts Raft, and then serves. It
-// returns when the server answers; there may be no leader yet. While a large
-// namespace loads, callers are told how far it is, and the end of ctx ends the load.
-// On an error nothing is left open.
+// Open locks the meta-dir, opens the ports, starts Raft, and then serves. It returns when the server answers; there may
+// be no leader yet. While a large namespace loads, HTTP callers are told the progress, and the end of ctx aborts the
+// load. On an error nothing is left open.
 func (n *NameNode) Open(ctx context.Context) (err error) {
 	var cleanup []func() error
 	defer func() {
@@ -186,11 +185,11 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	n.background.Go(func() { load.watch(watching) })
 	n.background.Go(func() { load.log(watching) })
 	cleanup = append(cleanup, func() error {
-		defer n.background.Wait()
+		defer n.background.Wait() // after the Close, which ends the goroutine that serves
 		return n.server.Close()
 	})
 	if n.group, err = n.openGroup(ctx, load); err != nil {
-		if ctx.Err() != nil { // the snapshot is not to blame
+		if ctx.Err() != nil { // err would blame the snapshot for the aborted load
 			return fmt.Errorf("the NameNode was stopped while it loaded its namespace: %w", ctx.Err())
 		}
 		return err
@@ -200,7 +199,8 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	n.openSettings(auditLog)
 	n.openHandlers()
 	close(n.opened)
-	load.finish(n.withPage(n.apiServer.Routes(n.endpoints(), n.metrics.handler())))
+	routes := n.apiServer.Routes(n.endpoints(), n.metrics.handler())
+	load.finish(n.withPage(routes))
 	n.background.Go(func() { n.membership.run(n.ctx) })
 	n.background.Go(func() { n.progress.run(n.ctx) })
 	n.background.Go(func() { n.member.State.Recollect(n.ctx) }) // notes how far the log is applied
@@ -218,7 +218,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	return nil
 }
 
-// openHandlers puts together what serves requests.
+// openHandlers creates the handlers of the API.
 func (n *NameNode) openHandlers() {
 	backend, c := n.backend(), &n.config
 	n.security = security.New(security.Config{
@@ -249,8 +249,12 @@ func (n *NameNode) listen(ctx context.Context) (net.Listener, error) {
 	return listener, nil
 }
 
+// openGroup starts Raft, which loads the snapshot and the log. It reports the progress to load.
 func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group, error) {
-	machine := &metadir.StateMachine{Machine: n.machine, Dir: n.config.MetaDir, Check: n.member.Meta.Check, OnState: n.learnCluster, Saved: n.member.Meta.RecordSnapshot, Steps: &n.progress.applies}
+	machine := &metadir.StateMachine{
+		Machine: n.machine, Dir: n.config.MetaDir, Check: n.member.Meta.Check,
+		OnState: n.learnCluster, Saved: n.member.Meta.RecordSnapshot, Steps: &n.progress.applies,
+	}
 	return cluster.Open(ctx, cluster.Config{
 		ID:                n.config.ID,
 		Instance:          n.member.Meta.Current().Instance,
@@ -272,7 +276,7 @@ func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group
 		Known:             n.knownMember,
 		Memory:            n.memory,
 		Foresee:           n.foresight.Read,
-		Refused:           n.membership.recordOutcast,
+		Refused:           n.membership.recordRejection,
 		NewLeader:         n.member.Doubts.Add,
 		DoubtsLeader:      n.member.Doubts.Any,
 		Join:              len(n.config.Join) > 0,
@@ -322,8 +326,8 @@ func (g *raftGroup) CheckSpace() error {
 	return g.Group.CheckSpace()
 }
 
-// learnCluster is called by the state machine when it first sees the ID, and
-// when it has restored a state.
+// learnCluster records the cluster's ID and generation in the meta-dir. The state machine calls it when it first sees
+// the ID, and when it has restored a state.
 func (n *NameNode) learnCluster(id dfs.ClusterID, generation uint64) {
 	if err := n.member.Meta.Learn(id, generation); err != nil {
 		n.member.Fatal(err)
@@ -375,7 +379,7 @@ func (n *NameNode) Wait() error {
 func (n *NameNode) Close(ctx context.Context) error {
 	n.endServing()
 	err := n.group.Close(ctx)
-	if shutdown := n.server.Shutdown(ctx); shutdown != nil {
+	if n.server.Shutdown(ctx) != nil { // requests are still in flight: cut them off
 		err = errors.Join(err, n.server.Close())
 	}
 	n.cancel()

@@ -18,10 +18,13 @@ func (n *NameNode) vitals() health.NameNode {
 	v.MetaDir, _ = filepath.Abs(n.config.MetaDir) // unknown without a working directory
 	v.Encryption = n.describeEncryption()
 	leader, _, _ := n.group.Leader()
-	v.Term, v.Follows, v.AppliedIndex = n.group.Term(), string(leader), n.member.AppliedIndex()
+	v.Term = n.group.Term()
+	v.Follows = string(leader)
+	v.AppliedIndex = n.member.AppliedIndex()
 	v.Conflict = n.group.Preserved()
 	disk := n.group.Disk()
-	v.MetaFree, v.MetaFull, v.Unsaved, v.SnapshotOverdue = disk.Free, n.member.Raft.CheckSpace() != nil, disk.Unsaved, disk.SnapshotOverdue
+	v.MetaFull = n.member.Raft.CheckSpace() != nil
+	v.MetaFree, v.Unsaved, v.SnapshotOverdue = disk.Free, disk.Unsaved, disk.SnapshotOverdue
 	v.FsyncMedian, v.FsyncLongest = disk.SyncMedian.Seconds(), disk.SyncLongest.Seconds()
 	v.Fitness = (*health.Fitness)(n.group.Facts())
 	v.Steps = n.progress.steps()

@@ -14,9 +14,9 @@ import (
 // selfDialTimeout is how long a new leader waits when it dials its own recorded URL to test it.
 const selfDialTimeout = 500 * time.Millisecond
 
-// urlToLeadWith returns the URL that a new leader records for itself. A configured URL always wins. A guessed URL
-// does not replace the recorded one, except in a group of one whose NameNode no longer responds at the recorded URL:
-// no other member could check the URL there.
+// urlToLeadWith returns the URL that a new leader records for itself. A configured URL always wins. A URL that is only
+// guessed from the listening address does not replace the recorded one, with one exception: a group of one has no other
+// member to check the recorded URL, so its NameNode dials that URL itself, and uses the guess if the dial fails.
 func (n *self) urlToLeadWith(ctx context.Context, l *leader.Leader) string {
 	said, guessed := n.member.AdvertisedURL()
 	recorded := n.member.RecordedURL(n.config.ID)

@@ -16,7 +16,7 @@ type Page interface {
 	Close()
 }
 
-// Site is all that a Page gets of its NameNode: neither its state nor its credentials.
+// Site is a Page's view of its NameNode. It gives access to neither the state nor the credentials.
 type Site struct{ n *self }
 
 // Mode returns the security mode of the NameNode, which says whom it serves.
@@ -64,7 +64,8 @@ func (s Site) Admit(r *http.Request) error {
 	return err
 }
 
-// Vouch is api.Guard.Vouch.
+// Vouch returns a sealed description of the viewer's connection, which the dashboard sends with the requests that it
+// makes with the viewer's key. See api.Guard.Vouch.
 func (s Site) Vouch(r *http.Request, key dfs.KeyID) (string, error) { return s.n.guard.Vouch(r, key) }
 
 // withPage puts the page, if there is one, before the routes.

@@ -35,9 +35,10 @@ type progress struct {
 	*self
 	background *sync.WaitGroup // of the NameNode
 
-	applies  watchdog.Steps // entries, and what is read of snapshots to restore
+	// Each of these counts the steps of one kind of work.
+	applies  watchdog.Steps // entries that are applied, and pieces of snapshots that are restored
 	loop     watchdog.Steps // probes of Raft's main loop
-	received watchdog.Steps // pieces of snapshots: the loop sees to nothing else meanwhile
+	received watchdog.Steps // pieces of snapshots from the leader
 }
 
 func newProgress(n *self, background *sync.WaitGroup) *progress {
@@ -89,12 +90,14 @@ func (p *progress) run(ctx context.Context) {
 	stop()
 }
 
-// yield hands the leadership over, if this NameNode has it, or leaves the group.
+// yield hands the leadership over, if this NameNode has it. If the handover fails, it leaves the group. The argument
+// still is the error that names the stalled task.
 func (p *progress) yield(ctx context.Context, still error) {
 	waiting, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
 	response := make(chan error, 1)
-	go func() { response <- p.group.Yield(waiting) }() // ends with what it may wait for, which may be what stands still
+	// Yield may block on the stalled task in spite of its context, so it runs in a goroutine that is left behind then.
+	go func() { response <- p.group.Yield(waiting) }()
 	var err error
 	select {
 	case err = <-response:
@@ -116,7 +119,7 @@ func (p *progress) abandon(still error) {
 	p.group.Abandon(dfs.Errorf(dfs.Internal, "this NameNode is stalled (%w), so it exits to let the others continue; start it again", still))
 }
 
-// register adds what this file knows to the metrics.
+// register adds the metrics of stalls: of the NameNode, and of its log output.
 func (p *progress) register(registry *prometheus.Registry) {
 	registry.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{

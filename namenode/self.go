@@ -18,8 +18,8 @@ type self struct {
 	logger    hclog.Logger
 	member    *member.Self
 	current   *leader.Current
-	machine   *fsm.Machine // that of member
-	foresight fsm.Foresight
+	machine   *fsm.Machine  // that of member
+	foresight fsm.Foresight // what log entries that are not applied yet say about the members
 	guard     *api.Guard
 
 	group  *cluster.Group // set by Open before a request is served

@@ -28,7 +28,7 @@ type appliedSettings struct {
 	backupScheduler *backup.Scheduler // may be nil
 	member          *member.Self
 
-	ownDownAfter string    // this machine's down-after, the fallback; New has checked that it exceeds SuspectAfter
+	ownDownAfter string    // this machine's value of down-after; New has checked that it exceeds SuspectAfter
 	auditedAt    time.Time // when the setting audit was last on; only apply uses it
 }
 
@@ -75,7 +75,9 @@ func (n *NameNode) checkSetting(ctx context.Context, key *clusterconfig.Key, val
 // apply passes the settings in force to the member, the backup scheduler and the audit log.
 func (a *appliedSettings) apply(snapshot *settings.Snapshot) {
 	values := snapshot.InForce
-	if values.Duration(clusterconfig.DownAfter) <= a.config.SuspectAfter { // the cluster does not know this machine's suspect-after
+	// Down-after must exceed suspect-after, which is set for each machine. If the cluster's value is too short for
+	// this machine, use the machine's own.
+	if values.Duration(clusterconfig.DownAfter) <= a.config.SuspectAfter {
 		values = values.With(clusterconfig.DownAfter, a.ownDownAfter)
 	}
 	a.member.SetSettings(values)
@@ -84,25 +86,29 @@ func (a *appliedSettings) apply(snapshot *settings.Snapshot) {
 	// known here.
 	keep, auditSize := math.MaxInt, int64(math.MaxInt64)
 	if snapshot.CaughtUp {
-		keep, auditSize = int(values.Number(clusterconfig.BackupKeep)), values.Number(clusterconfig.AuditSize)
+		keep = int(values.Number(clusterconfig.BackupKeep))
+		auditSize = values.Number(clusterconfig.AuditSize)
 	}
 	if a.backupScheduler != nil {
 		// During the grace period after a change of either setting, the backups from before that change are not
-		// removed.
-		_, keepChanged, _ := values.Spared(clusterconfig.BackupKeep)
-		_, intervalChanged, _ := values.Spared(clusterconfig.BackupInterval)
-		a.backupScheduler.Spare(slices.MaxFunc([]time.Time{keepChanged, intervalChanged}, time.Time.Compare))
+		// removed. Outside a grace period, the time of the change is zero.
+		_, keepChangedAt, _ := values.Spared(clusterconfig.BackupKeep)
+		_, intervalChangedAt, _ := values.Spared(clusterconfig.BackupInterval)
+		lastChange := slices.MaxFunc([]time.Time{keepChangedAt, intervalChangedAt}, time.Time.Compare)
+		a.backupScheduler.Spare(lastChange)
 		a.backupScheduler.SetSchedule(values.Duration(clusterconfig.BackupInterval), keep)
 	}
 	if values.Bool(clusterconfig.Audit) {
 		a.auditedAt = time.Now()
 	}
-	a.audit.Configure(time.Since(a.auditedAt) < auditLinger, auditSize)
+	auditOn := time.Since(a.auditedAt) < auditLinger
+	a.audit.Configure(auditOn, auditSize)
 }
 
 // Set gives this NameNode its own value for a setting of the cluster, as a flag does. New validates it.
 func (c *Config) Set(key *clusterconfig.Key, text string) {
-	values := slices.DeleteFunc(slices.Clone(c.local().Values), func(v health.SettingValue) bool { return v.Key == key.Name })
+	values := slices.Clone(c.local().Values)
+	values = slices.DeleteFunc(values, func(v health.SettingValue) bool { return v.Key == key.Name })
 	local := &health.LocalSettings{Values: append(values, health.SettingValue{Key: key.Name, Value: text})}
 	c.LocalSettings = func() *health.LocalSettings { return local }
 }
