@@ -18,13 +18,12 @@ const (
 	bufferSize = 64 << 10 // bytes that are handed on at once
 )
 
-// A backup is a tar archive of backup.json, files.json, nodes.json and end.json,
-// in this order. The two in the middle are those of a snapshot, with checksums of
-// their own; end.json has one of everything before it, and by being there says
-// that nothing is missing.
+// A backup is a tar archive of backup.json, files.json, nodes.json and end.json, in this order. The two in the middle
+// are the documents of a snapshot, with checksums of their own. end.json has a checksum of everything before it, and
+// its presence shows that the backup is complete.
 //
-// In compressedFormat, only the two in the middle are compressed. A release that cannot read them
-// still reads the header, and says so. If it took the backup for damaged, it would restore an older one.
+// In compressedFormat the header stays uncompressed, so that an older release can report that the backup is too new.
+// If that release took the backup for damaged, it would restore an older one.
 
 // end is end.json.
 type end struct {
@@ -35,8 +34,8 @@ type end struct {
 // MaxSize is as large as a backup, or a document of it, can be, in bytes.
 const MaxSize = 1 << 42
 
-// Write writes a backup of a state that does not change. The state is gone
-// through twice, as the archive needs the sizes first; next to no memory is taken.
+// Write writes a backup of a frozen state, and returns the completed header. It encodes the state twice, because tar
+// needs the size of an entry before its content. So it takes next to no memory.
 func Write(w io.Writer, s *fsm.State, h Header) (Header, error) { return write(w, s, h, plainFormat) }
 
 // WriteCompressed is Write with compression.
@@ -66,7 +65,7 @@ func write(w io.Writer, s *fsm.State, h Header, format uint64) (Header, error) {
 			return h, err
 		}
 	}
-	if err := archive.Flush(); err != nil { // up to the next entry
+	if err := archive.Flush(); err != nil { // writes the last entry's padding, which the checksum must cover
 		return h, err
 	}
 	if err := addJSON(archive, endDocument, end{CRC32C: passed.sum, Bytes: passed.count}); err != nil {
@@ -195,7 +194,8 @@ func open(r io.Reader) (*opened, error) {
 // next goes on to the document called name, of size bytes, and returns its content.
 func (b *opened) next(name string, size int64) (io.Reader, error) {
 	entry, err := b.archive.Next()
-	switch compressed := b.header.Format == compressedFormat; {
+	compressed := b.header.Format == compressedFormat
+	switch {
 	case err != nil:
 		return nil, err
 	case isSparse(entry):
@@ -219,14 +219,14 @@ func isSparse(entry *tar.Header) bool {
 	return entry.Typeflag != tar.TypeReg
 }
 
-// finish reads end.json, compares it with what has passed, and makes sure that
-// the archive ends there.
+// finish reads end.json, compares it with the bytes that were read, and makes sure that the archive ends there.
 func (b *opened) finish() error {
 	entry, err := b.archive.Next()
 	if err != nil {
 		return err
 	}
-	got := end{CRC32C: b.passed.sum, Bytes: b.passed.count - block} // the header of the entry has passed, too
+	// The tar header of end.json has just been read. The checksum does not include that block yet, but the count does.
+	got := end{CRC32C: b.passed.sum, Bytes: b.passed.count - block}
 	if entry.Name != endDocument || entry.Size > maxEndSize {
 		return dfs.Errorf(dfs.Corrupt, "it holds %.80q with %d bytes where %s was expected", entry.Name, entry.Size, endDocument)
 	}
@@ -241,16 +241,19 @@ func (b *opened) finish() error {
 	if got != want {
 		return dfs.Errorf(dfs.Corrupt, "%d bytes with checksum %s were read and %d with %s were written", got.Bytes, got.CRC32C, want.Bytes, want.CRC32C)
 	}
-	if _, err := b.archive.Next(); errors.Is(err, ErrUnreachable) {
+	switch _, err := b.archive.Next(); {
+	case errors.Is(err, ErrUnreachable):
 		return err
-	} else if err != io.EOF {
+	case err != io.EOF:
 		return dfs.Errorf(dfs.Corrupt, "it has trailing data after %s", endDocument)
 	}
 	// The whole archive is the checksummed bytes, the tar header of end.json, its content padded to a block, and the
 	// two empty blocks that end a tar file.
-	whole := want.Bytes + block + (entry.Size+block-1)/block*block + 2*block
+	padded := (entry.Size + block - 1) / block * block
+	whole := want.Bytes + block + padded + 2*block
 	// Try to read one byte more than that, to detect trailing data.
-	if _, err := io.CopyN(io.Discard, b.passed, max(whole-b.passed.count, 0)+1); err != nil && err != io.EOF {
+	unread := max(whole-b.passed.count, 0)
+	if _, err := io.CopyN(io.Discard, b.passed, unread+1); err != nil && err != io.EOF {
 		return err
 	}
 	if b.passed.count != whole {

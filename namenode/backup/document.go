@@ -21,7 +21,7 @@ type document struct {
 	write      func(io.Writer) error
 }
 
-// measure learns the sizes of a document by writing it nowhere.
+// measure returns the document that content writes. It runs content once and discards the output, to learn the sizes.
 func measure(name string, content func(io.Writer) error, format uint64) (document, error) {
 	var plain, stored tally
 	if format == plainFormat {
@@ -34,7 +34,8 @@ func measure(name string, content func(io.Writer) error, format uint64) (documen
 		if err != nil {
 			return err
 		}
-		return errors.Join(content(io.MultiWriter(encoder, &plain)), encoder.Close())
+		err = content(io.MultiWriter(encoder, &plain))
+		return errors.Join(err, encoder.Close())
 	}
 	err := compressed(&stored)
 	return document{name + compressedSuffix, plain.count, stored.count, compressed}, err

@@ -60,7 +60,8 @@ type Header struct {
 // storedHeader is a Header as backup.json may have it.
 type storedHeader struct {
 	Header
-	// StateLevel is the feature level in the plain backups of 0.10.0 and 0.11.0, whose Level is 10.
+	// StateLevel is set only in the plain backups of versions 0.10.0 and 0.11.0. They have the true feature level here,
+	// and 10 in Level.
 	StateLevel uint64 `json:"state_level,omitempty"`
 }
 
@@ -91,8 +92,9 @@ func MembersOf(s *fsm.State) []Member {
 // agrees tells whether the header's identifiers and counts match the state.
 func (h *Header) agrees(s *fsm.State) bool {
 	_, chunks, _ := s.Counts()
-	return h.ClusterID == s.ClusterID() && h.Generation == s.Generation() && h.Level == s.Level() && h.Index == s.AppliedIndex() &&
-		h.Files == s.Files() && h.Chunks == chunks
+	sameHistory := h.ClusterID == s.ClusterID() && h.Generation == s.Generation()
+	samePoint := h.Level == s.Level() && h.Index == s.AppliedIndex()
+	return sameHistory && samePoint && h.Files == s.Files() && h.Chunks == chunks
 }
 
 func readHeader(r io.Reader, size int64) (h Header, err error) {

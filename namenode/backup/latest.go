@@ -26,17 +26,21 @@ func LatestAndDamaged(ctx context.Context, shelf Shelf) (latest string, damaged 
 	}
 	var kept []keptBackup
 	var cluster dfs.ClusterID
-	unread := make(map[string]error)
+	unread := make(map[string]error) // the encrypted backups that may be good, but cannot be read here
 	for _, name := range slices.DeleteFunc(names, func(name string) bool { return !IsName(name) }) {
 		header, err := headerOf(ctx, shelf, name)
-		if errors.Is(err, ErrUnreachable) || dfs.CodeOf(err) == dfs.Invalid { // a later version has written it, or its key is missing
-			if !strings.HasSuffix(name, EncryptedSuffix) || errors.Is(err, ErrUnreachable) {
-				return "", nil, fmt.Errorf("%s may be the newest backup; name the one that you mean: %w", name, err)
-			}
+		unreachable := errors.Is(err, ErrUnreachable)
+		tooNewOrNoKey := dfs.CodeOf(err) == dfs.Invalid
+		switch {
+		case tooNewOrNoKey && !unreachable && strings.HasSuffix(name, EncryptedSuffix):
 			unread[name] = err
 			continue
+		case tooNewOrNoKey || unreachable:
+			return "", nil, fmt.Errorf("%s may be the newest backup; name the one that you mean: %w", name, err)
 		}
-		if cluster = cmp.Or(cluster, header.ClusterID); header.ClusterID != cluster && header.ClusterID != "" {
+		// After any other error the backup is damaged. It is listed with a zero header, and sorts as the oldest.
+		cluster = cmp.Or(cluster, header.ClusterID)
+		if header.ClusterID != "" && header.ClusterID != cluster {
 			return "", nil, dfs.Errorf(dfs.Conflict, "there are backups of the clusters %s and %s; name the one that you mean", cluster, header.ClusterID)
 		}
 		kept = append(kept, keptBackup{name: name, generation: header.Generation, index: header.Index, created: header.Created})
@@ -62,7 +66,8 @@ func LatestAndDamaged(ctx context.Context, shelf Shelf) (latest string, damaged 
 	}
 	chosen := slices.Index(kept, *newest)
 	for i, k := range kept {
-		if i > chosen || i < chosen && k.created.IsZero() { // without its header, its age is not known
+		ageUnknown := i < chosen && k.created.IsZero() // it has no readable header
+		if i > chosen || ageUnknown {
 			damaged = append(damaged, k.name)
 		}
 	}

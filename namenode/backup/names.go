@@ -33,9 +33,9 @@ func IsName(name string) bool {
 
 // Precedes tells whether two names are those of backups of one NameNode, and the first has the lower index.
 func Precedes(earlier, later string) bool {
-	own := later[:strings.LastIndexByte(later, '-')+1]
-	a, okEarlier := indexIn(earlier, own)
-	b, okLater := indexIn(later, own)
+	prefix := later[:strings.LastIndexByte(later, '-')+1] // as from ownPrefix
+	a, okEarlier := indexIn(earlier, prefix)
+	b, okLater := indexIn(later, prefix)
 	return okEarlier && okLater && a < b
 }
 
@@ -45,8 +45,8 @@ func IsNameOf(name string, cluster dfs.ClusterID, id dfs.NodeID) bool {
 	return ok
 }
 
-// encryptedName is Name for an encrypted backup. A restore may set the index back, so after one the
-// name has the generation too. Backups can so be ordered without their keys.
+// encryptedName is Name for an encrypted backup, which must be possible to order by its name alone, without the key.
+// A restore may set the index back, so after a restore the name has the generation too.
 func encryptedName(cluster dfs.ClusterID, id dfs.NodeID, generation, index uint64) string {
 	if generation == 0 {
 		return Name(cluster, id, index) + EncryptedSuffix
@@ -71,6 +71,7 @@ func parseEncryptedName(name string) (generation, index uint64, ok bool) {
 // other.
 func isNoNewer(name string, cluster dfs.ClusterID, other *keptBackup) bool {
 	generation, index, ok := parseEncryptedName(name)
-	ours := strings.HasPrefix(name, strings.TrimSuffix(ownPrefix(cluster, ""), "-"))
-	return ok && ours && cmp.Or(cmp.Compare(generation, other.generation), cmp.Compare(index, other.index)) <= 0
+	clusterPrefix := strings.TrimSuffix(ownPrefix(cluster, ""), "-") // "dfs-CLUSTER-"
+	order := cmp.Or(cmp.Compare(generation, other.generation), cmp.Compare(index, other.index))
+	return ok && strings.HasPrefix(name, clusterPrefix) && order <= 0
 }

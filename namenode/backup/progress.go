@@ -13,7 +13,7 @@ type progress struct {
 	last atomic.Pointer[time.Time]
 }
 
-// idle returns for how long nothing has moved.
+// idle returns for how long no bytes have moved; the longest Duration if none ever have.
 func (p *progress) idle() time.Duration {
 	if last := p.last.Load(); last != nil {
 		return time.Since(*last)

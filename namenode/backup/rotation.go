@@ -33,11 +33,12 @@ func (k *Scheduler) PreviousKey() string {
 	return fingerprints[len(fingerprints)-1] // no backup was checked since the start: assume the last key
 }
 
-// watchKey wakes Run when the first master key changes, until ctx ends.
+// watchKey wakes Run when the current master key changes, until ctx ends.
 func (k *Scheduler) watchKey(ctx context.Context) {
-	for last := k.Key().Fingerprints[0]; dfs.Sleep(ctx, clusterPoll) == nil; {
-		if now := k.Key().Fingerprints[0]; now != last {
-			last = now
+	last := k.Key().Fingerprints[0]
+	for dfs.Sleep(ctx, pollInterval) == nil {
+		if current := k.Key().Fingerprints[0]; current != last {
+			last = current
 			k.wake()
 		}
 	}
@@ -54,17 +55,18 @@ func (k *Scheduler) rotateOne(ctx context.Context) error {
 	if done, _ := k.rotatedTo.Load().(string); done == key.Fingerprints[0] {
 		return nil
 	}
-	kept, err := k.own(ctx)
+	kept, err := k.listOwn(ctx)
 	if err != nil {
 		return err
 	}
-	first := &agekey.Key{Identities: key.Identities[:1]}
-	withFirst := WithKey(k.Shelf.(encryptedShelf).Shelf, func() *agekey.Key { return first })
+	// k.Shelf decrypts with every key. A shelf that has only the current key shows which backups need another.
+	currentKey := &agekey.Key{Identities: key.Identities[:1]}
+	withCurrentKey := WithKey(k.Shelf.(encryptedShelf).Shelf, func() *agekey.Key { return currentKey })
 	for _, b := range slices.Backward(kept) {
 		if !strings.HasSuffix(b.name, EncryptedSuffix) {
 			continue
 		}
-		if _, err := headerOf(ctx, withFirst, b.name); err == nil { // the current key opens it already
+		if _, err := headerOf(ctx, withCurrentKey, b.name); err == nil {
 			continue
 		}
 		err := Look(ctx, k.Shelf, b.name, verify)
@@ -88,6 +90,7 @@ func (k *Scheduler) rotateOne(ctx context.Context) error {
 	return nil
 }
 
+// rewrite copies a backup onto itself through the shelf, which encrypts it to the current key.
 func (k *Scheduler) rewrite(ctx context.Context, name string) error {
 	return Look(ctx, k.Shelf, name, func(content io.Reader) error {
 		write := func(w io.Writer) error {

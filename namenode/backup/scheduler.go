@@ -25,8 +25,8 @@ const (
 	retryAfter   = 5 * time.Minute  // after a failure, if the interval is not shorter
 	writeTimeout = 10 * time.Minute // without progress, before the disk is taken to hang
 	stopTimeout  = 2 * time.Second  // how long the stop of a NameNode waits for a backup in progress
-	clusterPoll  = time.Second      // until there is anything to back up
-	staleRetry   = 10 * time.Second // while the NameNode is cut off, so that even a new backup is old
+	pollInterval = time.Second      // between looks for something to back up, and for a new master key
+	staleRetry   = 10 * time.Second // between rounds while even the newest backup is overdue
 )
 
 // SchedulerConfig says which backups a Scheduler keeps, and of what.
@@ -34,8 +34,8 @@ type SchedulerConfig struct {
 	ID       dfs.NodeID // of the NameNode whose backups they are
 	Shelf    Shelf
 	Dir      string        // what the log calls the shelf
-	Interval time.Duration // between two of them, until SetSchedule
-	Keep     int           // how many, likewise
+	Interval time.Duration // between two backups, until SetSchedule is called
+	Keep     int           // how many backups are kept, until SetSchedule is called
 
 	Key func() *agekey.Key // returns the master key that encrypts them; nil for plain backups
 
@@ -49,7 +49,7 @@ type SchedulerConfig struct {
 // Scheduler keeps backups of one NameNode on a shelf.
 type Scheduler struct {
 	SchedulerConfig
-	newest atomic.Pointer[keptBackup] // that is good; nil for none
+	newest atomic.Pointer[keptBackup] // the newest backup that is known to be good; nil for none
 
 	progress *progress // tells how long Shelf has been idle, to detect a hang
 
@@ -78,7 +78,8 @@ type schedule struct {
 	keep     int
 }
 
-// SetSchedule changes how often backups are written, 0 for never, and how many the next one leaves.
+// SetSchedule changes how often backups are written (0 for never), and how many are kept. Surplus backups are removed
+// only after the next one is written.
 func (k *Scheduler) SetSchedule(interval time.Duration, keep int) {
 	before := k.schedule.Swap(&schedule{interval, keep})
 	if before == nil || before.interval == interval {
@@ -136,46 +137,51 @@ func (k *Scheduler) NewestIndex(generation uint64) uint64 {
 	return 0
 }
 
-// Run writes a backup now and then until ctx ends.
+// Run works in rounds until ctx ends. A round writes a backup if one is due, and continues a rotation of the key.
 func (k *Scheduler) Run(ctx context.Context) {
 	if k.Key != nil {
 		var watching sync.WaitGroup
 		defer watching.Wait()
 		watching.Go(func() { k.watchKey(ctx) })
 	}
-	looked := false // with backups off, the shelf is still listed once
-	for pause := time.Duration(0); k.sleep(ctx, pause); {
+	listed := false // with backups off, the shelf is still listed once, for Newest
+	var pause time.Duration
+	for k.sleep(ctx, pause) {
 		interval, _ := k.Schedule()
-		if interval == 0 && looked || k.ClusterID() == "" {
-			pause = clusterPoll
+		nothingToDo := interval == 0 && listed
+		if nothingToDo || k.ClusterID() == "" {
+			pause = pollInterval
 			continue
 		}
-		looked = true
+		listed = true
 		// The disk may be remote, and hang. So the work runs in its own goroutine, which holds nothing that others
 		// need, and is left behind when the NameNode stops.
 		done := make(chan error, 1)
-		go func() {
-			if interval > 0 {
-				done <- errors.Join(k.write(ctx), k.rotateOne(ctx))
-				return
-			}
-			if _, err := k.look(ctx); err != nil { // no backup has failed
-				k.Logger.Warn("the earlier backups cannot be listed", "dir", k.Dir, "error", err)
-			}
-			done <- nil
-		}()
+		go func() { done <- k.round(ctx, interval) }()
 		if !k.await(ctx, done) {
 			return
 		}
-		pause = k.next()
+		pause = k.nextPause()
 	}
 }
 
-// sleep waits until a pause is over by either clock, or the schedule changes. It returns false
-// once ctx has ended. The monotonic clock stands still while a machine is suspended.
+// round does the work of one round of Run. With backups off it only lists the shelf, and never fails.
+func (k *Scheduler) round(ctx context.Context, interval time.Duration) error {
+	if interval > 0 {
+		err := k.write(ctx)
+		return errors.Join(err, k.rotateOne(ctx))
+	}
+	if _, err := k.refresh(ctx); err != nil {
+		k.Logger.Warn("the earlier backups cannot be listed", "dir", k.Dir, "error", err)
+	}
+	return nil
+}
+
+// sleep waits until a pause is over, or wake is called. It returns false once ctx has ended. The monotonic clock stands
+// still while a machine is suspended, so sleep also looks at the wall clock, every staleRetry.
 func (k *Scheduler) sleep(ctx context.Context, pause time.Duration) bool {
 	end := time.Now().Add(pause)
-	wallEnd := k.Now().Round(0).Add(pause)
+	wallEnd := k.Now().Round(0).Add(pause) // Round(0) strips the monotonic reading
 	for {
 		select {
 		case <-ctx.Done():
@@ -190,7 +196,8 @@ func (k *Scheduler) sleep(ctx context.Context, pause time.Duration) bool {
 	}
 }
 
-// await waits for a backup, and tells whether to go on with the next.
+// await waits for the end of a round, and records its result. A round that hangs is recorded as a failure, but is
+// still waited for. It returns false once ctx has ended.
 func (k *Scheduler) await(ctx context.Context, done <-chan error) bool {
 	timeout := time.NewTimer(writeTimeout)
 	defer timeout.Stop()
@@ -215,7 +222,7 @@ func (k *Scheduler) await(ctx context.Context, done <-chan error) bool {
 	}
 }
 
-// record logs a failure when it is another one than before.
+// record stores the result of a round for Failure, and counts a failure. It logs the result only if that has changed.
 func (k *Scheduler) record(ctx context.Context, err error) {
 	switch {
 	case err == nil && k.failing != "":
@@ -237,17 +244,20 @@ func (k *Scheduler) Failure() string {
 	return failure
 }
 
-// next returns the pause until the next round.
-func (k *Scheduler) next() time.Duration {
+// nextPause returns the pause until the next round.
+func (k *Scheduler) nextPause() time.Duration {
 	interval, _ := k.Schedule()
 	newest := k.newest.Load()
 	if k.failing != "" || newest == nil {
 		return min(interval, retryAfter)
 	}
 	if wait := k.untilDue(newest); wait > 0 {
-		return max(wait, min(interval, clusterPoll))
+		shortest := min(interval, pollInterval)
+		return max(wait, shortest)
 	}
-	return min(interval, staleRetry) // even the newest backup is already due
+	// Even the newest backup is overdue. A backup has the age of its state, which stays old while the NameNode is cut
+	// off from the leader.
+	return min(interval, staleRetry)
 }
 
 // untilDue returns the time until the backup after newest is due. If newest is dated in the future, a clock was or is
@@ -261,31 +271,35 @@ func (k *Scheduler) untilDue(newest *keptBackup) time.Duration {
 	return max(interval-age, 0)
 }
 
-// look returns the backups on the shelf, and finds the newest good one.
-func (k *Scheduler) look(ctx context.Context) ([]keptBackup, error) {
-	kept, err := k.own(ctx)
+// refresh returns this NameNode's backups. If k.newest is not among them, it sets k.newest to the newest good one.
+func (k *Scheduler) refresh(ctx context.Context) ([]keptBackup, error) {
+	kept, err := k.listOwn(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if known := k.newest.Load(); known == nil || !slices.ContainsFunc(kept, func(b keptBackup) bool { return b.name == known.name }) {
-		newest, err := newestGood(ctx, k.Shelf, kept)
-		if err != nil {
-			return nil, err
-		}
-		k.newest.Store(newest)
+	known := k.newest.Load()
+	if known != nil && slices.ContainsFunc(kept, func(b keptBackup) bool { return b.name == known.name }) {
+		return kept, nil
 	}
+	newest, err := newestGood(ctx, k.Shelf, kept)
+	if err != nil {
+		return nil, err
+	}
+	k.newest.Store(newest)
 	return kept, nil
 }
 
 // write writes a backup and removes the oldest ones. It does neither if no backup is due, or if the state has not
 // changed since the newest one.
 func (k *Scheduler) write(ctx context.Context) error {
-	kept, err := k.look(ctx)
+	kept, err := k.refresh(ctx)
 	if err != nil {
 		return err
 	}
 	newest := k.newest.Load()
-	if !k.urgent.Swap(false) && newest != nil && k.untilDue(newest) > 0 {
+	urgent := k.urgent.Swap(false)
+	due := urgent || newest == nil || k.untilDue(newest) == 0
+	if !due {
 		return nil
 	}
 	state, header, err := k.Freeze()
@@ -306,19 +320,20 @@ func (k *Scheduler) write(ctx context.Context) error {
 		written.name = encryptedName(header.ClusterID, k.ID, written.generation, written.index)
 	}
 	write := func(w io.Writer) error {
-		_, err := writerFor(state)(dfs.ContextWriter(ctx, w), state, header)
+		writeBackup := writerFor(state)
+		_, err := writeBackup(dfs.ContextWriter(ctx, w), state, header)
 		return err
 	}
 	if err := k.Shelf.Put(ctx, written.name, write, verify); err != nil {
 		return err
 	}
 	k.newest.Store(&written)
-	kept = slices.DeleteFunc(kept, func(k keptBackup) bool { return k.name == written.name })
+	kept = slices.DeleteFunc(kept, func(b keptBackup) bool { return b.name == written.name }) // it was replaced
 	return k.prune(ctx, append(kept, written), written.name)
 }
 
-// writerFor chooses the writer by the setting backup-compress. It reads the setting from the state, because the raise
-// to dfs.FloorLevel may store it there, and the settings that a NameNode has applied lag behind.
+// writerFor returns Write or WriteCompressed, as the setting backup-compress says. It reads the setting from the state
+// itself: the raise to dfs.FloorLevel may change it, and the NameNode's copy of the settings follows only later.
 func writerFor(state *fsm.State) func(io.Writer, *fsm.State, Header) (Header, error) {
 	values, _ := state.Config()
 	if state.Level() >= dfs.FloorLevel && clusterconfig.Table(values).Resolve(clusterconfig.BackupCompress).Value == "true" {
@@ -332,9 +347,8 @@ func verify(r io.Reader) error {
 	return err
 }
 
-// own returns the backups of this NameNode, the oldest first, and removes what is left of
-// one that was not finished.
-func (k *Scheduler) own(ctx context.Context) ([]keptBackup, error) {
+// listOwn returns the backups of this NameNode, the oldest first. It also removes the remains of unfinished ones.
+func (k *Scheduler) listOwn(ctx context.Context) ([]keptBackup, error) {
 	prefix := ownPrefix(k.ClusterID(), k.ID)
 	names, err := k.Shelf.List(ctx, prefix)
 	if err != nil {
@@ -342,36 +356,40 @@ func (k *Scheduler) own(ctx context.Context) ([]keptBackup, error) {
 	}
 	var kept []keptBackup
 	for _, name := range names {
-		whole, left := strings.CutSuffix(name, unfinished)
-		switch index, ok := indexIn(whole, prefix); {
-		case !ok: // not the name of a backup of this NameNode
-		case left: // the remains of an unfinished Put
-			err = k.Shelf.Remove(ctx, name)
-		default:
-			header, fault := headerOf(ctx, k.Shelf, name)
-			if errors.Is(fault, ErrUnreachable) { // it may be archived for good, which must not stop new ones
-				k.Logger.Warn("a backup cannot be read; it is neither counted nor removed", "error", fault)
-				continue
+		finalName, isUnfinished := strings.CutSuffix(name, unfinished)
+		index, isOwn := indexIn(finalName, prefix)
+		if !isOwn {
+			continue
+		}
+		if isUnfinished {
+			if err := k.Shelf.Remove(ctx, name); err != nil {
+				return nil, err
 			}
-			kept = append(kept, keptBackup{name: name, generation: header.Generation, index: index, created: header.Created})
+			continue
 		}
-		if err != nil {
-			return nil, err
+		header, err := headerOf(ctx, k.Shelf, name) // a damaged backup is listed, with a zero header
+		if errors.Is(err, ErrUnreachable) {         // it may be archived for good, which must not stop new backups
+			k.Logger.Warn("a backup cannot be read; it is neither counted nor removed", "error", err)
+			continue
 		}
+		kept = append(kept, keptBackup{name: name, generation: header.Generation, index: index, created: header.Created})
 	}
 	sortBackups(kept)
 	return kept, ctx.Err() // an interrupted list lacks some
 }
 
-// indexIn returns the log index in the name of a backup that begins with own.
-func indexIn(name, own string) (index uint64, ok bool) {
-	text, ours := strings.CutPrefix(name, own)
-	if generation, _, ok := parseEncryptedName(name); ok {
+// indexIn returns the log index in a name of the form PREFIX INDEX[.gGENERATION].dfsbackup[.age], and false for any
+// other name.
+func indexIn(name, prefix string) (index uint64, ok bool) {
+	text, hasPrefix := strings.CutPrefix(name, prefix)
+	if generation, _, encrypted := parseEncryptedName(name); encrypted {
 		text = strings.Replace(text, fmt.Sprintf(".g%d.", generation), ".", 1)
 	}
-	text, complete := strings.CutSuffix(strings.TrimSuffix(text, EncryptedSuffix), nameSuffix)
+	text = strings.TrimSuffix(text, EncryptedSuffix)
+	text, hasSuffix := strings.CutSuffix(text, nameSuffix)
 	index, err := strconv.ParseUint(text, 10, 64)
-	return index, ours && complete && err == nil && strconv.FormatUint(index, 10) == text
+	canonical := err == nil && strconv.FormatUint(index, 10) == text // no leading zeros
+	return index, hasPrefix && hasSuffix && canonical
 }
 
 // headerOf reads the header of a backup. After an error the Header is zero, so the backup sorts as the oldest.
@@ -407,9 +425,9 @@ func newestGood(ctx context.Context, shelf Shelf, kept []keptBackup) (*keptBacku
 	return nil, nil
 }
 
-// prune removes the oldest backups beyond Keep. It leaves those that Spare has exempted, and the one whose name is
-// spare, which was just written.
-func (k *Scheduler) prune(ctx context.Context, kept []keptBackup, spare string) error {
+// prune removes the oldest backups beyond the number to keep. It leaves those that Spare has exempted, and the one
+// that was just written.
+func (k *Scheduler) prune(ctx context.Context, kept []keptBackup, justWritten string) error {
 	sortBackups(kept)
 	_, keep := k.Schedule()
 	if upTo := k.spared.Load(); upTo != 0 {
@@ -417,7 +435,7 @@ func (k *Scheduler) prune(ctx context.Context, kept []keptBackup, spare string) 
 	}
 	var faults []error
 	for _, old := range kept[:max(len(kept)-keep, 0)] {
-		if old.name != spare {
+		if old.name != justWritten {
 			faults = append(faults, k.Shelf.Remove(ctx, old.name))
 		}
 	}

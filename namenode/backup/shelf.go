@@ -24,8 +24,8 @@ type Shelf interface {
 	List(ctx context.Context, prefix string) ([]string, error)
 	// Open returns the content of one.
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
-	// Put stores what write writes, reads it back for check, and keeps it only if that
-	// returns nil. Nobody ever finds a part of it under the name.
+	// Put stores the output of write, reads it back and passes it to check, and keeps it only if check returns nil.
+	// A partial backup is never visible under the name.
 	Put(ctx context.Context, name string, write func(io.Writer) error, check func(io.Reader) error) error
 	// Remove removes one.
 	Remove(ctx context.Context, name string) error
@@ -42,9 +42,12 @@ const unfinished = ".tmp"
 
 func (d Directory) path(name string) string { return filepath.Join(string(d), name) }
 
+// checkMounted fails if the directory belongs on a disk that is not mounted.
+func (d Directory) checkMounted() error { return mounts.Tables(os.ReadFile).Check(string(d)) }
+
 // List is part of Shelf. It also lists what is left of a Put that was not finished.
 func (d Directory) List(_ context.Context, prefix string) (names []string, err error) {
-	if err := mounts.Tables(os.ReadFile).Check(string(d)); err != nil {
+	if err := d.checkMounted(); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
@@ -68,12 +71,13 @@ func (d Directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	case errors.Is(err, fs.ErrNotExist), dfs.CodeOf(err) == dfs.Corrupt:
 		return nil, err
 	}
-	return nil, fmt.Errorf("%w%w", err, dfs.Private(ErrUnreachable, "")) // it may be another user's, and good
+	// The backup may be good, and for example belong to another user. Private adds ErrUnreachable without its text.
+	return nil, fmt.Errorf("%w%w", err, dfs.Private(ErrUnreachable, ""))
 }
 
 // Put is part of Shelf. The file gets its name only after the check.
 func (d Directory) Put(ctx context.Context, name string, write func(io.Writer) error, check func(io.Reader) error) error {
-	if err := mounts.Tables(os.ReadFile).Check(string(d)); err != nil {
+	if err := d.checkMounted(); err != nil {
 		return err
 	}
 	temporary := name + unfinished
@@ -102,8 +106,9 @@ func Look(ctx context.Context, shelf Shelf, name string, read func(io.Reader) er
 	}
 	defer content.Close() // only read from
 	err = read(dfs.ContextReader(ctx, bufio.NewReaderSize(content, bufferSize)))
-	if err != nil && ctx.Err() != nil { // read has taken that for damage
-		return dfs.Errorf(dfs.Unavailable, "the reading of %s was interrupted%w", name, dfs.Private(errors.Join(ErrUnreachable, ctx.Err()), ""))
+	if err != nil && ctx.Err() != nil { // read has mistaken the interruption for damage
+		cause := errors.Join(ErrUnreachable, ctx.Err())
+		return dfs.Errorf(dfs.Unavailable, "the reading of %s was interrupted%w", name, dfs.Private(cause, ""))
 	}
 	return err
 }

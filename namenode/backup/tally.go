@@ -39,12 +39,14 @@ func (t *lateTally) Read(p []byte) (int, error) {
 	n, err := t.r.Read(p)
 	t.count += int64(n)
 	fresh := p[:n]
-	if over := len(t.last) + n - block; over > 0 {
-		old := min(over, len(t.last))
-		t.sum = t.sum.Update(t.last[:old])
-		t.last = append(t.last[:0], t.last[old:]...)
-		t.sum = t.sum.Update(fresh[:over-old])
-		fresh = fresh[over-old:]
+	// Hold back only the last block. The bytes before it go into the checksum: first from t.last, then from fresh.
+	if excess := len(t.last) + n - block; excess > 0 {
+		fromLast := min(excess, len(t.last))
+		fromFresh := excess - fromLast
+		t.sum = t.sum.Update(t.last[:fromLast])
+		t.last = append(t.last[:0], t.last[fromLast:]...)
+		t.sum = t.sum.Update(fresh[:fromFresh])
+		fresh = fresh[fromFresh:]
 	}
 	t.last = append(t.last, fresh...)
 	return n, err
