@@ -70,8 +70,10 @@ func (o Options) open(ctx context.Context, url string, settings ...func(*config.
 	rest, ok := strings.CutPrefix(url, scheme)
 	name, prefix, _ := strings.Cut(rest, "/")
 	prefix = strings.TrimSuffix(prefix, "/")
-	// Refuse a port, credentials, a query, a fragment, and a prefix with empty, "." or ".." elements.
-	if !ok || name == "" || strings.Contains(name, ":") || strings.ContainsAny(rest, "@?#") || prefix != "" && path.Clean("/"+prefix) != "/"+prefix {
+	hasBucket := ok && name != ""
+	hasOtherParts := strings.Contains(name, ":") || strings.ContainsAny(rest, "@?#") // port, user, query or fragment
+	uncleanPrefix := prefix != "" && path.Clean("/"+prefix) != "/"+prefix            // empty, "." or ".." elements
+	if !hasBucket || hasOtherParts || uncleanPrefix {
 		return nil, dfs.Errorf(dfs.Invalid, "a bucket is written s3://BUCKET/PREFIX; the endpoint and the key go into AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or into the files of AWS")
 	}
 	if prefix != "" {
@@ -92,7 +94,8 @@ func (o Options) Find(ctx context.Context, url string) (b *Bucket, name string, 
 	if backup.IsName(path.Base(url)) {
 		url, name = path.Split(url)
 	}
-	if b, err = o.Open(ctx, url); err != nil || name != "" {
+	b, err = o.Open(ctx, url)
+	if err != nil || name != "" { // if the URL names a backup, there is nothing to search for
 		return b, name, err
 	}
 	var shelf backup.Shelf = b
@@ -155,8 +158,7 @@ func (d *download) Read(p []byte) (int, error) {
 func (d *download) Close() error { return d.body.Close() }
 
 // Put is part of backup.Shelf. S3 shows an object only when all of it is there, but cannot rename. So the backup has
-// its final name while it is checked, and is removed if the check fails. The exception is a backup that has replaced
-// one of the same name and could not be read back: it stays, or both would be gone.
+// its final name while it is checked, and is removed if the check fails.
 func (b *Bucket) Put(ctx context.Context, name string, write func(io.Writer) error, check func(io.Reader) error) error {
 	before, err := b.List(ctx, name)
 	if err != nil {
@@ -166,8 +168,11 @@ func (b *Bucket) Put(ctx context.Context, name string, write func(io.Writer) err
 		return err
 	}
 	err = backup.Look(ctx, b, name, check)
-	if err == nil || errors.Is(err, backup.ErrUnreachable) && slices.Contains(before, name) {
-		return err
+	if err == nil {
+		return nil
+	}
+	if replaced := slices.Contains(before, name); replaced && errors.Is(err, backup.ErrUnreachable) {
+		return err // keep the backup, which may be good: the one that it has replaced is gone
 	}
 	return errors.Join(err, b.Remove(ctx, name)) // else it would displace a checked backup from those that are kept
 }
@@ -179,7 +184,9 @@ func (b *Bucket) upload(ctx context.Context, name string, write func(io.Writer) 
 	defer content.Close() // which ends the writer, and never fails
 	writing.Go(func() { into.CloseWithError(write(into)) })
 	uploads := transfermanager.New(b.client, func(o *transfermanager.Options) {
-		o.PartSizeBytes, o.MultipartUploadThreshold, o.Concurrency, o.FailTimeout = partBytes, partBytes, 1, abortTimeout
+		o.PartSizeBytes, o.MultipartUploadThreshold = partBytes, partBytes
+		o.Concurrency = 1
+		o.FailTimeout = abortTimeout
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 	})
 	if _, err := uploads.UploadObject(ctx, &transfermanager.UploadObjectInput{Bucket: &b.name, Key: new(b.prefix + name), Body: content}); err != nil {
@@ -199,12 +206,18 @@ func (b *Bucket) Remove(ctx context.Context, name string) error {
 	if !aws.ToBool(deleted.DeleteMarker) {
 		return nil
 	}
-	// The bucket is versioned, so the bytes are still there. A 4xx rejection of their deletion is the owner's choice:
-	// an object lock, or a key that may not delete versions.
-	if err := b.free(ctx, name); err != nil && s3client.Status(err)/100 != 4 && s3client.Status(err) != http.StatusNotImplemented {
+	// The bucket is versioned, so the bytes are still there.
+	if err := b.free(ctx, name); err != nil && !keepsVersions(err) {
 		return b.failed("freed", name, err)
 	}
 	return nil
+}
+
+// keepsVersions tells whether an error of free means that the bucket is meant to keep versions. A 4xx status is the
+// owner's choice, such as an object lock or a key that may not delete versions. And some stores cannot delete them.
+func keepsVersions(err error) bool {
+	status := s3client.Status(err)
+	return status/100 == 4 || status == http.StatusNotImplemented
 }
 
 // free deletes, in a versioned bucket, the versions of a backup that a delete marker hides. It does the same for the
@@ -212,6 +225,7 @@ func (b *Bucket) Remove(ctx context.Context, name string) error {
 // one that somebody else has hidden can still be recovered.
 func (b *Bucket) free(ctx context.Context, name string) error {
 	series := name[:strings.LastIndexByte(name, '-')+1] // the prefix of all backups of that NameNode
+	// For each hidden backup, its versions: the oldest first, and the delete marker last.
 	var hidden [][]s3client.Version
 	for versions, err := range s3client.Versions(ctx, b.client, b.name, b.prefix+series) {
 		if err != nil {
@@ -223,8 +237,10 @@ func (b *Bucket) free(ctx context.Context, name string) error {
 			hidden = append(hidden, versions)
 		}
 	}
-	slices.SortFunc(hidden, func(a, b []s3client.Version) int { return a[0].Modified.Compare(b[0].Modified) }) // locks end in this order
-	for _, v := range slices.Concat(hidden[:min(len(hidden), maxFreed)]...) {                                  // the marker last
+	// Begin with the oldest backup: object locks end in that order, and the first rejection ends the loop.
+	slices.SortFunc(hidden, func(a, b []s3client.Version) int { return a[0].Modified.Compare(b[0].Modified) })
+	hidden = hidden[:min(len(hidden), maxFreed)]
+	for _, v := range slices.Concat(hidden...) {
 		if _, err := b.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.name, Key: &v.Key, VersionId: &v.ID}); err != nil {
 			return err
 		}
