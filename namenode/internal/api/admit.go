@@ -9,8 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
+// How many requests of each kind are served at once. Further requests are told to try again.
 const (
-	maxRequests = 4096 // of clients at once; more are told to come back
+	maxRequests = 4096 // of clients
 	MaxNodes    = 1024 // of DataNodes and NameNodes
 	maxProbes   = 256  // of probes and operators
 	maxWaiting  = 256  // long polls and other long-running requests
@@ -65,7 +66,7 @@ func (c *Request) read(route *protocol.Route) error {
 	if c.body, err = body.ReadAll(); err != nil {
 		return err
 	}
-	c.Body = http.NoBody // the response to a rejection need not end the connection
+	c.Body = http.NoBody // tells fail that the whole body was read, so that it keeps the connection open
 	return body.Finish(c.w)
 }
 
@@ -90,8 +91,9 @@ func (s *Server) leave(r *http.Request, class protocol.Class) {
 	s.entrance.slots[class].Give(admission.Address(r.RemoteAddr))
 }
 
-// guarded has the Guard check a request that matches no route. If that fails, it sends the error and returns false.
-func (s *Server) guarded(w http.ResponseWriter, r *http.Request) bool {
+// admitUnrouted has the Guard check a request that matches no route. If the Guard refuses the request, admitUnrouted
+// sends the error and returns false.
+func (s *Server) admitUnrouted(w http.ResponseWriter, r *http.Request) bool {
 	caller, err := s.Guard.Admit(r, &protocol.Unknown)
 	if err != nil {
 		s.Guard.Audit(&Request{Request: r, Caller: caller}, &protocol.Unknown, err)

@@ -39,7 +39,7 @@ func (g *Guard) Admit(r *http.Request, route *protocol.Route) (Caller, error) {
 	if code := dfs.CodeOf(err); code != dfs.Unauthenticated && code != dfs.Forbidden {
 		return caller, err
 	}
-	if *route == protocol.Announce { // there, forbidden tells a NameNode that it was removed
+	if *route == protocol.Announce { // on this route, dfs.Forbidden would tell a NameNode that it was removed
 		err = dfs.Errorf(dfs.Unauthenticated, "%w", err)
 	}
 	return caller, g.refuse(r, reason, err)
@@ -59,10 +59,11 @@ func (g *Guard) RefuseToken(r *http.Request, why string) error {
 // usually one of a gateway or a dashboard.
 func (g *Guard) CountBadLogin() { g.failures.WithLabelValues(badLogin).Inc() }
 
-// refuse counts a rejection. An address that shows wrong credentials too often is told to
-// wait; right ones from there are served all the same, so nobody can be locked out.
+// refuse counts a rejection, and returns the error for the caller. That is err, or dfs.OverLimit if the address shows
+// wrong credentials too often. Right credentials from that address are still served, so nobody can be locked out.
 func (g *Guard) refuse(r *http.Request, reason string, err error) error {
-	if (reason == badKey || reason == badCertificate || reason == badJoin) && !g.callers.at(r.RemoteAddr).failures.Allow() {
+	wrongCredentials := reason == badKey || reason == badCertificate || reason == badJoin
+	if wrongCredentials && !g.callers.at(r.RemoteAddr).failures.Allow() {
 		err = dfs.Errorf(dfs.OverLimit, "this address fails more than %d times a second: %w", failuresPerSecond, err)
 		if reason == badKey {
 			err = dfs.Because(dfs.BadKey, err)
@@ -73,8 +74,8 @@ func (g *Guard) refuse(r *http.Request, reason string, err error) error {
 	return err
 }
 
-// identify authenticates and authorizes a request, and fills in caller. With an error, reason is its label in the
-// metrics.
+// identify authenticates and authorizes a request, and fills in caller. reason labels the error in the metrics, and
+// means nothing if err is nil.
 func (g *Guard) identify(k *Keyring, r *http.Request, route *protocol.Route, caller *Caller) (reason string, err error) {
 	switch {
 	case caller.Mode == dfs.ModeOpen && route.Is(protocol.Private): // no secret: private routes are still restricted
@@ -90,8 +91,11 @@ func (g *Guard) identify(k *Keyring, r *http.Request, route *protocol.Route, cal
 	// cluster reaches only public routes.
 	caller.By.Key = dfs.Anonymous
 	hasKey := r.Header[protocol.HeaderAuthorization] != nil
-	if r.TLS == nil && (hasKey || caller.Mode == dfs.ModeSecured && route.Permission != protocol.Public) && edge.CheckLocal(r, g.Hosts) != nil {
-		return noTLS, dfs.Errorf(dfs.Unauthenticated, "this NameNode serves plain HTTP only on its own machine: use https://, and log in with 'dfs login'")
+	restricted := caller.Mode == dfs.ModeSecured && route.Permission != protocol.Public
+	if r.TLS == nil && (hasKey || restricted) {
+		if edge.CheckLocal(r, g.Hosts) != nil {
+			return noTLS, dfs.Errorf(dfs.Unauthenticated, "this NameNode serves plain HTTP only on its own machine: use https://, and log in with 'dfs login'")
+		}
 	}
 	switch {
 	case hasKey:
@@ -99,10 +103,11 @@ func (g *Guard) identify(k *Keyring, r *http.Request, route *protocol.Route, cal
 			return badKey, err
 		}
 	case r.TLS != nil && len(r.TLS.PeerCertificates) > 0:
-		if who, _ := credential.Claimed(r.TLS.PeerCertificates); who.Role == dfs.RoleDataNode && route.Permission == protocol.Joining {
+		who, _ := credential.Claimed(r.TLS.PeerCertificates)
+		if who.Role == dfs.RoleDataNode && route.Permission == protocol.Joining {
 			return "", nil // a DataNode that joins proves itself by its join string
 		}
-		// While the cluster is being secured, a DataNode that cannot enrol yet goes on.
+		// While the cluster is being secured, a bad certificate counts as none: a DataNode may not have enrolled yet.
 		if err := g.byCertificate(k, r, route, caller); err != nil && caller.Mode == dfs.ModeSecured {
 			return badCertificate, err
 		}
@@ -110,7 +115,7 @@ func (g *Guard) identify(k *Keyring, r *http.Request, route *protocol.Route, cal
 	// A gateway acts for a user: see behalf.go.
 	if r.Header[protocol.HeaderOnBehalf] != nil {
 		if err := g.delegate(r, route, caller); err != nil {
-			return noPermission, err // not badKey: the users of a gateway share its address
+			return noPermission, err // badKey would throttle the gateway's address, which all its users share
 		}
 	}
 	if *route == protocol.EndTemporary && g.isDisabledUser(caller.By) {
@@ -123,7 +128,11 @@ func (g *Guard) identify(k *Keyring, r *http.Request, route *protocol.Route, cal
 func (g *Guard) isDisabledUser(by access.Caller) (disabled bool) {
 	g.Machine.Read(func(s *fsm.State) {
 		t := s.Temporary(by.Credential)
-		disabled = t != nil && t.Login && t.Key == by.Key && t.Generation == by.Generation && s.Key(t.Key).Disabled
+		if t == nil || !t.Login {
+			return
+		}
+		isCallers := t.Key == by.Key && t.Generation == by.Generation
+		disabled = isCallers && s.Key(t.Key).Disabled
 	})
 	return disabled
 }
@@ -132,27 +141,29 @@ func (g *Guard) isDisabledUser(by access.Caller) (disabled bool) {
 // caller without credentials is still served, and its address is noted for Unchecked. With an error, reason is its
 // label in the metrics.
 func (g *Guard) authorize(r *http.Request, route *protocol.Route, caller *Caller) (reason string, err error) {
-	// These need no check: a public route, and metrics or profiles for the operator, whose By is zero.
-	free := route.Permission == protocol.Public || (*route == protocol.Metrics || *route == protocol.Profile) && caller.By == (access.Caller{})
+	isOperator := caller.By == access.Caller{} // the zero By has all rights
+	operatorDiagnoses := isOperator && (*route == protocol.Metrics || *route == protocol.Profile)
+	exempt := route.Permission == protocol.Public || operatorDiagnoses // from the check of permissions
 	if caller.Mode == dfs.ModeMixed && caller.IsStranger() {
 		if route.Is(protocol.Private) {
 			return notLocal, edge.CheckPrivate(r, g.Hosts)
 		}
-		if caller.By = (access.Caller{}); !free {
+		caller.By = access.Caller{} // served with all rights, as in an open cluster
+		if !exempt {
 			g.callers.at(r.RemoteAddr).unchecked.Store(time.Now().Unix())
 		}
 		return "", nil
 	}
-	if free {
-		return "", nil // without a look at the state, which may be what stands still
+	if exempt {
+		return "", nil // do not lock the state: the operator may be diagnosing why it hangs
 	}
 	permitted := false
 	at := g.timeOfRequest(route)
 	g.Machine.Read(func(s *fsm.State) {
-		if s.NeedsContext() && caller.By.Key != "" && !caller.Delegated {
-			caller.By.Context = contextOf(r)
-		}
-		if s.NeedsContext() && caller.By.Key != "" {
+		if s.NeedsContext() && caller.By.Key != "" { // policies may ask for the caller's address, or for the time
+			if !caller.Delegated { // a gateway has stated its user's context already
+				caller.By.Context = contextOf(r)
+			}
 			caller.By.Context = caller.By.Context.At(at.now)
 		}
 		var view fsm.View
@@ -160,12 +171,15 @@ func (g *Guard) authorize(r *http.Request, route *protocol.Route, caller *Caller
 			permitted = permits(route.Permission, caller, view)
 		}
 	})
+	// A grant can help a caller with a verified key. Reading can also be granted to callers without a key.
+	grantable := caller.By.Generation > 0 || route.Permission == protocol.Read
+	mayRedirect := route.Rule != protocol.AnyNode
 	switch {
 	case err != nil:
 		return badKey, err
 	case permitted:
 		return "", nil
-	case route.Rule != protocol.AnyNode && (caller.By.Generation > 0 || route.Permission == protocol.Read) && g.Behind():
+	case grantable && mayRedirect && g.Behind():
 		return "", NotLeader() // this state is behind, and the leader may know of a grant
 	case caller.IsStranger():
 		return noCredentials, dfs.Errorf(dfs.Unauthenticated, "this cluster is secured: log in with 'dfs login', source a server's env file ('. /var/lib/dfs/env'), set DFS_KEY_FILE or DFS_SECRET_FILE, or give a daemon -secret-file")
@@ -174,9 +188,10 @@ func (g *Guard) authorize(r *http.Request, route *protocol.Route, caller *Caller
 	return noPermission, dfs.Errorf(dfs.Forbidden, "%s may not do this: %s %s needs the permission %q", who, route.Method, route.Pattern, route.Permission)
 }
 
-// permits says who has which permission. One that is not listed here nobody has.
+// permits tells whether a caller has a permission. Nobody has a permission that is not listed here.
 func permits(needed protocol.Permission, caller *Caller, rights fsm.View) bool {
-	role, user := caller.Peer.Role, caller.By.Key != dfs.Anonymous
+	role := caller.Peer.Role
+	user := caller.By.Key != dfs.Anonymous
 	switch needed {
 	case protocol.Known:
 		return !caller.IsStranger() || rights.Anywhere(dfs.RightRead)
@@ -204,8 +219,8 @@ func permits(needed protocol.Permission, caller *Caller, rights fsm.View) bool {
 // unsealing a key takes longer than most requests do. Whether the key is still valid is checked against the state for
 // each request.
 type proof struct {
-	tlsIdentity   *credential.TLSIdentity // that has checked
-	authorization []byte                  // of a key
+	tlsIdentity   *credential.TLSIdentity // under which the credentials were checked
+	authorization []byte                  // the Authorization header; empty for a certificate
 	by            access.Caller
 	root          dfs.Path
 	peer          credential.Identity // of a certificate
@@ -214,16 +229,18 @@ type proof struct {
 // proofKey is the key of an *atomic.Pointer[proof] in the context of a connection.
 type proofKey struct{}
 
-// Connected is for http.Server.ConnContext.
+// Connected gives a new connection a place to cache its checked credentials. It is for http.Server.ConnContext.
 func (g *Guard) Connected(ctx context.Context) context.Context {
 	return context.WithValue(ctx, proofKey{}, new(atomic.Pointer[proof]))
 }
 
-// prove fills in the caller from the proof of the connection, or has check make a new one.
+// prove fills in the caller from the connection's cached proof. If that proof is missing, outdated or for another
+// Authorization header, prove first has check fill in a new proof, and caches it.
 func prove(k *Keyring, r *http.Request, caller *Caller, authorization string, check func(*proof) error) error {
 	last := r.Context().Value(proofKey{}).(*atomic.Pointer[proof])
 	p := last.Load()
-	if p == nil || p.tlsIdentity != k.TLSIdentity || subtle.ConstantTimeCompare(p.authorization, []byte(authorization)) != 1 {
+	outdated := p == nil || p.tlsIdentity != k.TLSIdentity
+	if outdated || subtle.ConstantTimeCompare(p.authorization, []byte(authorization)) != 1 {
 		p = &proof{tlsIdentity: k.TLSIdentity, authorization: []byte(authorization)}
 		if err := check(p); err != nil {
 			return err
@@ -238,8 +255,10 @@ func prove(k *Keyring, r *http.Request, caller *Caller, authorization string, ch
 // all others by their CA.
 func (g *Guard) byCertificate(k *Keyring, r *http.Request, route *protocol.Route, caller *Caller) error {
 	chain := r.TLS.PeerCertificates
-	err := prove(k, r, caller, "", func(p *proof) (err error) {
-		if p.peer, _ = credential.Claimed(chain); p.peer.Role == dfs.RoleDataNode {
+	const noAuthorization = ""
+	err := prove(k, r, caller, noAuthorization, func(p *proof) (err error) {
+		p.peer, _ = credential.Claimed(chain)
+		if p.peer.Role == dfs.RoleDataNode { // checked below for each request, because its key can be revoked
 			p.by.Key = dfs.Anonymous
 			return nil
 		}
@@ -253,14 +272,16 @@ func (g *Guard) byCertificate(k *Keyring, r *http.Request, route *protocol.Route
 	if k.Enrolled(who.ID, key) {
 		return nil
 	}
-	// A NameNode that waits to join has no state, and DataNodes are asked whether they reach it.
+	// A NameNode that waits to join knows no enrolled keys yet, but DataNodes probe it with protocol.Identity. For
+	// that route, the CA's signature is enough.
 	if _, known := k.Policy.Node(who.ID); !known && *route == protocol.Identity {
 		if _, err := k.TLSIdentity.Verify(chain, who); err == nil {
 			return nil
 		}
 	}
-	// This NameNode may only be behind.
-	if err = g.confirmLeadership(r.Context()); err == nil && g.Keyring().Enrolled(who.ID, key) {
+	// The DataNode may have enrolled in an entry that is not applied here yet. So only a confirmed leader refuses it.
+	err = g.confirmLeadership(r.Context())
+	if err == nil && g.Keyring().Enrolled(who.ID, key) {
 		return nil
 	}
 	caller.Peer = credential.Identity{}
@@ -284,20 +305,24 @@ func (g *Guard) byKey(k *Keyring, r *http.Request, caller *Caller) error {
 		if err != nil {
 			return err
 		}
-		now := g.Keyring() // k may lack the secret that has encrypted this key
-		if _, has := now.Secret(known.Secret.By); !has {
+		current := g.Keyring() // findKey may have waited, so k may lack the secret that has sealed this key
+		if _, has := current.Secret(known.Secret.By); !has {
+			// A newer state may have the key sealed with another secret. So only a confirmed leader refuses it.
 			if err := g.confirmLeadership(r.Context()); err != nil {
-				return err // the leader may have sealed it anew
+				return err
 			}
 		}
-		right, err := now.Open(known) // the genuine key, to compare the shown one with
+		right, err := current.Open(known) // the genuine key, to compare the shown one with
+		if err != nil {
+			return err
+		}
 		p.by = access.Caller{Key: known.ID, Generation: known.Generation}
 		if login != nil {
 			right = right.Temporary(login.ID, login.Generation)
 			p.by = login.Caller()
 		}
-		if err != nil || !right.Secret.Equal(shown.Secret) {
-			return cmp.Or(err, access.Unknown(shown.ID))
+		if !right.Secret.Equal(shown.Secret) {
+			return access.Unknown(shown.ID)
 		}
 		if !known.Root.IsRoot() {
 			p.root = known.Root
@@ -306,8 +331,8 @@ func (g *Guard) byKey(k *Keyring, r *http.Request, caller *Caller) error {
 	})
 }
 
-// findKey looks a key up, or a login with its key. One that is newer than this NameNode's state is
-// left to the leader.
+// findKey returns the stored key that shown names. If shown names a login, it returns that login and its user's key.
+// If shown is newer than this NameNode's state, the leader catches up first, and a follower returns dfs.NotLeader.
 func (g *Guard) findKey(ctx context.Context, shown credential.Key) (known *access.Key, login *access.Temporary, err error) {
 	behind := false
 	look := func(s *fsm.State) {
@@ -317,16 +342,19 @@ func (g *Guard) findKey(ctx context.Context, shown credential.Key) (known *acces
 		}
 		behind = s.AppliedIndex() < shown.Generation // a key's Generation is a log index
 	}
-	if g.Machine.Read(look); behind {
+	g.Machine.Read(look)
+	if behind {
 		if err := g.confirmLeadership(ctx); err != nil {
 			return nil, nil, err
 		}
 		g.Machine.Read(look)
 	}
-	if known == nil && dfs.IsTemporaryID(string(shown.ID)) {
+	switch {
+	case known == nil && dfs.IsTemporaryID(string(shown.ID)):
 		return nil, nil, access.Ended(string(shown.ID))
-	}
-	if known == nil || known.User != nil && login == nil { // a user's secret only serves to derive others
+	case known == nil:
+		return nil, nil, access.Unknown(shown.ID)
+	case known.User != nil && login == nil: // a user must show a login; the key's own secret only derives logins
 		return nil, nil, access.Unknown(shown.ID)
 	}
 	return known, login, nil

@@ -16,7 +16,8 @@ import (
 // itemBytes is about what an item of a batch takes while it is served, without its path.
 const itemBytes = 1 << 10
 
-// Item is one entry of a batch, as a Request of its own. Its memory is charged to the batch.
+// Item is one entry of a batch, as a Request of its own. Its memory is charged to the batch. Q is the type of
+// its arguments, and A that of its response.
 type Item[Q, A any] struct {
 	Request
 	Args *Q
@@ -24,7 +25,7 @@ type Item[Q, A any] struct {
 }
 
 // Batch makes the endpoint for a kind of batch, which takes one concurrency slot and one check of the leadership.
-// Serve sets the result of each item, or returns an error and has done nothing. Items are audited, logged and counted
+// serve sets the result of each item, or returns an error and has done nothing. Items are audited, logged and counted
 // like the plain requests that they stand for.
 func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Request, []Item[Q, A]) error) Endpoint {
 	return Endpoint{kind.Route, func(c *Request) (Reply, error) {
@@ -36,27 +37,34 @@ func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Request, []Item[Q, A]) 
 		if err := c.Account.TryTake(int64(len(requests)) * itemBytes); err != nil {
 			return Reply{}, err
 		}
-		items, results := make([]Item[Q, A], len(requests)), make([]frame.Result[A], len(requests))
+		plain := &kind.Alone // the route that an item would take outside a batch
+		items := make([]Item[Q, A], len(requests))
+		results := make([]frame.Result[A], len(requests))
 		for i := range items {
-			items[i] = Item[Q, A]{Request{Request: c.Request, Caller: c.Caller, route: &kind.Alone, batched: true}, &requests[i], &results[i]}
+			items[i] = Item[Q, A]{
+				Request: Request{Request: c.Request, Caller: c.Caller, route: plain, batched: true},
+				Args:    &requests[i],
+				Result:  &results[i],
+			}
 		}
 		if err := serve(c, items); err != nil {
 			return Reply{}, err
 		}
 		encode := kind.EncodeResults
-		if c.Header.Get(frame.HeaderReasons) == "1" {
+		if c.Header.Get(frame.HeaderReasons) == "1" { // the client can decode errors that carry a reason
 			encode = kind.EncodeWithReasons
 		}
 		response := encode(results)
-		if kind.Alone.Mutates() { // changes that are made get their response, even beyond the memory budget
+		if plain.Mutates() { // changes that are made get their response, even beyond the memory budget
 			c.Account.Owe(int64(len(response)))
 		} else if err := c.Account.TryTake(int64(len(response))); err != nil {
 			return Reply{}, err
 		}
 		took := time.Since(c.w.started)
 		for i := range items {
-			if !kind.Alone.Mutates() {
-				c.reads = append(append(c.reads, items[i].Paths...), items[i].reads...)
+			if !plain.Mutates() { // serveCurrent recalls the delegations of what the items have read
+				c.reads = append(c.reads, items[i].Paths...)
+				c.reads = append(c.reads, items[i].reads...)
 			}
 			c.server.itemEnded(&items[i].Request, i, results[i].Err, took)
 		}
@@ -66,7 +74,7 @@ func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Request, []Item[Q, A]) 
 
 // itemEnded audits, logs and counts one item. It skips an item with frame.ErrAlone, which the client sends again as a
 // plain request, and the kinds of batch that have no plain route.
-func (s *Server) itemEnded(item *Request, place int, err error, took time.Duration) {
+func (s *Server) itemEnded(item *Request, index int, err error, took time.Duration) {
 	if errors.Is(err, frame.ErrAlone) || item.route.Pattern == "" {
 		return
 	}
@@ -75,7 +83,7 @@ func (s *Server) itemEnded(item *Request, place int, err error, took time.Durati
 		status = protocol.StatusOf(dfs.CodeOf(err))
 	}
 	s.Guard.Audit(item, item.route, err)
-	s.log.Record(item.route, inspect.Ended{Request: item.Request, Item: place, Paths: item.Paths, Status: status, Took: took, Err: unlessAbandoned(err)})
+	s.log.Record(item.route, inspect.Ended{Request: item.Request, Item: index, Paths: item.Paths, Status: status, Took: took, Err: unlessAbandoned(err)})
 	s.observe(item.route, status, took)
 }
 
@@ -86,7 +94,8 @@ func (i *Item[Q, A]) Identify(id dfs.RequestID, body any) (err error) {
 	if id == "" {
 		return dfs.Errorf(dfs.Invalid, "a change in a batch needs a request ID")
 	}
-	i.requestID, i.given = id, true
+	i.requestID = id
+	i.hasCallersID = true
 	i.body, err = json.Marshal(body)
 	return err
 }

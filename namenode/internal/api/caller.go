@@ -21,7 +21,7 @@ type Caller struct {
 	AccessTokens *accesstoken.Mint   // makes the tokens with which the caller reaches DataNodes
 
 	Delegated bool      // a gateway calls on behalf of By
-	Gateway   dfs.KeyID // its key; "" for the operator
+	Gateway   dfs.KeyID // the gateway's own key; "" if it has authenticated as the operator
 
 	Expires time.Time // of the credential, by this process's clock; zero for never
 }
@@ -46,7 +46,7 @@ func (c *Caller) SpeaksFor(id dfs.NodeID) error {
 	return nil
 }
 
-// ParsePath reads a path as the caller means it, and notes it for the audit log.
+// ParsePath parses a path, prepends the caller's Root if it has one, and adds the result to c.Paths.
 func (c *Request) ParsePath(text string) (dfs.Path, error) {
 	path, err := dfs.ParsePath(text)
 	switch {
@@ -68,7 +68,8 @@ func (c *Caller) Shown(path string) string {
 		return path
 	}
 	rest, within := strings.CutPrefix(path, c.Root.String())
-	if !within || rest != "" && rest[0] != '/' {
+	atBoundary := rest == "" || rest[0] == '/' // "/ab" is not within "/a"
+	if !within || !atBoundary {
 		return ""
 	}
 	return cmp.Or(rest, "/")
@@ -76,21 +77,21 @@ func (c *Caller) Shown(path string) string {
 
 // keyShares limits each key to half of the concurrency slots of a class, from however many addresses it comes.
 type keyShares struct {
-	most int
+	limit int
 
 	mu    sync.Mutex
 	taken map[dfs.KeyID]int // guarded by mu
 }
 
-func newKeyShares(places int) *keyShares {
-	return &keyShares{most: places / 2, taken: make(map[dfs.KeyID]int)}
+func newKeyShares(slots int) *keyShares {
+	return &keyShares{limit: slots / 2, taken: make(map[dfs.KeyID]int)}
 }
 
 func (k *keyShares) take(key dfs.KeyID) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.taken[key] >= k.most {
-		return dfs.Errorf(dfs.OverLimit, "key %s has %d requests in progress, which is its share; try again", key, k.most)
+	if k.taken[key] >= k.limit {
+		return dfs.Errorf(dfs.OverLimit, "key %s has %d requests in progress, which is its share; try again", key, k.limit)
 	}
 	k.taken[key]++
 	return nil
@@ -99,7 +100,8 @@ func (k *keyShares) take(key dfs.KeyID) error {
 func (k *keyShares) give(key dfs.KeyID) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.taken[key]--; k.taken[key] == 0 {
+	k.taken[key]--
+	if k.taken[key] == 0 {
 		delete(k.taken, key)
 	}
 }

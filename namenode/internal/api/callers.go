@@ -71,13 +71,16 @@ func (g *Guard) Audit(c *Request, route *protocol.Route, err error) {
 		return
 	}
 	code := dfs.CodeOf(err)
-	routine := route.Server == "" && route.Permission != protocol.Admin || route.Class == protocol.NodeClass ||
-		*route == protocol.GetLeader || *route == protocol.GetLoginOptions || *route == protocol.BeginLogin ||
-		*route == protocol.GetConfig || *route == protocol.GetStatus || *route == protocol.GetHistory || *route == protocol.NodeGetScrub || route.Is(protocol.Framed) ||
-		*route == protocol.SyncSecretFile && c.Subject == "" // it has a subject when a secret is sent
 	unproved := c.Peer.Role == "" && c.By.Generation == 0       // neither a certificate nor a verified key
 	ofStranger := unproved || *route == protocol.LoginWithToken // a gateway passes on anybody's token
-	if code == dfs.NotLeader || err == nil && routine || err != nil && ofStranger && !g.callers.at(c.RemoteAddr).lines.Allow() {
+	switch {
+	case code == dfs.NotLeader:
+		return
+	case err == nil:
+		if isRoutine(c, route) {
+			return
+		}
+	case ofStranger && !g.callers.at(c.RemoteAddr).lines.Allow():
 		return
 	}
 	record := audit.Record{
@@ -94,6 +97,26 @@ func (g *Guard) Audit(c *Request, route *protocol.Route, err error) {
 		}
 	})
 	g.audit.Add(record)
+}
+
+// isRoutine tells whether a request that has succeeded needs no audit record.
+func isRoutine(c *Request, route *protocol.Route) bool {
+	switch {
+	case route.Server == "" && route.Permission != protocol.Admin: // every daemon serves it, such as a probe
+		return true
+	case route.Class == protocol.NodeClass: // the reports of daemons
+		return true
+	case route.Is(protocol.Framed): // a batch, whose items have their own records
+		return true
+	case *route == protocol.SyncSecretFile:
+		return c.Subject == "" // it has a subject when a secret is sent
+	}
+	switch *route {
+	case protocol.GetLeader, protocol.GetLoginOptions, protocol.BeginLogin, protocol.GetConfig, protocol.GetStatus,
+		protocol.GetHistory, protocol.NodeGetScrub:
+		return true
+	}
+	return false
 }
 
 // personOf returns who stands behind a caller.

@@ -29,7 +29,8 @@ func (g *Guard) timeOfRequest(route *protocol.Route) requestTime {
 	return requestTime{now: now, final: leads || route.Rule == protocol.AnyNode}
 }
 
-// viewOf is fsm.State.As, which ignores time, plus a check that the caller's credential has not expired.
+// viewOf returns the caller's view of the state, as fsm.State.As does, but also refuses a credential that has expired.
+// For a credential that is going to expire, it sets caller.Expires.
 func viewOf(s *fsm.State, caller *Caller, at requestTime) (fsm.View, error) {
 	view, err := s.As(caller.By)
 	if err != nil || !view.Limited() {

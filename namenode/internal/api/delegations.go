@@ -42,24 +42,27 @@ var reaches = map[protocol.Route]reach{
 func (c *Request) Reads(path dfs.Path) { c.reads = append(c.reads, path) }
 
 // serveCurrent runs a handler so that its response includes the changes that mounts have queued under write
-// delegations. A change that was acknowledged before this request is queued under a delegation that exists now. So if
-// the handler has read inside another client's write delegation, serveCurrent recalls that delegation and runs the
-// handler again. Mutations are checked by Apply. They are repeated here only after an error about names, such as
-// NotFound, which the handler may have returned before proposing.
+// delegations. If the handler has read inside another client's write delegation, serveCurrent recalls that delegation
+// and runs the handler again. Only the delegations that exist when the request arrives matter, because they hold all
+// queued changes that were acknowledged before it.
+//
+// A mutation is normally not repeated here, because the state machine checks it against the delegations. But its
+// handler may fail on a name, such as with NotFound, before it proposes anything. That counts as a read of its paths.
 func (s *Server) serveCurrent(c *Request, route *protocol.Route, serve Handler) (Reply, error) {
 	held := s.delegationsBefore(c, route)
 	if len(held) == 0 {
 		return serve(c)
 	}
-	r, isRead := reaches[*route]
+	extent, isRead := reaches[*route]
 	reply, err := serve(c)
 	if !isRead && aboutNames(err) {
-		r = reachesPath
+		extent = reachesPath
 	}
 	paths := slices.Concat(c.Paths, c.reads)
 	var tokens []uint64
 	for _, d := range held {
-		if d.Write && !d.HeldBy(c.By) && r.touches(paths, &d) {
+		othersWrite := d.Write && !d.HeldBy(c.By)
+		if othersWrite && extent.touches(paths, &d) {
 			tokens = append(tokens, d.Token)
 		}
 	}
@@ -69,7 +72,7 @@ func (s *Server) serveCurrent(c *Request, route *protocol.Route, serve Handler) 
 	if err := s.Recall(c.Context(), tokens); err != nil {
 		return Reply{}, err
 	}
-	c.Paths, c.reads = nil, nil
+	c.Paths, c.reads = nil, nil // the second run notes them again
 	return serve(c)
 }
 
@@ -84,6 +87,7 @@ func (s *Server) delegationsBefore(c *Request, route *protocol.Route) (held []fs
 	return held
 }
 
+// aboutNames tells whether an error depends on which names exist, and of what type they are.
 func aboutNames(err error) bool {
 	switch dfs.CodeOf(err) {
 	case dfs.Exists, dfs.NotFound, dfs.NotEmpty, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink:
@@ -92,6 +96,7 @@ func aboutNames(err error) bool {
 	return false
 }
 
+// touches tells whether a read of this reach, at any of the paths, can see a change in the delegated directory.
 func (r reach) touches(paths []dfs.Path, d *fsm.Delegation) bool {
 	switch r {
 	case reachesPath:

@@ -34,7 +34,9 @@ func (s *Server) sendFeed(c *Request, next Feed) error {
 		defer s.entrance.feedShares.give(key)
 	}
 	controller := http.NewResponseController(c.w)
-	defer context.AfterFunc(s.Serving, func() { _ = controller.SetWriteDeadline(time.Now()) })() // fails when the caller is gone
+	// When the NameNode stops, end a write that waits for a slow caller.
+	stop := context.AfterFunc(s.Serving, func() { _ = controller.SetWriteDeadline(time.Now()) })
+	defer stop()
 	s.setIdentity(c.w)
 	edge.MarkStream(c.w.Header())
 	c.w.WriteHeader(http.StatusOK)
@@ -44,14 +46,17 @@ func (s *Server) sendFeed(c *Request, next Feed) error {
 			failure = access.Ended(c.By.Credential)
 		}
 		// Even a page without events is sent, which shows when the caller has left.
-		if _, err := admission.Calls.Response(c.w).Write(formatEvents(&page, failure)); cmp.Or(err, controller.Flush(), failure) != nil {
+		_, writeErr := admission.Calls.Response(c.w).Write(formatEvents(&page, failure))
+		flushErr := controller.Flush()
+		if cmp.Or(writeErr, flushErr, failure) != nil {
 			break
 		}
-		c.Account.Give(c.Account.Used())
+		c.Account.Give(c.Account.Used()) // the page is sent, so release its memory
 	}
 	return nil
 }
 
+// formatEvents encodes a page as server-sent events, or failure as an error event if it is not nil.
 func formatEvents(page *protocol.EventPage, failure error) (text []byte) {
 	if failure != nil {
 		data, _ := json.Marshal(protocol.ErrorReply{Error: protocol.BodyOf(failure)}) // strings never fail

@@ -48,7 +48,7 @@ type untilStop struct {
 
 func (u *untilStop) Write(b []byte) (int, error) {
 	n, err := u.response.Write(b)
-	if err == nil && u.serving.Err() != nil { // the next write might move the deadline on
+	if err == nil && u.serving.Err() != nil { // a further write could undo the deadline that sendFile has set
 		err = errors.New("this NameNode is shutting down")
 	}
 	return n, err

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"reflect"
 	"slices"
@@ -19,8 +18,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
-// currentTimeout bounds how long a caller who is not known yet can have this NameNode wait.
-const currentTimeout = 5 * time.Second
+// confirmTimeout bounds confirmLeadership, which a caller can trigger before it is authenticated.
+const confirmTimeout = 5 * time.Second
 
 // GuardConfig is what a Guard works with.
 type GuardConfig struct {
@@ -47,7 +46,7 @@ type Guard struct {
 	settled  *Keyring   // the last that Settle has acted on; guarded by settling
 }
 
-// NewGuard reads the secret file. Errors: dfs.Invalid.
+// NewGuard reads the secret file, and returns a Guard that is ready once Open has been called. Errors: dfs.Invalid.
 func NewGuard(config GuardConfig) (*Guard, error) {
 	g := &Guard{GuardConfig: config, failures: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "dfs_namenode_authentication_failures_total",
@@ -72,7 +71,8 @@ func (g *Guard) readFile() (credential.Secrets, error) {
 	return file, err
 }
 
-// Open builds the first keyring from kept, the trust that the meta-dir has saved. Both kept and log may be nil.
+// Open builds the first keyring from kept, the trust that the meta-dir has saved. With a secret, it saves the new
+// trust there. log is the audit log. Both kept and log may be nil.
 // Errors: dfs.Invalid when the secret file does not fit the meta-dir.
 func (g *Guard) Open(kept *dfs.Trust, log *audit.Log) error {
 	last, err := g.resume(kept)
@@ -80,12 +80,13 @@ func (g *Guard) Open(kept *dfs.Trust, log *audit.Log) error {
 		return err
 	}
 	mode := last.TLSIdentity.Mode
-	first, err := g.follow(last, last.File)
+	first, err := g.nextKeyring(last, last.File)
 	if err != nil {
 		return err
 	}
 	g.keyring.Store(first)
-	g.audit, g.settled = log, first
+	g.audit = log
+	g.settled = first
 	edge.LogMode(g.Logger, mode)
 	if !mode.HasSecret() {
 		return nil
@@ -99,13 +100,17 @@ func (g *Guard) Check(kept *dfs.Trust) error {
 	return err
 }
 
-// resume returns the keyring of the last run, if the secret file fits it.
+// resume rebuilds enough of the last run's keyring for nextKeyring to continue from it. It fails if the secret file
+// does not fit the saved trust.
 func (g *Guard) resume(kept *dfs.Trust) (*Keyring, error) {
 	mode, err := dfs.ModeOf(g.SecretFile != "", g.Insecure, kept)
 	if err != nil {
 		return nil, err
 	}
-	last := &Keyring{File: g.keyring.Load().File, TLSIdentity: &credential.TLSIdentity{Mode: mode}, Trust: *cmp.Or(kept, new(dfs.Trust))}
+	last := &Keyring{File: g.keyring.Load().File, TLSIdentity: &credential.TLSIdentity{Mode: mode}}
+	if kept != nil {
+		last.Trust = *kept
+	}
 	if err := g.checkFile(last, last.File); err != nil && !g.AdoptSecret {
 		return nil, err
 	}
@@ -114,8 +119,9 @@ func (g *Guard) resume(kept *dfs.Trust) (*Keyring, error) {
 
 // checkFile refuses a file that lacks the secret in use.
 func (g *Guard) checkFile(k *Keyring, file credential.Secrets) error {
-	if inUse := k.Trust.Believed; len(inUse) > 0 && !slices.Contains(file.Fingerprints(), inUse[0]) { // the secret in use comes first
-		return g.Lacks(inUse[0])
+	believed := k.Trust.Believed // the secret in use comes first
+	if len(believed) > 0 && !slices.Contains(file.Fingerprints(), believed[0]) {
+		return g.Lacks(believed[0])
 	}
 	return nil
 }
@@ -139,13 +145,13 @@ func (g *Guard) refresh() *Keyring {
 	g.changing.Lock()
 	defer g.changing.Unlock()
 	last := g.keyring.Load()
-	if last.Policy == g.Machine.Policy() && !g.aged(last) {
+	if last.Policy == g.Machine.Policy() && !g.certificateOutdated(last) {
 		return last
 	}
-	next, err := g.follow(last, last.File)
+	next, err := g.nextKeyring(last, last.File)
 	if err != nil {
 		g.Fatal(err)
-		// Until the process has ended it believes nobody.
+		// Fatal only begins the shutdown. Until the process has ended, use a keyring that trusts nobody.
 		return &Keyring{Policy: new(access.Policy), Trust: last.Trust, TLSIdentity: &credential.TLSIdentity{Mode: dfs.ModeSecured, Certificate: last.TLSIdentity.Certificate}}
 	}
 	g.keyring.Store(next)
@@ -164,23 +170,22 @@ func (g *Guard) Reload() error {
 	if err != nil {
 		return err
 	}
-	g.refresh()
+	g.refresh() // so that checkFile knows which secret is in use now
 	g.changing.Lock()
 	defer g.changing.Unlock()
 	last := g.keyring.Load()
 	if err := g.checkFile(last, file); err != nil {
 		return err
 	}
-	next, err := g.follow(last, file)
+	next, err := g.nextKeyring(last, file)
 	if err == nil {
 		g.keyring.Store(next)
 	}
 	return err
 }
 
-// Settle does what a change of the keyring asks for: it has connections checked again, and
-// writes down what the next start has to know. It also renews the certificate in time, so
-// it has to be called regularly.
+// Settle acts on the changes of the keyring since its last call: it has Raft check its connections again, and saves
+// the trust in the meta-dir for the next start. It also renews the certificate, so it must be called regularly.
 func (g *Guard) Settle() error {
 	g.settling.Lock()
 	defer g.settling.Unlock()
@@ -209,7 +214,7 @@ func (g *Guard) confirmLeadership(ctx context.Context) error {
 	if !g.Leads() {
 		return NotLeader()
 	}
-	ctx, cancel := context.WithTimeout(ctx, currentTimeout)
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	return g.Raft.ReadIndex(ctx)
 }

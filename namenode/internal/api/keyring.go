@@ -20,7 +20,7 @@ import (
 type Keyring struct {
 	Policy      *access.Policy
 	TLSIdentity *credential.TLSIdentity
-	File        credential.Secrets // as it was read, with the lines that were dropped
+	File        credential.Secrets // as it was read, including secrets that the cluster has dropped
 	Issuer      credential.Issuer  // its secrets are in the order of TLSIdentity.Believed
 	Trust       dfs.Trust          // to be kept for the next start
 	Mint        *accesstoken.Mint  // makes the access tokens for DataNodes
@@ -38,8 +38,8 @@ func (k *Keyring) Secret(f dfs.Fingerprint) (credential.Secret, bool) {
 	return credential.Secret{}, false
 }
 
-// Open returns a key with its secret. Errors: dfs.Unauthenticated when the secret that has
-// sealed it is gone, dfs.Corrupt.
+// Open decrypts a stored key, and returns it with its own secret. Errors: dfs.Unauthenticated when the cluster secret
+// that has sealed it is gone, dfs.Corrupt.
 func (k *Keyring) Open(key *access.Key) (credential.Key, error) {
 	sealer, ok := k.Secret(key.Secret.By)
 	if !ok {
@@ -49,7 +49,8 @@ func (k *Keyring) Open(key *access.Key) (credential.Key, error) {
 	return credential.Key{ID: key.ID, Secret: secret, CA: k.TLSIdentity.Believed[0], Generation: key.Generation}, err
 }
 
-// noSecret refuses to seal. While a cluster is being secured, a NameNode without the secret can lead.
+// noSecret returns the error for sealing without a secret. That happens while a cluster is being secured, when a
+// NameNode without the secret can lead.
 func noSecret() error {
 	return dfs.Errorf(dfs.Conflict, "the leader does not have the cluster's secret: start all NameNodes with -secret-file, as docs/security.md says")
 }
@@ -63,16 +64,16 @@ func (k *Keyring) Seal(id dfs.KeyID, secret credential.KeySecret) (access.Sealed
 	return access.Sealed{Text: text, By: k.TLSIdentity.Believed[0]}, err
 }
 
-// Enrolled tells whether a key speaks for a DataNode.
+// Enrolled tells whether key is the fingerprint of the public key that a DataNode has enrolled.
 func (k *Keyring) Enrolled(node dfs.NodeID, key dfs.Fingerprint) bool {
 	enrolment, _ := k.Policy.Node(node)
 	return key != "" && enrolment.Key == key
 }
 
-// follow builds the keyring after last, from the secret file and the current policy. After a start the log is
-// replayed, and shows outdated policies. So follow never undoes what last has recorded: that credentials are
+// nextKeyring builds the keyring after last, from the secret file and the current policy. After a start the log is
+// replayed, and shows outdated policies. So nextKeyring never undoes what last has recorded: that credentials are
 // required, or that a secret was dropped.
-func (g *Guard) follow(last *Keyring, file credential.Secrets) (*Keyring, error) {
+func (g *Guard) nextKeyring(last *Keyring, file credential.Secrets) (*Keyring, error) {
 	k := &Keyring{Policy: g.Machine.Policy(), TLSIdentity: last.TLSIdentity, File: file}
 	if len(file.All) == 0 {
 		if k.Policy.Required {
@@ -91,6 +92,9 @@ func (g *Guard) follow(last *Keyring, file credential.Secrets) (*Keyring, error)
 	if err != nil {
 		return nil, err
 	}
+	if err := k.chooseLineage(&last.Trust, believed); err != nil {
+		return nil, err
+	}
 	if err := g.certify(k, last, believed); err != nil {
 		return nil, err
 	}
@@ -101,51 +105,68 @@ func (g *Guard) follow(last *Keyring, file credential.Secrets) (*Keyring, error)
 }
 
 // chooseSecrets fills in the Issuer with the secrets of the file that were not dropped, and returns their
-// fingerprints. The secret in use comes first: the one that the policy names or, while the policy is behind, the one
-// that before names.
-func (k *Keyring) chooseSecrets(before *dfs.Trust) (believed []dfs.Fingerprint, err error) {
-	lines := k.File.Fingerprints()
-	for _, f := range slices.Concat([]dfs.Fingerprint{k.Policy.InUse()}, before.Believed, lines) {
-		if i := slices.Index(lines, f); i >= 0 && !slices.Contains(k.Trust.Dropped, f) && !slices.Contains(believed, f) {
-			believed, k.Issuer.Secrets = append(believed, f), append(k.Issuer.Secrets, k.File.All[i])
+// fingerprints. The secret in use comes first. That is the secret that the policy names or, while the policy is
+// outdated, the secret that was in use under the previous trust.
+func (k *Keyring) chooseSecrets(previous *dfs.Trust) (believed []dfs.Fingerprint, err error) {
+	inFile := k.File.Fingerprints()
+	byPreference := slices.Concat([]dfs.Fingerprint{k.Policy.InUse()}, previous.Believed, inFile)
+	for _, f := range byPreference {
+		i := slices.Index(inFile, f)
+		usable := i >= 0 && !slices.Contains(k.Trust.Dropped, f)
+		if usable && !slices.Contains(believed, f) {
+			believed = append(believed, f)
+			k.Issuer.Secrets = append(k.Issuer.Secrets, k.File.All[i])
 		}
 	}
 	if len(believed) == 0 {
 		return nil, dfs.Errorf(dfs.Invalid, "the cluster has dropped every secret in the secret file; copy the file from another NameNode")
 	}
-	// The lineage is the certificates of the latest secrets, the newest first. While the policy is behind, or names a
-	// secret that is not believed, keep the lineage from before. Otherwise take it from the policy.
+	return believed, nil
+}
+
+// chooseLineage gives the Issuer its lineage: the CA certificates of the latest secrets, the newest first. It also
+// records the lineage and the secret in use in k.Trust. believed is the result of chooseSecrets.
+func (k *Keyring) chooseLineage(previous *dfs.Trust, believed []dfs.Fingerprint) error {
 	if believed[0] != k.Policy.InUse() {
-		if k.Trust.Believed, k.Trust.Lineage = before.Believed, before.Lineage; slices.Contains(before.Believed, believed[0]) {
-			k.Issuer.Lineage = before.Lineage
+		// The policy is outdated, or names a secret that is not believed. Keep what the previous trust has.
+		k.Trust.Believed = previous.Believed
+		k.Trust.Lineage = previous.Lineage
+		if slices.Contains(previous.Believed, believed[0]) { // otherwise that lineage belongs to another secret
+			k.Issuer.Lineage = previous.Lineage
 		}
-		return believed, nil
+		return nil
 	}
 	k.Trust.Believed = believed[:1]
-	for _, s := range slices.Backward(k.Policy.Secrets[max(0, len(k.Policy.Secrets)-credential.MaxLineage):]) {
+	latest := k.Policy.Secrets[max(0, len(k.Policy.Secrets)-credential.MaxLineage):]
+	for _, s := range slices.Backward(latest) {
 		der, err := base64.StdEncoding.DecodeString(s.Certificate)
 		if err != nil {
-			return nil, dfs.Errorf(dfs.Corrupt, "the certificate of secret %s is damaged: %w", s.Fingerprint.Short(), err)
+			return dfs.Errorf(dfs.Corrupt, "the certificate of secret %s is damaged: %w", s.Fingerprint.Short(), err)
 		}
 		k.Issuer.Lineage = append(k.Issuer.Lineage, der)
 	}
 	k.Trust.Lineage = k.Issuer.Lineage
-	return believed, nil
+	return nil
 }
 
-// certify gives k a new TLSIdentity only if that of last no longer fits, because connections last only as long as
-// their TLSIdentity does.
+// certify issues a certificate for k, in a new TLSIdentity. If the TLSIdentity of last still fits, k keeps that one
+// instead, because a new TLSIdentity has all connections checked again.
 func (g *Guard) certify(k, last *Keyring, believed []dfs.Fingerprint) error {
-	mode, err := dfs.ModeOf(true, g.Insecure, &k.Trust)
+	const hasSecret = true
+	mode, err := dfs.ModeOf(hasSecret, g.Insecure, &k.Trust)
 	if err != nil {
 		return err
 	}
-	k.Issuer.Now, k.Issuer.ClusterTime = last.Issuer.Now, last.Issuer.ClusterTime
-	k.hosts = last.hosts
-	if mode == last.TLSIdentity.Mode && slices.Equal(believed, last.TLSIdentity.Believed) && len(k.Issuer.Lineage) == len(last.Issuer.Lineage) && !g.aged(last) {
+	sameTrust := mode == last.TLSIdentity.Mode && slices.Equal(believed, last.TLSIdentity.Believed)
+	sameChainLength := len(k.Issuer.Lineage) == len(last.Issuer.Lineage)
+	if sameTrust && sameChainLength && !g.certificateOutdated(last) {
+		// Keep the times and the hosts with which the certificate was issued, for certificateOutdated.
+		k.Issuer.Now, k.Issuer.ClusterTime = last.Issuer.Now, last.Issuer.ClusterTime
+		k.hosts = last.hosts
 		return nil
 	}
-	k.Issuer.Now, k.Issuer.ClusterTime = g.WallClock().Round(0), g.clusterTime
+	k.Issuer.Now = g.WallClock().Round(0) // without the monotonic reading, so that a jump of the clock is noticed
+	k.Issuer.ClusterTime = g.clusterTime
 	k.hosts = g.certifiedHosts()
 	own, err := k.Issuer.Issue(credential.Identity{Role: dfs.RoleNameNode, ID: g.ID}, k.hosts...)
 	k.TLSIdentity = &credential.TLSIdentity{Mode: mode, Believed: believed, Certificate: own}
@@ -165,13 +186,17 @@ func (g *Guard) certifiedHosts() []string {
 	return hosts
 }
 
-// aged tells whether the dates or the names of the certificate no longer fit.
-func (g *Guard) aged(k *Keyring) bool {
+// certificateOutdated tells whether the dates or the host names in the certificate of k no longer fit.
+func (g *Guard) certificateOutdated(k *Keyring) bool {
 	present := credential.Issuer{Now: g.WallClock().Round(0), ClusterTime: g.clusterTime}
-	return k.TLSIdentity.Certificate != nil && (present.Outdates(k.Issuer) || !slices.Equal(k.hosts, g.certifiedHosts()))
+	if k.TLSIdentity.Certificate == nil {
+		return false
+	}
+	return present.Outdates(k.Issuer) || !slices.Equal(k.hosts, g.certifiedHosts())
 }
 
-// recordClusterTime keeps the time of the state for certificates, which are made without its lock.
+// recordClusterTime copies the state's clock to g.clusterTime, so that certificates can be made without locking the
+// state.
 func (g *Guard) recordClusterTime() {
 	if g.Behind() {
 		return
@@ -209,7 +234,7 @@ func (k *Keyring) SealText(label, text string) (access.Sealed, error) {
 	return access.Sealed{Text: sealed, By: k.TLSIdentity.Believed[0]}, err
 }
 
-// OpenText undoes SealText. What no secret has sealed is returned as it is. Errors: dfs.Corrupt.
+// OpenText undoes SealText. If sealed names no secret, its text is plain and is returned as it is. Errors: dfs.Corrupt.
 func (k *Keyring) OpenText(label string, sealed access.Sealed) (string, error) {
 	if sealed.By == "" {
 		return sealed.Text, nil

@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// Collectors returns the metrics of requests, and of what is left for more.
+// Collectors returns the metrics of requests and of admission control.
 func (s *Server) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{s.seconds, newEntranceCollector(s.entrance)}
 }
@@ -26,10 +26,18 @@ func newRequestSeconds() *prometheus.HistogramVec {
 // purpose.
 func (s *Server) observe(route *protocol.Route, status int, took time.Duration) {
 	s.seconds.WithLabelValues(route.Method, route.Pattern, strconv.Itoa(status)).Observe(took.Seconds())
-	if route.Class == protocol.ClientClass && route.Pattern != protocol.Events.Pattern && route.Pattern != protocol.NextEvents.Pattern && route.Pattern != protocol.NextRecords.Pattern &&
-		route.Pattern != protocol.Invalidations.Pattern && route.Pattern != protocol.LockFile.Pattern && route.Pattern != protocol.RenewDelegation.Pattern {
+	if route.Class == protocol.ClientClass && !isLongPoll(route) {
 		s.ClientLatency.Add(took)
 	}
+}
+
+func isLongPoll(route *protocol.Route) bool {
+	switch route.Pattern {
+	case protocol.Events.Pattern, protocol.NextEvents.Pattern, protocol.NextRecords.Pattern,
+		protocol.Invalidations.Pattern, protocol.LockFile.Pattern, protocol.RenewDelegation.Pattern:
+		return true
+	}
+	return false
 }
 
 // entranceCollector exports the use of slots, memory and connections, and how many requests were rejected at each

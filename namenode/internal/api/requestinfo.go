@@ -15,7 +15,8 @@ func (c *Request) RequestInfo() fsm.RequestInfo {
 	// A request needs no digest if it has no ID, or if its ID was made up here and the cluster has no keys. With
 	// keys, even a made-up ID gets a digest: the ID is in the audit log, where the holder of another key could find
 	// it and send it to get the remembered response.
-	if !c.given && (c.requestID == "" || !c.Mode.HasSecret()) {
+	nothingToProtect := c.requestID == "" || !c.Mode.HasSecret()
+	if !c.hasCallersID && nothingToProtect {
 		return fsm.RequestInfo{ID: c.requestID, By: c.By}
 	}
 	if c.digest == 0 {

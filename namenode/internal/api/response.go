@@ -12,16 +12,16 @@ import (
 )
 
 const (
-	// PageBytes bounds the JSON of one page of a listing, but for its last entry. What
-	// is longer goes on with a cursor.
+	// PageBytes bounds the JSON of one page of a listing, not counting its last entry. A longer listing continues
+	// with a cursor.
 	PageBytes = 768 << 10
-	// flushBytes is how much of a response that is written as it is made lies in memory.
+	// flushBytes is how many bytes of a Stream are buffered before they are written.
 	flushBytes = 32 << 10
 	// wholeBytes is the largest response that is written without checking that the caller reads it fast enough.
 	wholeBytes = 64 << 10
 )
 
-// Stream is the body of a reply that is JSON, but written as it is made.
+// Stream is the body of a reply whose JSON is sent while it is being encoded.
 type Stream struct {
 	Write func(*Encoder) error
 }
@@ -73,9 +73,10 @@ func (s *Server) send(c *Request, response Reply) error {
 	return nil
 }
 
+// sendWhole sends encoded JSON, followed by a newline.
 func (s *Server) sendWhole(c *Request, status int, encoded []byte) {
 	s.setIdentity(c.w)
-	c.w.extend()
+	c.w.extendDeadline()
 	header := c.w.Header()
 	header.Set("Content-Type", "application/json")
 	header.Set("Content-Length", strconv.Itoa(len(encoded)+1)) // with the newline
@@ -99,8 +100,8 @@ func (c *Request) Bill(bytes int) error {
 	return nil
 }
 
-// sendStream sends what is written as it is made. What goes wrong after its first byte
-// cuts the connection: the caller must not take a part for the whole.
+// sendStream sends a Stream. After an error it cuts the connection, so that the caller cannot mistake the part that it
+// has received for the whole response.
 func (s *Server) sendStream(c *Request, status int, body *Stream) {
 	s.setIdentity(c.w)
 	c.w.Header().Set("Content-Type", "application/json")
@@ -131,11 +132,13 @@ func (e *Encoder) Object(v any, name string, count int, element func(i int) any)
 	if err != nil {
 		return err
 	}
-	begin, end, found := bytes.Cut(whole, []byte(`"`+name+`":[]`))
-	if !found || bytes.Contains(end, []byte(`"`+name+`":[]`)) {
+	emptyList := []byte(`"` + name + `":[]`)
+	begin, end, found := bytes.Cut(whole, emptyList)
+	if !found || bytes.Contains(end, emptyList) {
 		return dfs.Errorf(dfs.Internal, "%T has no one list %q", v, name)
 	}
-	e.data = append(append(e.data, begin...), `"`+name+`":[`...)
+	e.data = append(e.data, begin...)
+	e.data = append(e.data, `"`+name+`":[`...)
 	for i := range count {
 		if i > 0 {
 			e.data = append(e.data, ',')
@@ -144,17 +147,19 @@ func (e *Encoder) Object(v any, name string, count int, element func(i int) any)
 		if err != nil {
 			return err
 		}
-		if e.data = append(e.data, encoded...); len(e.data) >= flushBytes {
+		e.data = append(e.data, encoded...)
+		if len(e.data) >= flushBytes {
 			if err := e.flush(); err != nil {
 				return err
 			}
 		}
 	}
-	e.data = append(append(e.data, ']'), end...)
+	e.data = append(e.data, ']')
+	e.data = append(e.data, end...)
 	return nil
 }
 
-// flush writes what has come together.
+// flush writes and empties the buffer.
 func (e *Encoder) flush() error {
 	_, err := e.to.Write(e.data)
 	e.data = e.data[:0]

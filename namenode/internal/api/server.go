@@ -27,36 +27,38 @@ import (
 )
 
 const (
-	maxHeaderBytes    = 24 << 10 // the longest query, and twice as much as the lines take
+	maxHeaderBytes    = 24 << 10 // room for the longest query, and for the header lines twice over
 	readHeaderTimeout = 5 * time.Second
 	idleTimeout       = 2 * time.Minute
 	requestTimeout    = 60 * time.Second // from the last byte of the body to the response
-	writeTimeout      = 15 * time.Second // from the header to the last byte of a response; see extend
+	writeTimeout      = 15 * time.Second // from the header to the last byte of a response; see extendDeadline
 )
 
 // Request is one request on its way through a handler.
 type Request struct {
 	*http.Request
-	w         *statusRecorder
-	Query     protocol.Query
-	requestID dfs.RequestID // of a mutation; made up when the caller gave none
-	body      []byte        // all of it; see Decode
-	given     bool          // the caller gave the request ID
-	digest    uint64        // of what was asked, once it is needed
-	batched   bool          // it is an item of a batch, and Request is that of the batch
-	status    int           // of an item that succeeded; 0 means 200
-	reads     []dfs.Path    // see Reads
-	server    *Server
-	route     *protocol.Route
-	Account   admission.Account // of what the body and the response take
+	w            *statusRecorder
+	Query        protocol.Query
+	requestID    dfs.RequestID // of a mutation; made up when the caller gave none
+	body         []byte        // all of it; see Decode
+	hasCallersID bool          // requestID is the caller's, not made up
+	digest       uint64        // 0 until RequestInfo has computed it
+	batched      bool          // it is an item of a batch, and Request is that of the batch
+	status       int           // of an item that succeeded; 0 means 200
+	reads        []dfs.Path    // see Reads
+	server       *Server
+	route        *protocol.Route
+	Account      admission.Account // the memory that is charged for the body and the response
 
 	Caller
-	Paths   []dfs.Path    // that the request names, for the audit log
-	Subject string        // likewise: the key, node or secret that it is about
-	Object  string        // likewise: the key of an object in the bucket that Paths names
-	Version dfs.VersionID // likewise: the version that it has read, made or deleted
-	Person  audit.Person  // likewise: who logs in, or the credential that is issued
-	Reason  string        // likewise: why a login is refused
+
+	// Handlers set these for the audit log.
+	Paths   []dfs.Path    // that the request names
+	Subject string        // the key, node or secret that it is about
+	Object  string        // the key of an object in the bucket that Paths names
+	Version dfs.VersionID // the version that it has read, made or deleted
+	Person  audit.Person  // who logs in, or the credential that is issued
+	Reason  string        // why a login is refused
 }
 
 // Reply is what a handler answers with when there is no error.
@@ -129,55 +131,57 @@ func (s *Server) HTTPServer(ctx context.Context, listener net.Listener, handler 
 	return server, malformed.Listener{Listener: s.entrance.connections.Listen(listener)}
 }
 
-// Routes returns what serves the endpoints, batches of their changes, and metrics.
+// Routes returns the HTTP handler for the endpoints, for batches of their changes, and for the metrics.
 func (s *Server) Routes(endpoints []Endpoint, metrics http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	methods := make(map[string][]string) // by pattern
 	for _, e := range append(slices.Clip(endpoints), s.changes(endpoints)) {
-		mux.HandleFunc(e.Method+" "+e.Pattern, s.around(&e.Route, e.Serve))
+		mux.HandleFunc(e.Method+" "+e.Pattern, s.adapt(&e.Route, e.Serve))
 		methods[e.Pattern] = append(methods[e.Pattern], e.Method)
 	}
-	mux.Handle(protocol.Metrics.Method+" "+protocol.Metrics.Pattern, s.around(&protocol.Metrics, func(c *Request) (Reply, error) {
+	serveMetrics := func(c *Request) (Reply, error) {
 		s.setIdentity(c.w)
 		metrics.ServeHTTP(c.w, c.Request) // within the concurrency slot, which bounds how many are gathered at once
 		return OK(sent{}), nil
-	}))
+	}
+	mux.Handle(protocol.Metrics.Method+" "+protocol.Metrics.Pattern, s.adapt(&protocol.Metrics, serveMetrics))
 	methods[protocol.Metrics.Pattern] = []string{protocol.Metrics.Method}
+	// A pattern without a method catches the requests with a wrong method.
 	for pattern, allowed := range methods {
 		allow := strings.Join(allowed, ", ")
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			if !s.guarded(w, r) {
+			if !s.admitUnrouted(w, r) {
 				return
 			}
 			w.Header().Set("Allow", allow)
 			s.fail(w, r, dfs.Errorf(dfs.MethodNotAllowed, "%s takes %s, not %.20q", pattern, allow, r.Method))
 		})
 	}
-	nothing := func(w http.ResponseWriter, r *http.Request) {
-		if !s.guarded(w, r) {
+	notFound := func(w http.ResponseWriter, r *http.Request) {
+		if !s.admitUnrouted(w, r) {
 			return
 		}
 		s.fail(w, r, dfs.Errorf(dfs.NotFound, "a NameNode has nothing at %.200q; docs/http-api.md lists its routes", r.URL.Path))
 	}
-	mux.HandleFunc("/", nothing)
-	return malformed.Paths(mux, nothing)
+	mux.HandleFunc("/", notFound)
+	return malformed.Paths(mux, notFound)
 }
 
-// around adapts a Handler to net/http: it runs the request through serve, and records its metrics.
-func (s *Server) around(route *protocol.Route, serve Handler) http.HandlerFunc {
-	class := route.Class
+// adapt adapts a Handler to net/http: it runs the request through serve, and records its metrics.
+func (s *Server) adapt(route *protocol.Route, handler Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		started := time.Now()
 		recorder := &statusRecorder{ResponseWriter: w, started: started}
-		s.serve(recorder, r, route, class, serve)
+		s.serve(recorder, r, route, handler)
 		s.observe(route, recorder.status, time.Since(started))
 	}
 }
 
 // serve runs the steps of one request. It takes a concurrency slot only after the body has arrived, so that a slow
 // sender keeps nobody waiting.
-func (s *Server) serve(w *statusRecorder, r *http.Request, route *protocol.Route, class protocol.Class, serve Handler) {
-	defer s.recovered(w, r)
+func (s *Server) serve(w *statusRecorder, r *http.Request, route *protocol.Route, handler Handler) {
+	defer s.recoverPanic(w, r)
+	class := route.Class
 	c := &Request{Request: r, w: w, server: s, route: route, Account: s.entrance.budget.Open(admission.Address(r.RemoteAddr))}
 	defer c.Account.Close()
 	err := s.receive(c, route)
@@ -192,7 +196,7 @@ func (s *Server) serve(w *statusRecorder, r *http.Request, route *protocol.Route
 		s.fail(w, r, err)
 		return
 	}
-	response, err := s.respondInSlot(c, route, class, serve)
+	response, err := s.respondInSlot(c, route, handler)
 	if err == nil {
 		err = s.send(c, response)
 	}
@@ -206,7 +210,7 @@ func (s *Server) receive(c *Request, route *protocol.Route) (err error) {
 	if c.Caller, err = s.Guard.Admit(c.Request, route); err != nil {
 		return err
 	}
-	if err := s.admit(c, route); err != nil {
+	if err := s.parseHeaderAndQuery(c, route); err != nil {
 		return err
 	}
 	if c.ContentLength == 0 {
@@ -215,15 +219,18 @@ func (s *Server) receive(c *Request, route *protocol.Route) (err error) {
 	if route.MaxBody == 0 { // the route takes no body
 		return refuseBody(c.Request)
 	}
-	if long := c.ContentLength < 0 || c.ContentLength > admission.WorthReading; long && route.Rule == protocol.LeaderOnly && !s.Leads() {
-		return NotLeader() // before the body is sent here for nothing
+	long := c.ContentLength < 0 || c.ContentLength > admission.WorthReading // a negative length is unknown
+	needsRedirect := long && route.Rule == protocol.LeaderOnly && !s.Leads()
+	if needsRedirect {
+		return NotLeader() // now, so that the long body is not sent here for nothing
 	}
 	return c.read(route)
 }
 
-// respondInSlot runs the handler, and releases the concurrency slot. It does so before the response is sent, which
-// takes as long as the caller likes.
-func (s *Server) respondInSlot(c *Request, route *protocol.Route, class protocol.Class, serve Handler) (Reply, error) {
+// respondInSlot applies the route's leader rule and runs the handler. It releases the concurrency slot that its caller
+// has taken, so that the slot is not held while a slow client reads the response.
+func (s *Server) respondInSlot(c *Request, route *protocol.Route, handler Handler) (Reply, error) {
+	class := route.Class
 	defer s.leave(c.Request, class)
 	if key := c.By.Key; key != "" && c.Peer.Role == "" { // one key may take only a part of the slots; daemons are exempt
 		if err := s.entrance.shares[class].take(key); err != nil {
@@ -239,8 +246,9 @@ func (s *Server) respondInSlot(c *Request, route *protocol.Route, class protocol
 	defer cancel()
 	c.Request = c.WithContext(ctx)
 	if err := s.checkLead(c, route); err != nil {
-		if *route == protocol.ListNodes && dfs.CodeOf(err) == dfs.NotLeader && s.Healthy() {
-			return s.redirectWithNodes(c, serve)
+		listsOnFollower := *route == protocol.ListNodes && dfs.CodeOf(err) == dfs.NotLeader
+		if listsOnFollower && s.Healthy() { // the state of an unhealthy NameNode may hang
+			return s.redirectWithNodes(c, handler)
 		}
 		return Reply{}, err
 	}
@@ -248,19 +256,22 @@ func (s *Server) respondInSlot(c *Request, route *protocol.Route, class protocol
 	if err := s.State.CheckAge(c.requestID, c.Header.Get(protocol.HeaderRequestAge)); err != nil {
 		return Reply{}, err
 	}
-	return s.serveCurrent(c, route, serve) // runs the handler, again after a recall if need be; see delegations.go
+	return s.serveCurrent(c, route, handler) // runs the handler, again after a recall if need be; see delegations.go
 }
 
-// admit checks the header and the query.
-func (s *Server) admit(c *Request, route *protocol.Route) (err error) {
+// parseHeaderAndQuery validates the header and the query, and fills in the session, c.Query and the request ID.
+func (s *Server) parseHeaderAndQuery(c *Request, route *protocol.Route) (err error) {
 	if err := protocol.CheckHeader(c.Header); err != nil {
 		return err
 	}
 	if c.By.Session, err = dfs.ParseSession(c.Header.Get(protocol.HeaderSession)); err != nil {
 		return err
 	}
-	if c.Delegated { // a batch and its retry must have the same digest
-		c.URL.RawQuery = strings.TrimSuffix(strings.TrimSuffix(c.URL.RawQuery, protocol.OnBehalfMark), "&")
+	if c.Delegated {
+		// Remove the gateway's mark. The query is part of the digest, which must be the same for an item of a batch
+		// and for its retry as a plain request.
+		query := strings.TrimSuffix(c.URL.RawQuery, protocol.OnBehalfMark)
+		c.URL.RawQuery = strings.TrimSuffix(query, "&")
 	}
 	if c.Query, err = route.ParseQuery(c.URL.RawQuery); err != nil {
 		return err
@@ -285,7 +296,7 @@ func (s *Server) admit(c *Request, route *protocol.Route) (err error) {
 		return nil
 	}
 	c.requestID, err = dfs.ParseRequestID(given)
-	c.given = err == nil
+	c.hasCallersID = err == nil
 	return err
 }
 
@@ -305,7 +316,8 @@ func (s *Server) checkGeneration(header string) error {
 	return nil
 }
 
-// checkLead applies the route's leader rule.
+// checkLead applies the route's leader rule: it returns dfs.NotLeader on a follower if the route needs the leader. For
+// a linearizable read, it also has a quorum confirm the leadership.
 func (s *Server) checkLead(c *Request, route *protocol.Route) error {
 	switch route.Rule {
 	case protocol.LeaderOnly:
@@ -339,7 +351,7 @@ func (s *Server) setIdentity(w http.ResponseWriter) {
 	h := w.Header()
 	h.Set(protocol.HeaderNodeID, string(s.ID))
 	if !s.Healthy() {
-		return // the calls below could block on the stalled task
+		return // a task of this NameNode has stalled, and the calls below could block on it
 	}
 	if id := s.ClusterID(); id != "" {
 		h.Set(protocol.HeaderClusterID, string(id))
@@ -353,33 +365,45 @@ func (s *Server) setIdentity(w http.ResponseWriter) {
 
 // fail is the one place where an error becomes a response.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
-	if r.ContentLength != 0 && r.Body != http.NoBody { // all of it, or some, has not come
+	if r.ContentLength != 0 && r.Body != http.NoBody { // some of the body is unread, so the connection must close
 		admission.TurnAway(w)
 		defer admission.Linger(w, r)
 	}
 	if recorder, ok := w.(*statusRecorder); ok {
-		recorder.extend()
+		recorder.extendDeadline()
 	}
 	s.setIdentity(w)
 	if detail := dfs.DetailOf(err); detail != err.Error() { // more than the caller is told
 		s.Logger.Info("request refused", "method", r.Method, "path", dfs.Printable(r.URL.Path), "trace", inspect.TraceOf(r), "error", detail)
 	}
-	// Retry-After goes with the errors that a retry may cure, so not with a member.Final.
-	var lasting member.Final
 	err = unlessAbandoned(err)
 	switch code := dfs.CodeOf(err); {
 	case code == dfs.NotLeader:
 		err = s.pointToLeader(w, r)
 	case code == dfs.Unauthenticated:
 		w.Header().Set("Www-Authenticate", "Bearer")
-	case code == dfs.Timeout, code == dfs.OverLimit && !errors.Is(err, dfs.ErrTableFull),
-		(code == dfs.UnknownOutcome || code == dfs.Unavailable) && !errors.As(err, &lasting):
+	case retryMayHelp(err):
 		w.Header().Set("Retry-After", "1")
 	}
 	protocol.WriteError(w, err)
 }
 
-// unlessAbandoned keeps a caller who has left from looking like a fault of this NameNode.
+// retryMayHelp tells whether the same request may succeed in a moment.
+func retryMayHelp(err error) bool {
+	switch dfs.CodeOf(err) {
+	case dfs.Timeout:
+		return true
+	case dfs.OverLimit:
+		return !errors.Is(err, dfs.ErrTableFull)
+	case dfs.UnknownOutcome, dfs.Unavailable:
+		_, final := errors.AsType[member.Final](err)
+		return !final
+	}
+	return false
+}
+
+// unlessAbandoned returns err, unless err only says that the caller has left. It then returns dfs.Unavailable, so that
+// the request does not look like a fault of this NameNode.
 func unlessAbandoned(err error) error {
 	if errors.Is(err, context.Canceled) && dfs.CodeOf(err) == dfs.Internal {
 		return dfs.Errorf(dfs.Unavailable, "the client no longer waits for the response: %w", err)
@@ -387,7 +411,8 @@ func unlessAbandoned(err error) error {
 	return err
 }
 
-// pointToLeader sends the caller on, or tells it to come back.
+// pointToLeader sets the headers of a redirect to the leader, and returns dfs.NotLeader. If no leader is known, it sets
+// Retry-After and returns dfs.Unavailable.
 func (s *Server) pointToLeader(w http.ResponseWriter, r *http.Request) error {
 	leader, ok := s.KnownLeader()
 	if !ok || leader.URL == "" || leader.ID == s.ID {
@@ -396,14 +421,15 @@ func (s *Server) pointToLeader(w http.ResponseWriter, r *http.Request) error {
 	}
 	w.Header().Set(protocol.HeaderLeader, leader.URL)
 	location := leader.URL
-	if r.TLS != nil { // curl is not to follow with its key in the clear
+	if r.TLS != nil { // a client that follows the redirect must not send its key in the clear
 		location = strings.Replace(location, "http://", "https://", 1)
 	}
 	w.Header().Set("Location", location+r.URL.RequestURI())
 	return dfs.Errorf(dfs.NotLeader, "the leader is %s at %s", leader.ID, leader.URL)
 }
 
-func (s *Server) recovered(w http.ResponseWriter, r *http.Request) {
+// recoverPanic logs a handler's panic, and responds with dfs.Internal. It must be deferred.
+func (s *Server) recoverPanic(w http.ResponseWriter, r *http.Request) {
 	switch p := recover(); p {
 	case nil: // no panic
 	case http.ErrAbortHandler: // a response that has begun is to be cut off
@@ -415,7 +441,7 @@ func (s *Server) recovered(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Decode makes v of the JSON body.
+// Decode decodes the JSON body into v.
 func (c *Request) Decode(v any) error { return protocol.Decode(c.body, c.route.RefusesUnknown(), v) }
 
 // Path reads the path parameter of the query.
@@ -476,11 +502,11 @@ func (s *statusRecorder) WriteHeader(status int) {
 // restTimeout is what must be left of writeTimeout when a response begins.
 const restTimeout = 10 * time.Second
 
-// extend moves the write deadline if the handler was slow, so that the caller still has restTimeout to read the
-// response.
-func (s *statusRecorder) extend() {
+// extendDeadline moves the write deadline if the handler was slow, so that the caller still has restTimeout to read
+// the response.
+func (s *statusRecorder) extendDeadline() {
 	if time.Since(s.started) > writeTimeout-restTimeout {
-		// It fails only when the connection is closed, as the response will, then.
+		// This fails only when the connection is closed, and then the response fails too.
 		_ = http.NewResponseController(s.ResponseWriter).SetWriteDeadline(time.Now().Add(restTimeout))
 	}
 }
