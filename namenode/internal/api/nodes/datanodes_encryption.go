@@ -34,8 +34,11 @@ func findUnencrypted(vitals *health.Vitals) (dir string, found bool) {
 		return vitals.Server.Dir, true
 	}
 	for _, disk := range vitals.Disks {
-		missing := disk.Encryption.Method == "" && (disk.Reason == "broken" || disk.Reason == "silent")
-		if !disk.Encryption.Encrypted() && !missing {
+		failed := disk.Reason == "broken" || disk.Reason == "silent" // a silent disk hangs
+		if failed && disk.Encryption.Method == "" {
+			continue
+		}
+		if !disk.Encryption.Encrypted() {
 			return disk.Dir, true
 		}
 	}

@@ -24,8 +24,9 @@ import (
 // protocol.HeartbeatRequest. doc.go explains instance, incarnation and generation.
 
 // unconfirmedAfter is how long a replica that is known only from a commit may go unreported before the DataNode is
-// asked for its inventory. An earlier inventory would not make the state drop the replicas that the DataNode lacks.
-// It is measured by the state's clock, which an idle cluster advances only every 30 seconds.
+// asked for its inventory. Asking sooner is useless: during the grace period, the state keeps such a replica even if
+// the inventory lacks it.
+// The time is measured by the state's clock, which an idle cluster advances only every 30 seconds.
 const unconfirmedAfter = storage.UnconfirmedGrace * time.Millisecond
 
 // heartbeat validates a heartbeat, registers its DataNode if needed, records its report, and responds with the
@@ -49,13 +50,13 @@ func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 	if err := t.checkEncryptedAtRest(&request); err != nil {
 		return api.Reply{}, err
 	}
-	if used := t.usedIncarnation(&request); used > 0 { // its directory was rolled back: only tell it so
+	if used := t.usedIncarnation(&request); used > 0 { // rolled back: the response only tells the DataNode so
 		return api.OK(protocol.HeartbeatReply{
 			ClusterID: t.ClusterID(), Generation: t.Generation(), Term: l.Term, Nodes: []protocol.Target{}, UsedIncarnation: used,
 		}), nil
 	}
 	// The request is valid. From here on it may change the state.
-	num, err := t.registered(c.Context(), l, &request)
+	num, err := t.register(c.Context(), l, &request)
 	if err != nil {
 		return api.Reply{}, err
 	}
@@ -66,11 +67,14 @@ func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 		ClusterID: t.ClusterID(), Generation: t.Generation(), Term: l.Term, Interval: l.Beat().Milliseconds(), Nodes: []protocol.Target{},
 		EncryptionRequired: t.requiresEncryption(), BalanceDisks: l.Repair.Balances(),
 	}
-	t.State.Read(func(s *fsm.State) { response.Pairs, response.Level = plan.PairViewOf(s).Used, s.Level() })
+	t.State.Read(func(s *fsm.State) {
+		response.Pairs = plan.PairViewOf(s).Used
+		response.Level = s.Level()
+	})
 	if c.Peer.Role == dfs.RoleDataNode {
 		response.Stamp = t.Security.Stamp(request.ID, request.Stamp)
 	}
-	if request.Starting { // it is still reading its disks, and has no report yet
+	if request.Starting { // the DataNode takes no chunks yet; it repeats its report once it has this response
 		l.Disks.RecordStart(num)
 		return api.OK(response), nil
 	}
@@ -79,17 +83,18 @@ func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 	l.Contacts.Complain(string(request.ID), request.Unreachable)
 	l.Contacts.Heard(&request)
 	report, page := reportOf(num, &request)
-	need, err := l.Reports.Take(c.Context(), leader.Report{NodeReport: report, Instance: request.Instance, Page: page})
+	needInventory, err := l.Reports.Take(c.Context(), leader.Report{NodeReport: report, Instance: request.Instance, Page: page})
 	if err != nil {
 		return api.Reply{}, err
 	}
-	if len(request.Removed)+len(request.Corrupt) > 0 || request.SharedPairs > 0 || page != nil && page.Last {
+	lostReplicas := len(request.Removed)+len(request.Corrupt) > 0
+	inventoryEnded := page != nil && page.Last
+	if lostReplicas || inventoryEnded || request.SharedPairs > 0 {
 		l.Repair.Unsettle() // replicas may be missing or misplaced: ask for a scan
 	}
-	// The last argument says that the DataNode knew of this leader's term when it sent the heartbeat.
-	l.RecordResults(num, &request, request.Generation == response.Generation && request.Term == l.Term)
+	knowsThisTerm := request.Generation == response.Generation && request.Term == l.Term
+	l.RecordResults(num, &request, knowsThisTerm)
 	l.Repair.Refill() // plan more copies, so that this response can carry them
-	response.WantInventory = need && request.Incarnation > 0
 	t.State.Read(func(s *fsm.State) {
 		for _, node := range s.Nodes() {
 			if node.Liveness != fsm.Down && node.URL != "" {
@@ -97,26 +102,45 @@ func (t *Table) heartbeat(c *api.Request) (api.Reply, error) {
 			}
 		}
 		response.Coded = s.StripeCount() > 0
-		response.WantInventory = response.WantInventory || request.Incarnation > 0 && s.Unconfirmed(num, unconfirmedAfter)
+		if request.Incarnation > 0 { // the short form is an inventory already
+			response.WantInventory = needInventory || s.Unconfirmed(num, unconfirmedAfter)
+		}
 	})
-	if request.Vitals != nil && slices.ContainsFunc(request.Vitals.Disks, func(d health.Disk) bool { return d.Draining }) {
-		// A disk drain that lacks free space asks other DataNodes to confirm their replicas, as a trim does.
+	if drainsDisk(request.Vitals) {
+		// If its other disks lack space, the DataNode may drop replicas of which other DataNodes confirm a copy.
+		// It needs access tokens to ask them.
 		response.Nodes = c.AccessTokens.Targets(response.Nodes, accesstoken.Scope{Operation: accesstoken.Stat})
 	}
 	response.Commands = l.Commands(c.Context(), num, request.Incarnation)
-	for i := range response.Commands {
-		command := &response.Commands[i]
-		read := command.Chunk
+	signCommands(c.AccessTokens, response.Commands)
+	return api.OK(response), nil
+}
+
+// drainsDisk tells whether a DataNode is emptying one of its disks.
+func drainsDisk(vitals *health.Vitals) bool {
+	return vitals != nil && slices.ContainsFunc(vitals.Disks, func(d health.Disk) bool { return d.Draining })
+}
+
+// signCommands adds to each command the access tokens for the other DataNodes that the command names.
+func signCommands(accessTokens *accesstoken.Mint, commands []protocol.Command) {
+	for i := range commands {
+		command := &commands[i]
+		source := command.Chunk
 		if command.Twin != nil { // a salvage that reads another chunk with the same content
-			read = command.Twin.ID
+			source = command.Twin.ID
 		}
-		command.Sources = c.AccessTokens.Targets(command.Sources, accesstoken.Scope{Operation: accesstoken.Read, Chunk: read})
-		command.Retained = c.AccessTokens.Targets(command.Retained, accesstoken.Scope{Operation: accesstoken.Stat})
+		readScope := accesstoken.Scope{Operation: accesstoken.Read, Chunk: source}
+		command.Sources = accessTokens.Targets(command.Sources, readScope)
+		command.Retained = accessTokens.Targets(command.Retained, accesstoken.Scope{Operation: accesstoken.Stat})
 		if command.Stripe != nil {
-			signStripe(c.AccessTokens, command.Kind, command.Stripe)
+			signStripe(accessTokens, command.Kind, command.Stripe)
 		}
 	}
-	return api.OK(response), nil
+}
+
+// claimIn returns the identity and the URL that the sender of a heartbeat claims to have.
+func claimIn(request *protocol.HeartbeatRequest) leader.Claim {
+	return leader.Claim{ID: request.ID, URL: request.URL, Instance: request.Instance, Incarnation: request.Incarnation}
 }
 
 // checkFloor refuses a DataNode that does not support dfs.FloorLevel, the lowest feature level of this version. A
@@ -135,7 +159,7 @@ func (t *Table) checkFloor(l *leader.Leader, request *protocol.HeartbeatRequest)
 		return nil
 	}
 	if registered && request.Incarnation > 0 {
-		l.Contacts.RecordOutdated(leader.Claim{ID: request.ID, URL: request.URL, Instance: request.Instance, Incarnation: request.Incarnation})
+		l.Contacts.RecordOutdated(claimIn(request))
 	}
 	return dfs.Errorf(dfs.Conflict, "DataNode %s is refused, because this cluster needs version %s or later: install version %s on it", request.ID, dfs.FloorVersion, dfs.Version)
 }
@@ -152,11 +176,13 @@ func (t *Table) servedAt(url string) string {
 	return url
 }
 
+// checkHeartbeat validates the fields of a heartbeat, and normalises request.URL in place.
 func checkHeartbeat(request *protocol.HeartbeatRequest) (err error) {
 	if _, err := dfs.ParseNodeID(string(request.ID)); err != nil {
 		return err
 	}
-	if request.Incarnation > 0 || request.URL != "" {
+	longForm := request.Incarnation > 0 // the short form may omit the URL and the instance
+	if longForm || request.URL != "" {
 		if request.URL, err = dfs.ParseBaseURL(request.URL); err != nil {
 			return err
 		}
@@ -167,7 +193,8 @@ func checkHeartbeat(request *protocol.HeartbeatRequest) (err error) {
 	if request.Capacity < 0 || request.Used < 0 || request.Free < 0 || request.ChunkCount < 0 {
 		return dfs.Errorf(dfs.Invalid, "capacity, used, free and chunk_count cannot be negative")
 	}
-	if (request.Incarnation > 0 || request.Instance != "") && !dfs.IsRandomHex(request.Instance) {
+	needsValidInstance := longForm || request.Instance != ""
+	if needsValidInstance && !dfs.IsRandomHex(request.Instance) {
 		return dfs.Errorf(dfs.Invalid, "the instance of a DataNode is 32 hexadecimal digits")
 	}
 	if max(len(request.Added), len(request.Removed), len(request.Corrupt)) > dfs.MaxChunksPerReport {
@@ -184,6 +211,7 @@ func checkHeartbeat(request *protocol.HeartbeatRequest) (err error) {
 	return checkPage(request.Inventory)
 }
 
+// checkPage validates the size and the order of an inventory page, if there is one.
 func checkPage(page *protocol.InventoryPage) error {
 	if page == nil {
 		return nil
@@ -201,58 +229,63 @@ func checkPage(page *protocol.InventoryPage) error {
 	return nil
 }
 
-// registered returns the number of a DataNode in the node table. It first verifies that the DataNode responds at its
+// register returns the number of a DataNode in the node table. It first verifies that the DataNode responds at its
 // URL, and registers it if it is new or has changed. A second DataNode with the ID of a live one is refused.
-func (t *Table) registered(ctx context.Context, l *leader.Leader, request *protocol.HeartbeatRequest) (fsm.NodeNum, error) {
+func (t *Table) register(ctx context.Context, l *leader.Leader, request *protocol.HeartbeatRequest) (fsm.NodeNum, error) {
 	var known fsm.Node
 	var exists bool
-	look := func() error {
+	checkIdentity := func() error {
 		t.State.Read(func(s *fsm.State) { known, exists = s.Node(request.ID) })
 		if !exists {
 			return nil
 		}
 		return cmp.Or(identityConflict(&known, request), l.Contacts.Superseded(request))
 	}
-	if err := t.State.Confirmed(ctx, look); err != nil {
+	if err := t.State.Confirmed(ctx, checkIdentity); err != nil {
 		return 0, err
 	}
-	who := leader.Claim{ID: request.ID, URL: request.URL, Instance: request.Instance, Incarnation: request.Incarnation}
-	same := exists && who == leader.ClaimOf(&known)
+	claim := claimIn(request)
+	unchanged := exists && claim == leader.ClaimOf(&known)
 	if request.URL != "" { // a DataNode without a URL is not probed, and gets no chunks
-		if err := t.reachedAt(ctx, l, who, exists, same && known.Liveness == fsm.Up); err != nil {
+		admitted := unchanged && known.Liveness == fsm.Up
+		if err := t.checkReachable(ctx, l, claim, exists, admitted); err != nil {
 			return 0, err
 		}
 	}
-	if same && known.Rack == request.Rack {
+	if unchanged && known.Rack == request.Rack {
 		return known.Num, nil
 	}
 	result, err := t.State.Propose(ctx, &fsm.RegisterNode{
 		ID: request.ID, URL: request.URL, Rack: request.Rack,
 		Instance: request.Instance, Incarnation: request.Incarnation,
 	}, fsm.RequestInfo{})
-	if err == nil {
-		t.Logger.Info("DataNode registered", "id", request.ID, "url", request.URL, "rack", request.Rack, "incarnation", request.Incarnation)
+	if err != nil {
+		return result.Node, err
 	}
-	if err == nil && !exists {
+	t.Logger.Info("DataNode registered", "id", request.ID, "url", request.URL, "rack", request.Rack, "incarnation", request.Incarnation)
+	if !exists {
 		l.Repair.RecordNewNode()
 	}
-	return result.Node, err
+	return result.Node, nil
 }
 
-// reachedAt refuses a DataNode that does not respond at the URL that it advertises. known and settled are as in
-// leader.DataNodeContacts.Admit.
-func (t *Table) reachedAt(ctx context.Context, l *leader.Leader, who leader.Claim, known, settled bool) error {
+// checkReachable refuses a DataNode that does not respond at the URL that it advertises. known says that the node
+// table has the DataNode's ID. admitted says that the table lists it as up with this very claim, so that it needs no
+// new probe.
+func (t *Table) checkReachable(ctx context.Context, l *leader.Leader, claim leader.Claim, known, admitted bool) error {
 	var err error
-	if !settled {
-		err = l.Contacts.CheckNotLoopback("", map[string]string{"-self": who.URL})
+	if !admitted {
+		const noNameNode = "" // the address is a DataNode's
+		err = l.Contacts.CheckNotLoopback(noNameNode, map[string]string{"-self": claim.URL})
 	}
 	if err == nil {
-		err = l.Contacts.Admit(ctx, who, known, settled)
+		err = l.Contacts.Admit(ctx, claim, known, admitted)
 	}
 	if dfs.CodeOf(err) != dfs.Unreachable {
 		return err
 	}
-	if stale := t.State.ReadIndex(ctx); stale != nil { // a newer leader may have admitted the DataNode
+	// Refuse only if a quorum confirms that this NameNode still leads: a newer leader may have admitted the DataNode.
+	if stale := t.State.ReadIndex(ctx); stale != nil {
 		return stale
 	}
 	return err
@@ -264,13 +297,17 @@ func (t *Table) reachedAt(ctx context.Context, l *leader.Leader, who leader.Clai
 func (t *Table) usedIncarnation(request *protocol.HeartbeatRequest) uint64 {
 	var known fsm.Node
 	t.State.Read(func(s *fsm.State) { known, _ = s.Node(request.ID) })
-	if request.Incarnation == 0 || known.Instance != request.Instance || !peer.SameAddress(known.URL, request.URL) {
+	sameNode := known.Instance == request.Instance && peer.SameAddress(known.URL, request.URL)
+	if request.Incarnation == 0 || !sameNode {
 		return 0
 	}
 	// The same start again, but with an earlier sequence number.
 	repeated := known.Incarnation == request.Incarnation && known.Seq > request.Seq
-	startsReadOnly := request.Starting && request.Reason == "read_only" // its disks have kept none of its last starts
-	earlier := known.Incarnation > request.Incarnation && (known.Liveness != fsm.Up || startsReadOnly)
+	// A lower incarnation may also come from an old process, while the registered one is up. It shows a rollback if
+	// the registered process is gone, or if the DataNode starts on read-only disks, which cannot record its starts.
+	startsReadOnly := request.Starting && request.Reason == "read_only"
+	provesRollback := known.Liveness != fsm.Up || startsReadOnly
+	earlier := known.Incarnation > request.Incarnation && provesRollback
 	if repeated || earlier {
 		return known.Incarnation
 	}
@@ -311,7 +348,7 @@ func reportOf(num fsm.NodeNum, request *protocol.HeartbeatRequest) (fsm.NodeRepo
 		Added: request.Added, Removed: request.Removed, Corrupt: request.Corrupt,
 	}
 	if request.Incarnation > 0 {
-		// Leave out the ends of file systems that are too small for a chunk of the usual size.
+		// On each file system, the last bytes that are too few for a chunk of the usual size do not count as free.
 		report.Free = max(0, report.Free-capacity.Remainders(request.FreeByFileSystem()))
 		return report, request.Inventory
 	}
@@ -324,7 +361,8 @@ func reportOf(num fsm.NodeNum, request *protocol.HeartbeatRequest) (fsm.NodeRepo
 			report.Digest = report.Digest.Add(id)
 		}
 	}
-	report.Added, report.Removed, report.Corrupt, report.Count = nil, nil, nil, int64(len(page.Chunks))
+	report.Added, report.Removed, report.Corrupt = nil, nil, nil // the inventory replaces them
+	report.Count = int64(len(page.Chunks))
 	if report.Free == 0 { // the short form may not state it
 		report.Free = max(report.Capacity-report.Used, 0)
 	}

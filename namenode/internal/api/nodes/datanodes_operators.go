@@ -42,7 +42,8 @@ func (t *Table) changeService(c *api.Request, change func(fsm.Service) fsm.Servi
 		return api.Reply{}, err
 	}
 	c.Subject = string(id)
-	if request.Check && change(fsm.InService) == fsm.Draining { // only a drain can be checked in advance
+	isDrain := change(fsm.InService) == fsm.Draining
+	if request.Check && isDrain { // only a drain can be checked in advance
 		if err := l.Services.CheckDrain(c.Context(), id); err != nil {
 			return api.Reply{}, err
 		}
@@ -138,8 +139,8 @@ func (t *Table) readdress(ctx context.Context, request *protocol.ReaddressReques
 	if err := l.Contacts.CheckNotLoopback(request.ID, map[string]string{"-self": request.URL}); err != nil {
 		return err
 	}
-	s := leader.Subject{URL: request.URL, Want: probe.Want{ID: node.ID, Role: dfs.RoleDataNode, ClusterID: t.ClusterID(), Instance: node.Instance}}
-	response, err := l.Contacts.MustReach(ctx, s)
+	want := probe.Want{ID: node.ID, Role: dfs.RoleDataNode, ClusterID: t.ClusterID(), Instance: node.Instance}
+	response, err := l.Contacts.MustReach(ctx, leader.Subject{URL: request.URL, Want: want})
 	if err != nil {
 		return err
 	}

@@ -20,15 +20,16 @@ func signStripe(accessTokens *accesstoken.Mint, kind string, stripe *protocol.St
 		switch {
 		case kind == protocol.CommandTrimShards:
 			scope = accesstoken.Scope{Operation: accesstoken.Stat}
-		case kind == protocol.CommandEncode && i >= stripe.Data:
+		case kind == protocol.CommandEncode && i >= stripe.Data: // a parity shard, which is yet to be written
 			scope = accesstoken.Scope{Operation: accesstoken.Write, Chunk: shard.ID, MaxSize: shard.Size}
 		}
 		shard.Holders = accessTokens.Targets(shard.Holders, scope)
 	}
 }
 
-// findStripe tells a DataNode that holds parity of a chunk where the other shards are, if a reader
-// with a valid access token has asked it for that chunk.
+// findStripe tells a DataNode where the other shards of a chunk's stripe are, so that it can reconstruct the chunk for
+// a reader. The DataNode must hold parity of that stripe, and must show the reader's voucher, which proves that the
+// reader may read the chunk.
 func (t *Table) findStripe(c *api.Request) (api.Reply, error) {
 	var request protocol.StripeRequest
 	if err := c.Decode(&request); err != nil {
@@ -41,14 +42,19 @@ func (t *Table) findStripe(c *api.Request) (api.Reply, error) {
 	t.State.Read(func(s *fsm.State) {
 		node, known := s.Node(request.ID)
 		stripe := s.StripeOf(request.Chunk)
-		if !known || !slices.Contains(s.ParityHolders(request.Chunk), node.Num) || !slices.Contains(stripe.Data, request.Chunk) {
+		holdsParity := known && slices.Contains(s.ParityHolders(request.Chunk), node.Num)
+		if !holdsParity {
 			return
 		}
-		// Suspect holders would keep the reader waiting, so they are named only when they are needed.
+		index := slices.Index(stripe.Data, request.Chunk)
+		if index < 0 { // only data chunks are reconstructed for readers
+			return
+		}
+		// Suspect holders would keep the reader waiting, so they are named only if those that are up are too few.
 		for _, worst := range []fsm.Liveness{fsm.Up, fsm.Suspect} {
 			layout = striping.Layout(s, stripe, worst)
-			layout.Shards[slices.Index(stripe.Data, request.Chunk)].Holders = nil // the reader has tried them
-			if len(slices.DeleteFunc(slices.Clone(layout.Shards), func(s protocol.Shard) bool { return len(s.Holders) == 0 })) >= layout.Data {
+			layout.Shards[index].Holders = nil // the reader has tried the chunk's own holders
+			if availableShards(layout) >= layout.Data {
 				return
 			}
 		}
@@ -58,6 +64,16 @@ func (t *Table) findStripe(c *api.Request) (api.Reply, error) {
 	}
 	signStripe(c.AccessTokens, protocol.CommandReconstruct, layout)
 	return api.OK(layout), nil
+}
+
+// availableShards counts the shards of a stripe that have a holder.
+func availableShards(stripe *protocol.Stripe) (count int) {
+	for _, shard := range stripe.Shards {
+		if len(shard.Holders) > 0 {
+			count++
+		}
+	}
+	return count
 }
 
 // findSiblings tells a DataNode which of its chunks must stay on different disks.

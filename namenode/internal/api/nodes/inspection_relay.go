@@ -21,8 +21,8 @@ const relayTimeout = 5 * time.Second // besides the time that a profile takes
 // relayed is a request on its way to a DataNode.
 type relayed struct {
 	peer.Request
-	body        json.RawMessage // which the DataNode validates; nil for none
-	contentType string          // of the response: no DataNode chooses what a browser makes of it
+	body        json.RawMessage // nil for none; only the DataNode validates it
+	contentType string          // of the response; chosen here, so that a DataNode cannot make a browser run HTML
 	timeout     time.Duration
 }
 
@@ -40,18 +40,20 @@ func (i *Inspection) relay(route protocol.Route) api.Handler {
 		if err != nil {
 			return api.Reply{}, err
 		}
-		if err := c.Bill(int(route.ResponseLimit.Bytes)); err != nil { // charge the largest response to its memory account
+		if err := c.Bill(int(route.ResponseLimit.Bytes)); err != nil { // reserve memory for the largest response
 			return api.Reply{}, err
 		}
 		c.Prolong(r.timeout) // extend the write deadline
-		return i.send(dfs.Traced(c.Context(), inspect.TraceOf(c.Request)), r)
+		ctx := dfs.Traced(c.Context(), inspect.TraceOf(c.Request))
+		return i.send(ctx, r)
 	}
 }
 
 // prepare chooses the target, the content type and the timeout for a route, and reads the caller's body.
 func prepare(c *api.Request, route protocol.Route, to protocol.Target) (*relayed, error) {
 	r := &relayed{Route: route, Role: dfs.RoleDataNode, To: to, contentType: "application/json", timeout: relayTimeout}
-	switch name := c.PathValue("name"); route {
+	name := c.PathValue("name") // of a scrub or a profile
+	switch route {
 	case protocol.Metrics:
 		r.contentType = "text/plain; version=0.0.4; charset=utf-8"
 	case protocol.RecentLog:
@@ -65,7 +67,9 @@ func prepare(c *api.Request, route protocol.Route, to protocol.Target) (*relayed
 		if err != nil {
 			return nil, err
 		}
-		r.Target, r.contentType, r.timeout = route.Path(name)+"?"+c.URL.RawQuery, wanted.ContentType(), relayTimeout+wanted.Time
+		r.Target = route.Path(name) + "?" + c.URL.RawQuery
+		r.contentType = wanted.ContentType()
+		r.timeout = relayTimeout + wanted.Time
 	}
 	if route.MaxBody > 0 { // the route takes a body
 		return r, c.Decode(&r.body)
@@ -73,33 +77,35 @@ func prepare(c *api.Request, route protocol.Route, to protocol.Target) (*relayed
 	return r, nil
 }
 
+// send sends the request to the DataNode, and returns the DataNode's response as the reply for the caller.
 func (i *Inspection) send(ctx context.Context, r *relayed) (api.Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
-	x, err := i.Peers.Begin(ctx, r.Request)
+	exchange, err := i.Peers.Begin(ctx, r.Request)
 	if err != nil {
 		return api.Reply{}, r.unresponsive(err)
 	}
-	defer x.End()
+	defer exchange.End()
 	if r.body != nil {
-		x.SetJSON(r.body)
+		exchange.SetJSON(r.body)
 	}
-	response, err := x.Send()
+	response, err := exchange.Send()
 	if err != nil {
 		return api.Reply{}, r.unresponsive(err)
 	}
 	defer response.Body.Close()
-	switch status := response.StatusCode; {
-	case response.Header.Get(protocol.HeaderNodeID) != string(r.To.ID):
+	if response.Header.Get(protocol.HeaderNodeID) != string(r.To.ID) {
 		return api.Reply{}, r.unresponsive(dfs.Errorf(dfs.Conflict, "something else responds at %s", r.To.URL))
+	}
 	// A health check responds 503 for an unhealthy DataNode, and that is passed on.
-	case status != http.StatusOK && (status != http.StatusServiceUnavailable || r.Route != protocol.Health):
+	unhealthy := r.Route == protocol.Health && response.StatusCode == http.StatusServiceUnavailable
+	if response.StatusCode != http.StatusOK && !unhealthy {
 		return api.Reply{}, r.refused(protocol.ReadError(response))
 	}
-	most := r.Route.ResponseLimit.Bytes
-	content, err := io.ReadAll(io.LimitReader(response.Body, most+1))
-	if err == nil && int64(len(content)) > most {
-		err = dfs.Errorf(dfs.TooLarge, "its response has more than %d bytes", most)
+	limit := r.Route.ResponseLimit.Bytes
+	content, err := io.ReadAll(io.LimitReader(response.Body, limit+1))
+	if err == nil && int64(len(content)) > limit {
+		err = dfs.Errorf(dfs.TooLarge, "its response has more than %d bytes", limit)
 	}
 	if err != nil {
 		return api.Reply{}, r.unresponsive(err)
@@ -113,8 +119,9 @@ func (r *relayed) unresponsive(err error) error {
 	return member.Final{Err: dfs.Errorf(dfs.Unavailable, "DataNode %s does not respond%w", r.To.ID, dfs.Private(err, ""))}
 }
 
-// refused converts a DataNode's error for the caller. Only admin routes show the DataNode's message. The error code
-// is kept only if it is about the request: the caller would take dfs.Unauthenticated to be about its own key.
+// refused converts a DataNode's error for the caller. Only admin routes show the DataNode's message. They keep the
+// error code if it is about the request, and use dfs.Unavailable otherwise. If dfs.Unauthenticated were passed on,
+// for example, the caller would conclude that its own key is wrong.
 func (r *relayed) refused(err error) error {
 	if r.Route.Permission != protocol.Admin {
 		return r.unresponsive(err)

@@ -33,22 +33,12 @@ func (m *Members) announce(c *api.Request) (api.Reply, error) {
 	if request.Nonce == 0 {
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "a NameNode must announce the nonce of its process")
 	}
-	var known cluster.Member
-	err = m.State.Confirmed(c.Context(), func() (err error) {
-		known, err = m.memberOrWhyNot(&request)
-		return err
-	})
-	// Forbidden and Conflict say that the sender is no member. Those errors wait until after the next check.
-	if code := dfs.CodeOf(err); err != nil && code != dfs.Forbidden && code != dfs.Conflict {
-		return api.Reply{}, err
-	}
-	// The sender's log may prove that a majority was rolled back. Check that even for a sender that is no member:
-	// the rolled-back majority may have replaced it, or never heard of it.
-	if conflict, err := m.ConflictWith(c.Context(), request.ID, request.LastCommitted); err != nil || conflict != "" {
-		return api.OK(protocol.AnnounceReply{Conflict: conflict}), err
-	}
+	known, conflict, err := m.checkMember(c.Context(), &request)
 	if err != nil {
 		return api.Reply{}, err
+	}
+	if conflict != "" {
+		return api.OK(protocol.AnnounceReply{Conflict: conflict}), nil
 	}
 	request.RaftAddr = m.announcedRaftAddr(c.Context(), &request, known.RaftAddr)
 	command.RaftAddr = request.RaftAddr
@@ -56,9 +46,10 @@ func (m *Members) announce(c *api.Request) (api.Reply, error) {
 	if err := m.checkSeat(c.Context(), &command); err != nil {
 		return api.Reply{}, err
 	}
-	// If the announced URL is refused, the member is still recorded with its earlier URL, and gets the error at the end.
+	// If the announced URL is refused, the member is recorded with its earlier URL, and gets the error at the end.
 	var wrongURL error
-	if command.URL, wrongURL = m.announcedURL(c.Context(), &request); wrongURL != nil && command.URL == "" {
+	command.URL, wrongURL = m.announcedURL(c.Context(), &request)
+	if wrongURL != nil && command.URL == "" { // there is no earlier URL to fall back on
 		return api.Reply{}, wrongURL
 	}
 	if err := m.RecordMember(c.Context(), command); err != nil {
@@ -78,6 +69,27 @@ func (m *Members) announce(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, wrongURL
 	}
 	return api.OK(protocol.AnnounceReply{}), nil
+}
+
+// checkMember returns the member that announces itself, or an error if the sender is no member. If the sender has
+// seen an entry committed that this leader lacks, a majority was rolled back. checkMember then returns a description
+// of that conflict instead, even for a sender that is no member: the rolled-back majority may have replaced the
+// sender, or never heard of it.
+func (m *Members) checkMember(ctx context.Context, request *protocol.AnnounceRequest) (known cluster.Member, conflict string, err error) {
+	memberErr := m.State.Confirmed(ctx, func() (err error) {
+		known, err = m.memberOrWhyNot(request)
+		return err
+	})
+	code := dfs.CodeOf(memberErr)
+	noMember := code == dfs.Forbidden || code == dfs.Conflict
+	if memberErr != nil && !noMember {
+		return known, "", memberErr
+	}
+	conflict, err = m.ConflictWith(ctx, request.ID, request.LastCommitted)
+	if err != nil || conflict != "" {
+		return known, conflict, err
+	}
+	return known, "", memberErr
 }
 
 // announcedRaftAddr returns the Raft address to record for a member. That is the announced address, unless the
@@ -103,7 +115,7 @@ func (m *Members) announcedURL(ctx context.Context, request *protocol.AnnounceRe
 	}
 	var record fsm.Member
 	m.State.Read(func(s *fsm.State) { record, _ = s.Member(request.ID) })
-	if record.Removed || record.Instance != "" && record.Instance != request.Instance {
+	if record.Removed || hasOtherMetaDir(&record, request) {
 		return request.URL, nil
 	}
 	if request.RaftAddr != record.RaftAddr {
@@ -113,6 +125,11 @@ func (m *Members) announcedURL(ctx context.Context, request *protocol.AnnounceRe
 		}
 	}
 	return m.urlOfMember(ctx, l, request, record.URL)
+}
+
+// hasOtherMetaDir tells whether a NameNode announces itself with another meta-dir than the one in its record.
+func hasOtherMetaDir(record *fsm.Member, request *protocol.AnnounceRequest) bool {
+	return record.Instance != "" && record.Instance != request.Instance
 }
 
 // memberOrWhyNot returns the member that announces itself, or an error that says why it is no member. dfs.Forbidden
@@ -128,7 +145,7 @@ func (m *Members) memberOrWhyNot(request *protocol.AnnounceRequest) (cluster.Mem
 	m.State.Read(func(s *fsm.State) { record, recorded = s.Member(request.ID) })
 	invite := fmt.Sprintf("a server joins by itself; for a separate NameNode, add it with 'dfs admin join %s %s %s'", request.ID, request.RaftAddr, request.URL)
 	switch {
-	case recorded && record.Removed && record.Instance != "" && record.Instance != request.Instance:
+	case recorded && record.Removed && hasOtherMetaDir(&record, request):
 		// The NameNode waits to be added again. It announces itself because a peer has contacted it
 		// that did not know of the removal yet, or had something left to send.
 		return known, dfs.Errorf(dfs.Unavailable, "NameNode %s was removed from the Raft group and has a new meta-dir now; %s", request.ID, invite)
@@ -154,7 +171,7 @@ func memberCommand(id dfs.NodeID, raftAddr, url string) (command fsm.SeatMember,
 
 // urlOfMember chooses between the announced and the recorded URL of a member. The recorded URL stays if the member
 // has only guessed the new one and still responds at the recorded one. A changed or guessed URL must be reached by
-// this leader and by one more daemon.
+// this leader and by one more daemon. With an error, urlOfMember returns the recorded URL.
 func (m *Members) urlOfMember(ctx context.Context, l *leader.Leader, request *protocol.AnnounceRequest, recorded string) (string, error) {
 	if recorded == request.URL {
 		return recorded, nil

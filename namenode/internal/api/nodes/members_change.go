@@ -17,9 +17,11 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
-// joinCluster adds a NameNode to the Raft group, without a vote until it has caught up. A server (see
-// members_servers.go) that asks for itself sets Limit, the largest size of the group. An operator sends Limit 0, and
-// may also name a server that is kept out of the group, to readmit it.
+// joinCluster adds a NameNode to the Raft group, without a vote until it has caught up. It has two kinds of callers:
+//
+//   - A server (see members_servers.go) asks for its own NameNode, and sets Limit to the largest size of the group.
+//   - An operator sends Limit 0. If the operator names a server that the leader keeps out of the group, that server
+//     is only allowed to join again, and does so by itself later.
 func (m *Members) joinCluster(c *api.Request) (api.Reply, error) {
 	var request protocol.JoinRequest
 	if err := c.Decode(&request); err != nil {
@@ -65,15 +67,16 @@ func (m *Members) join(ctx context.Context, l *leader.Leader, command fsm.SeatMe
 	if err := l.NameNodes.CheckNotLoopback(command.ID, map[string]string{"-advertise": command.URL, "-raft-advertise": command.RaftAddr}); err != nil {
 		return err
 	}
-	// Raft.Join itself refuses a process with another ID or of another cluster. The expected NameNode is checked
-	// first: it must respond at its URL, and its meta-dir must be neither that of a removed member nor a copy of a
-	// live member's. Only then is its instance recorded, because all members trust that record.
+	// All members trust the instance that the state records, so it is recorded only after these checks. The joiner
+	// must respond at its URL, and its meta-dir must be neither a removed member's nor a copy of a live member's.
+	// A process with another ID or of another cluster skips the checks and the record, and Raft.Join refuses it.
 	var response probe.Response
-	if joiner.ID == command.ID && (joiner.ClusterID == "" || joiner.ClusterID == m.ClusterID()) {
-		command.Instance, command.Incarnation = joiner.Instance, fsm.Incarnation(joiner.Incarnation)
-		response, err = l.NameNodes.MustReach(ctx, leader.Subject{URL: command.URL, Want: probe.Want{
-			ID: command.ID, Role: dfs.RoleNameNode, ClusterID: m.ClusterID(), Instance: joiner.Instance,
-		}})
+	clusterFits := joiner.ClusterID == "" || joiner.ClusterID == m.ClusterID()
+	if joiner.ID == command.ID && clusterFits {
+		command.Instance = joiner.Instance
+		command.Incarnation = fsm.Incarnation(joiner.Incarnation)
+		want := probe.Want{ID: command.ID, Role: dfs.RoleNameNode, ClusterID: m.ClusterID(), Instance: joiner.Instance}
+		response, err = l.NameNodes.MustReach(ctx, leader.Subject{URL: command.URL, Want: want})
 		if err != nil {
 			return err
 		}
@@ -120,7 +123,8 @@ func (m *Members) lockedOut(id dfs.NodeID) bool {
 	return known && enrolment.Key == ""
 }
 
-// checkNotLeaving keeps a server that is being removed, or was, from taking a vacant vote.
+// checkNotLeaving refuses a server whose DataNode is locked out, draining or drained. Such a server is on its way out
+// of the cluster, and must not take a vacant place in the Raft group.
 func (m *Members) checkNotLeaving(id dfs.NodeID) (err error) {
 	if m.lockedOut(id) {
 		return dfs.Errorf(dfs.Conflict, "%s gets no vote, as it is locked out", id)
@@ -137,10 +141,17 @@ func (m *Members) checkNotLeaving(id dfs.NodeID) (err error) {
 // checkVacancy refuses a new member of a group that has limit members already.
 func (m *Members) checkVacancy(id dfs.NodeID, limit int) error {
 	members, err := m.Raft.Members()
-	if err == nil && len(members) >= limit && !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID == id }) {
+	if err != nil {
+		return err
+	}
+	if len(members) >= limit && !hasMember(members, id) {
 		return dfs.Errorf(dfs.Conflict, "%s is not added, as the Raft group has %d members already", id, len(members))
 	}
-	return err
+	return nil
+}
+
+func hasMember(members []cluster.Member, id dfs.NodeID) bool {
+	return slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID == id })
 }
 
 // checkSurplus refuses a removal that would leave fewer than keep members.
@@ -152,8 +163,7 @@ func (m *Members) checkSurplus(ctx context.Context, id dfs.NodeID, keep int) err
 	if err != nil {
 		return err
 	}
-	listed := slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID == id })
-	if listed && len(members) <= keep {
+	if hasMember(members, id) && len(members) <= keep {
 		return dfs.Errorf(dfs.Conflict, "%s is not removed, as the Raft group has only %d members", id, len(members))
 	}
 	return nil
@@ -174,8 +184,8 @@ func notThere(joiner *fsm.SeatMember, err error) error {
 	}
 }
 
-// removeMember removes a NameNode for good. The leader hands leadership over
-// first, and the caller is sent to the new one.
+// removeMember removes a NameNode for good. If that NameNode is the leader itself, Raft.Remove hands the leadership
+// over, and the caller is sent to the new leader.
 func (m *Members) removeMember(c *api.Request) (api.Reply, error) {
 	var request protocol.MemberRequest
 	if err := c.Decode(&request); err != nil {
@@ -196,7 +206,8 @@ func (m *Members) removeMember(c *api.Request) (api.Reply, error) {
 	err = m.Raft.Remove(c.Context(), id)
 	// A NameNode that the state lists and Raft does not is no error: the request is a retry, or it cleans
 	// up after an unfinished removal or join.
-	if err != nil && (dfs.CodeOf(err) != dfs.NotFound || !m.recorded(id)) {
+	onlyInState := dfs.CodeOf(err) == dfs.NotFound && m.recorded(id)
+	if err != nil && !onlyInState {
 		return api.Reply{}, err
 	}
 	if _, err := m.State.Propose(c.Context(), &fsm.RemoveMember{ID: id}, c.RequestInfo()); err != nil {
@@ -260,7 +271,7 @@ func (m *Members) readdress(c *api.Request) (api.Reply, error) {
 	return api.OK(protocol.Empty{}), nil
 }
 
-// readdressMember moves a NameNode.
+// readdressMember checks that a NameNode responds at its new addresses, and records them in Raft and in the state.
 func (m *Members) readdressMember(ctx context.Context, l *leader.Leader, request *protocol.ReaddressRequest) error {
 	command, err := memberCommand(request.ID, request.RaftAddr, request.URL)
 	if err != nil {
@@ -281,23 +292,26 @@ func (m *Members) readdressMember(ctx context.Context, l *leader.Leader, request
 	}
 	var record fsm.Member
 	m.State.Read(func(s *fsm.State) { record, _ = s.Member(command.ID) })
-	s := leader.Subject{URL: command.URL, RaftAddr: command.RaftAddr, Want: probe.Want{
+	subject := leader.Subject{URL: command.URL, RaftAddr: command.RaftAddr, Want: probe.Want{
 		ID: command.ID, Role: dfs.RoleNameNode, ClusterID: m.ClusterID(), Instance: record.Instance,
 	}}
-	response, err := l.NameNodes.MustReach(ctx, s)
+	response, err := l.NameNodes.MustReach(ctx, subject)
 	if err != nil {
 		return err
 	}
-	// On the operator's order, this process takes over the member's ID, even from a live process at the old address.
-	seat := cluster.Incarnation{Count: response.Incarnation, Nonce: response.Nonce}
-	if err := m.Raft.TakeSeat(ctx, command.ID, response.Instance, seat, command.RaftAddr); err != nil {
+	// On the operator's order, the process that has responded takes over the member's ID, even from a live process
+	// at the old address.
+	incarnation := cluster.Incarnation{Count: response.Incarnation, Nonce: response.Nonce}
+	if err := m.Raft.TakeSeat(ctx, command.ID, response.Instance, incarnation, command.RaftAddr); err != nil {
 		return err
 	}
 	if err := m.Raft.UpdateAddress(ctx, command.ID, command.RaftAddr); err != nil {
 		return err
 	}
-	// One that has not announced itself yet has no record.
-	command.Instance, command.Incarnation, command.Ordered = cmp.Or(record.Instance, response.Instance), fsm.Incarnation(seat), true
+	// A NameNode that has not announced itself yet has no recorded instance.
+	command.Instance = cmp.Or(record.Instance, response.Instance)
+	command.Incarnation = fsm.Incarnation(incarnation)
+	command.Ordered = true // the state then accepts even an earlier incarnation
 	if err := m.RecordMember(ctx, command); err != nil {
 		return err
 	}

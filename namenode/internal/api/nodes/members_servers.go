@@ -3,9 +3,7 @@ package nodes
 import (
 	"context"
 	"fmt"
-	"slices"
 
-	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -56,7 +54,7 @@ func (m *Members) joinServer(ctx context.Context, l *leader.Leader, command fsm.
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID == command.ID }) {
+	if hasMember(members, command.ID) {
 		return m.join(ctx, l, command) // it is a retry
 	}
 	if !l.Votes.Invites(string(command.ID), len(members)) {

@@ -56,7 +56,7 @@ func (m *Members) getUpgrade(c *api.Request) (api.Reply, error) {
 
 // finalize raises the cluster's feature level now, or says why it cannot.
 func (m *Members) finalize(c *api.Request) (api.Reply, error) {
-	if c.ContentLength != 0 {
+	if c.ContentLength != 0 { // the body is optional
 		if err := c.Decode(&protocol.Empty{}); err != nil {
 			return api.Reply{}, err
 		}
@@ -85,7 +85,9 @@ func (m *Members) upgradeReply(ctx context.Context) (api.Reply, error) {
 	asking.Wait()
 	response.Level = m.Level()
 	response.Next, response.Obstacle = leader.Supported(response.Level, response.Members)
-	if after, automatic := l.Upgrade.Remaining(); automatic && response.Obstacle == "" && response.Next > response.Level {
+	canRaise := response.Obstacle == "" && response.Next > response.Level
+	after, automatic := l.Upgrade.Remaining()
+	if automatic && canRaise {
 		response.FinalizeIn = after.Milliseconds()
 	}
 	return api.OK(response), nil
