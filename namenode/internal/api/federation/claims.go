@@ -15,15 +15,18 @@ import (
 // claimSet is the claims of a token or of UserInfo.
 type claimSet map[string]json.RawMessage
 
-// find returns a claim, or nil. A name with dots that no claim has is a path into nested objects, whose
-// names may have dots themselves, as kubernetes.io has.
+// find returns a claim, or nil if it is missing or null. If no claim has the whole name, a name with dots is a path
+// into nested objects. Each dot is tried as the separator, because a key such as kubernetes.io has dots itself.
 func (c claimSet) find(name string) json.RawMessage {
 	if value, found := c[name]; found && string(value) != "null" {
 		return value
 	}
 	for i := range len(name) {
+		if name[i] != '.' {
+			continue
+		}
 		var inside claimSet
-		if name[i] != '.' || json.Unmarshal(c[name[:i]], &inside) != nil {
+		if json.Unmarshal(c[name[:i]], &inside) != nil { // there is no object of that name
 			continue
 		}
 		if value := inside.find(name[i+1:]); value != nil {
@@ -39,7 +42,7 @@ func (c claimSet) text(name string) (text string) {
 	return text
 }
 
-// storable is text for a claim that the cluster can keep.
+// storable returns the text of a claim, or "" if the cluster cannot store that text.
 func (c claimSet) storable(name string) string {
 	text := c.text(name)
 	if dfs.CheckClaimValue(name, text) != nil {
@@ -51,8 +54,8 @@ func (c claimSet) storable(name string) string {
 // isTrue also accepts the string that some providers send.
 func isTrue(value json.RawMessage) bool { return string(value) == "true" || string(value) == `"true"` }
 
-// proofs lists, for each claim that users may type themselves, those by which a provider says that it
-// has verified it. xms_edov is Entra ID's.
+// proofs maps each claim that users may enter themselves to the claims with which a provider says that it has
+// verified the value. xms_edov is Entra ID's.
 var proofs = map[string][]string{
 	"email":        {"email_verified", "xms_edov"},
 	"phone_number": {"phone_number_verified"},
@@ -68,6 +71,7 @@ const (
 	unverified                    // the provider says that it has not
 )
 
+// statusOf tells whether the claim with that name may be believed. The first of its proofs that is present decides.
 func (r *Remote) statusOf(claims claimSet, name string) claimStatus {
 	if claims.find(name) == nil {
 		return missing
@@ -79,7 +83,8 @@ func (r *Remote) statusOf(claims claimSet, name string) claimStatus {
 			return unverified
 		}
 	}
-	if proofs[name] == nil || name == "email" && r.settings.TrustEmail {
+	trustedEmail := name == "email" && r.settings.TrustEmail
+	if proofs[name] == nil || trustedEmail {
 		return believed
 	}
 	return unproved
@@ -106,21 +111,25 @@ func (r *Remote) hasOverage(claims claimSet) bool {
 	if claims.find(name) != nil {
 		return false
 	}
-	return claims.find("_claim_names."+name) != nil || name == "groups" && isTrue(claims.find("hasgroups"))
+	if claims.find("_claim_names."+name) != nil {
+		return true
+	}
+	return name == "groups" && isTrue(claims.find("hasgroups"))
 }
 
-// add takes the claims that c lacks from UserInfo. A verification counts only for the value that it came with.
-func (c claimSet) add(more claimSet) {
-	for name, names := range proofs {
-		for _, proof := range names {
-			if c.find(name) == nil { // the token's verification must not cover a value from UserInfo
+// add copies the claims that the token's claims c lack from userInfo. A proof of verification counts only for the value
+// that it came with, so add first deletes the proofs that would end up beside the other source's value.
+func (c claimSet) add(userInfo claimSet) {
+	for name, proofNames := range proofs {
+		for _, proof := range proofNames {
+			if c.find(name) == nil { // the value will be that of UserInfo
 				delete(c, proof)
-			} else if c.text(name) != more.text(name) { // nor the other way round
-				delete(more, proof)
+			} else if c.text(name) != userInfo.text(name) { // the token's value stays, and UserInfo has another
+				delete(userInfo, proof)
 			}
 		}
 	}
-	for name, value := range more {
+	for name, value := range userInfo {
 		if c.find(name) == nil {
 			c[name] = value
 		}

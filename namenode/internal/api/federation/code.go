@@ -18,7 +18,7 @@ import (
 )
 
 // oauth returns the library's configuration for the authorization code flow. The secret is "" for a public client, and
-// where none is needed.
+// when the configuration only serves to build the authorization URL.
 func (r *Remote) oauth(found *metadata, redirectURI, secret string) *oauth2.Config {
 	scopes := []string{oidc.ScopeOpenID, oidc.ScopeProfile}
 	if r.settings.NameClaim == "email" || r.settings.GroupsClaim == "email" {
@@ -29,7 +29,7 @@ func (r *Remote) oauth(found *metadata, redirectURI, secret string) *oauth2.Conf
 			scopes = append(scopes, scope)
 		}
 	}
-	// Name the style of authentication. To detect it, the library would send a refused code a second time.
+	// Choose how the client authenticates. Left to detect that, the library would send a refused code a second time.
 	style := oauth2.AuthStyleInHeader
 	onlyPost := slices.Contains(found.AuthMethods, "client_secret_post") && !slices.Contains(found.AuthMethods, "client_secret_basic")
 	if secret == "" || onlyPost {
@@ -47,8 +47,8 @@ func (r *Remote) AuthorizationURL(ctx context.Context, redirectURI, state, nonce
 	if err != nil {
 		return "", err
 	}
-	// A browser that is sent to a provider that is down shows no helpful page.
-	if r.Problem() != "" {
+	// Check that the provider is up now, because a browser that is sent to a dead one shows no helpful page.
+	if r.Problem() != "" { // only a successful refresh clears the problem
 		err = r.refresh(ctx, r.mayRetry)
 	} else {
 		err = r.ping(ctx)
@@ -97,7 +97,7 @@ func (r *Remote) Redeem(ctx context.Context, code Code) (Verified, error) {
 	if raw == "" {
 		return Verified{}, r.unreachable(errors.New("it has sent no ID token"))
 	}
-	token, claims, err := r.verify(ctx, raw, true) // the code is spent, so wait for new signing keys if need be
+	token, claims, err := r.verify(ctx, raw, waitForRefetch) // the code is spent, so wait for new signing keys if need be
 	if err != nil {
 		return Verified{}, err
 	}
@@ -125,11 +125,14 @@ func (r *Remote) Redeem(ctx context.Context, code Code) (Verified, error) {
 	return v, nil
 }
 
-// complete asks UserInfo for the groups, or for the name of a new user, if the ID token lacks them.
-// A login can do without the name.
+// complete adds the claims of the UserInfo endpoint at address to claims, if the ID token lacks the groups or the name
+// of a new user. If the request fails, the login fails only if it needs the groups.
 func (r *Remote) complete(ctx context.Context, code Code, address, accessToken string, claims claimSet) error {
 	needsGroups := !code.GroupsUnused && r.lacks(claims, r.settings.GroupsClaim) && !r.hasOverage(claims)
-	needsName := r.lacks(claims, r.settings.NameClaim) && (code.HasKey == nil || !code.HasKey(claims.text("sub")))
+	needsName := r.lacks(claims, r.settings.NameClaim)
+	if needsName && code.HasKey != nil {
+		needsName = !code.HasKey(claims.text("sub"))
+	}
 	if !needsGroups && !needsName {
 		return nil
 	}
@@ -137,12 +140,14 @@ func (r *Remote) complete(ctx context.Context, code Code, address, accessToken s
 	switch {
 	case err == nil:
 		return r.addUserInfo(ctx, body, claims)
-	case needsGroups: // a missing name is tolerated below, missing groups are not
+	case needsGroups:
 		return r.failed(ctx, err)
 	}
 	return nil
 }
 
+// exchangeFailed returns the error for a failed exchange of a code: dfs.Unauthenticated if the provider has refused
+// the code, and dfs.Unreachable if the provider itself has failed. The message never contains the code.
 func (r *Remote) exchangeFailed(ctx context.Context, err error, code string) error {
 	var rejection *oauth2.RetrieveError
 	if !errors.As(err, &rejection) {
@@ -158,7 +163,8 @@ func (r *Remote) exchangeFailed(ctx context.Context, err error, code string) err
 // addUserInfo adds the claims that an ID token lacks. They count only for the same subject (section 5.3.2).
 func (r *Remote) addUserInfo(ctx context.Context, body []byte, claims claimSet) (err error) {
 	if !json.Valid(body) { // some clients are registered for a signed response
-		if body, err = r.verifySignature(ctx, strings.TrimSpace(string(body)), false); err != nil {
+		token := strings.TrimSpace(string(body))
+		if body, err = r.verifySignature(ctx, token, failFast); err != nil {
 			return err
 		}
 	}

@@ -78,8 +78,10 @@ func newClient(settings *dfs.ProviderSettings, over network.Network, dialer *net
 
 func isPlain(settings *dfs.ProviderSettings) bool { return strings.HasPrefix(settings.Issuer, "http:") }
 
+// checkEndpoint accepts an https:// URL. If the issuer itself is plain, it also accepts http:// on loopback.
 func checkEndpoint(u *url.URL, plain bool) error {
-	if !dfs.IsProtectedURL(u) || u.Scheme == "http" && !plain {
+	downgrade := u.Scheme == "http" && !plain
+	if !dfs.IsProtectedURL(u) || downgrade {
 		return fmt.Errorf("%.200q is not an https:// URL", u.Redacted())
 	}
 	return nil
@@ -140,6 +142,7 @@ func (r *Remote) ping(ctx context.Context) error {
 	return nil
 }
 
+// errOtherIssuer says that the discovery document names another issuer. Its text ends the sentence in download.
 var errOtherIssuer = errors.New("the issuer must be exactly that")
 
 // download asks for the metadata and the signing keys.
@@ -173,7 +176,11 @@ func parseKeys(text []byte) (keys []crypto.PublicKey, _ error) {
 	}
 	for _, raw := range set.Keys {
 		var key jose.JSONWebKey
-		if json.Unmarshal(raw, &key) == nil && key.IsPublic() && (key.Use == "" || key.Use == "sig") {
+		if json.Unmarshal(raw, &key) != nil {
+			continue
+		}
+		forSigning := key.Use == "" || key.Use == "sig"
+		if key.IsPublic() && forSigning {
 			keys = append(keys, key.Key)
 		}
 	}
@@ -194,7 +201,8 @@ func (r *Remote) unreachable(cause error) error {
 	return dfs.Errorf(dfs.Unreachable, "identity provider %s cannot be used at the moment: %s", r.settings.Name, dfs.Printable(fmt.Sprintf("%.400s", cause)))
 }
 
-// failed notes that a request failed, unless its caller has left, and returns the error for the caller.
+// failed returns the error for a failed request to the provider. It also records that error as the provider's problem
+// and schedules an early probe, unless ctx has ended: the failure then says nothing about the provider.
 func (r *Remote) failed(ctx context.Context, cause error) error {
 	err := r.unreachable(cause)
 	if ctx.Err() == nil {
@@ -215,8 +223,10 @@ func (r *Remote) await() (done func(), _ error) {
 	return func() { r.waiting.Release(1) }, nil
 }
 
-// refresh fetches the metadata and the keys if wanted, which is called with mu held, returns true. Callers that
-// arrive during a fetch share its result. After a failure the earlier keys stay.
+// refresh fetches the metadata and the keys. After a failure the earlier keys stay.
+//
+// It skips the fetch if another fetch has ended since the caller arrived, or if wanted returns false, and then returns
+// the provider's recorded problem, which may be nil. wanted is called with mu held.
 func (r *Remote) refresh(ctx context.Context, wanted func() bool) error {
 	arrived := time.Now()
 	done, err := r.await()
@@ -241,11 +251,13 @@ func (r *Remote) refresh(ctx context.Context, wanted func() bool) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err == nil || ctx.Err() == nil {
+	abandoned := err != nil && ctx.Err() != nil // the caller has left, so other callers must fetch for themselves
+	if !abandoned {
 		r.fetched = time.Now()
 	}
 	if err == nil {
-		r.metadata, r.keys, r.problem = found, keys, nil
+		r.metadata, r.keys = found, keys
+		r.problem = nil
 		r.nextProbe = r.fetched.Add(probeInterval)
 	}
 	return err

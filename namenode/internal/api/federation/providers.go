@@ -26,7 +26,8 @@ type Providers struct {
 	now            func() time.Time
 
 	mu sync.Mutex
-	// remotes is by Provider.Generation. Providers that were set in one log entry share theirs, hence the lists.
+	// remotes is keyed by Provider.Generation. Providers that were set in the same log entry have the same generation,
+	// so each value is a list.
 	remotes map[uint64][]*Remote // guarded by mu
 }
 
@@ -41,12 +42,12 @@ type Remote struct {
 	now      func() time.Time
 	client   *http.Client
 
-	waiting   *semaphore.Weighted // requests that wait for the provider
-	fetching  *semaphore.Weighted // one at a time
-	refetches *rate.Limiter       // for signatures that no known key has made
+	waiting   *semaphore.Weighted // bounds the requests that wait for the provider; see await
+	fetching  *semaphore.Weighted // held while the metadata and the keys are fetched
+	refetches *rate.Limiter       // limits the fetches that signatures of unknown keys cause
 
-	mu        sync.Mutex
-	metadata  *metadata          // guarded by mu, as is the rest; nil before the first success, and with fixed keys
+	mu        sync.Mutex         // guards the fields below
+	metadata  *metadata          // nil before the first successful fetch, and with fixed keys
 	keys      []crypto.PublicKey // its signing keys, fetched or fixed in settings.JWKS
 	fetched   time.Time          // when the last fetch ended
 	problem   error              // of the last request
@@ -63,8 +64,12 @@ func (all *Providers) Of(p *access.Provider) *Remote {
 		}
 	}
 	r := &Remote{
-		settings: p.ProviderSettings, now: all.now, client: newClient(&p.ProviderSettings, all.network, newDialer(all.allowLinkLocal)),
-		waiting: semaphore.NewWeighted(maxWaiting), fetching: semaphore.NewWeighted(1), refetches: rate.NewLimiter(rate.Every(refetchInterval), 1),
+		settings:  p.ProviderSettings,
+		now:       all.now,
+		client:    newClient(&p.ProviderSettings, all.network, newDialer(all.allowLinkLocal)),
+		waiting:   semaphore.NewWeighted(maxWaiting),
+		fetching:  semaphore.NewWeighted(1),
+		refetches: rate.NewLimiter(rate.Every(refetchInterval), 1),
 	}
 	if p.JWKS != "" {
 		r.keys, r.problem = parseKeys([]byte(p.JWKS))
@@ -74,7 +79,7 @@ func (all *Providers) Of(p *access.Provider) *Remote {
 }
 
 // CheckIssuer refuses settings whose discovery document names another issuer. A provider that does not
-// respond, or has fixed keys, contradicts nothing. Errors: dfs.Invalid.
+// respond, or has fixed keys, is accepted. Errors: dfs.Invalid.
 func (all *Providers) CheckIssuer(ctx context.Context, settings dfs.ProviderSettings) error {
 	if settings.JWKS != "" {
 		return nil

@@ -17,6 +17,13 @@ import (
 // clockSkew is how far the clock of a provider may be ahead.
 const clockSkew = time.Minute
 
+// The values of the argument patient. It says what to do when an unknown signature calls for fetching the keys again,
+// but the rate limit does not allow that yet.
+const (
+	waitForRefetch = true  // wait until the limit allows it
+	failFast       = false // go on with the known keys
+)
+
 // algorithms are asymmetric only: with a symmetric one, whoever can verify can also sign.
 var algorithms = []string{oidc.RS256, oidc.RS384, oidc.RS512, oidc.ES256, oidc.ES384, oidc.ES512, oidc.PS256, oidc.PS384, oidc.PS512, oidc.EdDSA}
 
@@ -74,11 +81,12 @@ func firstFew(texts []string) []string { return texts[:min(len(texts), 4)] }
 
 // Verify returns what a token says, if the provider has signed it for this cluster and it is current.
 func (r *Remote) Verify(ctx context.Context, token string) (Verified, error) {
-	verified, claims, err := r.verify(ctx, token, false)
+	verified, claims, err := r.verify(ctx, token, failFast)
 	if err != nil {
 		return Verified{}, err
 	}
-	if verified.IssuedAt.After(r.now().Add(clockSkew)) { // it would outrank the tokens that follow it
+	// The claims of a user's newest token count. A token from the future would override those that are issued later.
+	if verified.IssuedAt.After(r.now().Add(clockSkew)) {
 		return Verified{}, invalid("it was issued at %s; compare the clocks", verified.IssuedAt.UTC().Format(time.RFC3339))
 	}
 	v, err := r.identify(claims)
@@ -86,6 +94,8 @@ func (r *Remote) Verify(ctx context.Context, token string) (Verified, error) {
 		return Verified{}, err
 	}
 	v.Issued = issuedAt(verified.IssuedAt)
+	// A provider with a client ID also serves logins, which may learn the groups from UserInfo. So a token without
+	// groups does not show that its user has none.
 	v.GroupsUnknown = r.settings.ClientID != "" && r.lacks(claims, r.settings.GroupsClaim)
 	v.Profile.ForPolicies = r.forPolicies(claims)
 	return v, nil
@@ -149,20 +159,23 @@ func (s *keySet) VerifySignature(ctx context.Context, token string) (payload []b
 // verifySignature returns the payload of a token that a key of the provider has signed. If no key fits, it fetches the
 // keys once more, unless they are fixed in settings.JWKS.
 func (r *Remote) verifySignature(ctx context.Context, token string, patient bool) ([]byte, error) {
-	for refetched := r.settings.JWKS != ""; ; refetched = true {
+	mayRefetch := r.settings.JWKS == ""
+	for {
 		_, keys, err := r.known(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if payload, err := (&oidc.StaticKeySet{PublicKeys: keys}).VerifySignature(ctx, token); err == nil {
+		set := &oidc.StaticKeySet{PublicKeys: keys}
+		if payload, err := set.VerifySignature(ctx, token); err == nil {
 			return payload, nil
 		}
-		if refetched {
+		if !mayRefetch {
 			return nil, invalid("no signing key of provider %s has made its signature", r.settings.Name)
 		}
 		if err := r.refetch(ctx, patient); err != nil {
 			return nil, err
 		}
+		mayRefetch = false
 	}
 }
 
@@ -170,8 +183,9 @@ func (r *Remote) verifySignature(ctx context.Context, token string, patient bool
 func (r *Remote) refetch(ctx context.Context, patient bool) error {
 	if patient {
 		missing := 1 - r.refetches.Tokens() // the part of refetchInterval until the limiter allows a fetch
+		wait := time.Duration(missing * float64(refetchInterval))
 		select {
-		case <-time.After(time.Duration(missing*float64(refetchInterval)) + time.Millisecond):
+		case <-time.After(wait + time.Millisecond): // a little longer, against rounding
 		case <-ctx.Done():
 			return r.unreachable(ctx.Err())
 		}
