@@ -53,7 +53,9 @@ func (c *bucketCensus) add(bucket tree.BucketUsage) {
 // byInterest puts first the buckets that use more than fillingQuota of their quota, the fullest first. The others
 // follow by size, the largest first.
 func byInterest(a, b tree.BucketUsage) int {
-	return cmp.Or(cmp.Compare(max(quotaShare(b), fillingQuota), max(quotaShare(a), fillingQuota)), cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Name, b.Name))
+	shareA := max(quotaShare(a), fillingQuota) // all shares up to fillingQuota count as equal
+	shareB := max(quotaShare(b), fillingQuota)
+	return cmp.Or(cmp.Compare(shareB, shareA), cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Name, b.Name))
 }
 
 // quotaShare returns how much of its tightest limit a bucket uses, and 0 if it has no quota.

@@ -77,10 +77,12 @@ func describeChange(route protocol.Route, c *api.Request) health.Event {
 	if route == protocol.TransferLead && subject != "" {
 		subject = "to " + subject
 	}
-	if key, value, _ := strings.Cut(subject, "="); route == protocol.SetConfig {
+	if route == protocol.SetConfig {
+		key, value, _ := strings.Cut(subject, "=")
 		subject = key + " to " + cmp.Or(value, "its default")
 	}
-	did = strings.Join(strings.Fields(strings.Replace(did, "#", subject, 1)), " ")
+	did = strings.Replace(did, "#", subject, 1)
+	did = strings.Join(strings.Fields(did), " ") // an empty subject leaves a space too many
 
 	// Ordered: by an admin, unless a server turns out to have acted by itself.
 	event := health.Event{Kind: health.Ordered, Subject: c.Subject}

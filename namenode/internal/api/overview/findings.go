@@ -22,10 +22,11 @@ func (o *Overview) recordFindings(previous, status *health.Status) {
 		}
 		delete(open, topic{f.Cause, f.Subject})
 	}
-	for _, f := range status.Findings { // one that began before its rack fell unresponsive has not ended
+	// A server's finding has not ended just because withRacksAsOne has replaced it by that of its rack.
+	for _, f := range status.Findings {
 		delete(open, topic{f.Cause, f.Subject})
 	}
-	for _, began := range open {
+	for _, began := range open { // what is left is no longer in the status
 		o.record(health.Event{Kind: health.Ended, Cause: began.Cause, Subject: began.Subject, Message: endOf(began, status)})
 	}
 }
@@ -52,12 +53,14 @@ func endOf(began health.Event, status *health.Status) string {
 // withRacksAsOne returns the findings that are worth an event. If no server of a rack responds, one finding for the
 // rack replaces those of its servers.
 func withRacksAsOne(status *health.Status) []health.Finding {
+	ofLostServer := []health.Cause{health.DataNodeSilent, health.DataNodeDown, health.DataNodeHealed}
 	findings := slices.Clone(status.Findings)
 	for rack, servers := range unresponsiveRacks(status) {
 		findings = slices.DeleteFunc(findings, func(f health.Finding) bool {
-			return slices.Contains(servers, f.Subject) && slices.Contains([]health.Cause{health.DataNodeSilent, health.DataNodeDown, health.DataNodeHealed}, f.Cause)
+			return slices.Contains(servers, f.Subject) && slices.Contains(ofLostServer, f.Cause)
 		})
-		if !slices.ContainsFunc(findings, func(f health.Finding) bool { return f.Cause == health.RackDown && f.Subject == rack }) {
+		isRackDown := func(f health.Finding) bool { return f.Cause == health.RackDown && f.Subject == rack }
+		if !slices.ContainsFunc(findings, isRackDown) {
 			reason := fmt.Sprintf("None of the %d servers of rack %s responds.", len(servers), rack)
 			findings = append(findings, health.Finding{Cause: health.DataNodeSilent, State: health.Repairing, Subject: rack, Reason: reason})
 		}
@@ -74,7 +77,9 @@ func unresponsiveRacks(status *health.Status) map[string][]string {
 	}
 	for _, n := range status.DataNodes {
 		unresponsive := n.State == "down" || n.State == "suspect"
-		if !unresponsive || n.Rack == "" || len(racks[n.Rack]) < 2 || !n.MaintenanceUntil.IsZero() {
+		sharesRack := n.Rack != "" && len(racks[n.Rack]) >= 2
+		inMaintenance := !n.MaintenanceUntil.IsZero()
+		if !unresponsive || !sharesRack || inMaintenance {
 			delete(racks, n.Rack)
 		}
 	}

@@ -38,7 +38,7 @@ const overlap = 5 * time.Second
 // began after the caller arrived, or less than sharedFor earlier with no log entry applied since. So a client that
 // has just stored a file always finds it counted.
 func (o *Overview) Status(ctx context.Context) (*health.Status, error) {
-	came := time.Now()
+	arrived := time.Now()
 	select {
 	case o.gathering <- struct{}{}:
 		defer func() { <-o.gathering }()
@@ -47,8 +47,10 @@ func (o *Overview) Status(ctx context.Context) (*health.Status, error) {
 	}
 	var applied uint64
 	o.State.Read(func(s *fsm.State) { applied = s.AppliedIndex() })
-	// since is negative if the latest gathering began after this caller arrived.
-	if since := came.Sub(o.gathered); since < 0 || since < sharedFor && applied == o.applied {
+	age := arrived.Sub(o.gathered)
+	beganAfterArrival := age < 0
+	stillCurrent := age < sharedFor && applied == o.applied
+	if beganAfterArrival || stillCurrent {
 		return o.LatestStatus(), nil
 	}
 	began := time.Now()
@@ -73,14 +75,14 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	guard := o.Server.Guard
 	s := &health.Status{AnsweredBy: string(o.ID), Open: guard.TLSIdentity().Mode.IsOpen(), NameNodes: o.nameNodes(ctx, members), Queues: []health.Queue{}}
 	s.Time = o.timeOfDay()
-	ownOffset := o.WallClock().Sub(s.Time)
+	ownOffset := o.WallClock().Sub(s.Time) // large if the status is dated by another clock than this machine's
 	s.Rotating = len(guard.Keyring().Issuer.Secrets) > 1
 	replication, policy := o.readState(s)
 	if s.ClusterID == "" { // after a start, no entry is applied until there is a leader
 		s.Servers = o.InServer
 	}
 	l := o.Leading()
-	var timeAhead time.Duration
+	var timeAhead time.Duration // of the cluster's time, compared with s.Time
 	if l != nil {
 		timeAhead = l.TimeAhead()
 	}
@@ -103,6 +105,7 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	var usage []health.Usage
 	usage, s.Elections = o.history.trends(s.Time)
 	s.Capacity = health.CapacityOf(s.DataNodes, replication, usage, s.Time)
+	// How full the cluster is, and when it will be full, depend on the policy for new files, not on the average so far.
 	forNewFiles := health.CapacityOf(s.DataNodes, policy.Redundancy().Replication(), usage, s.Time)
 	s.Capacity.Fullness = forNewFiles.Fullness
 	s.Capacity.FullAt = forNewFiles.FullAt
@@ -143,7 +146,9 @@ func (o *Overview) readState(s *health.Status) (replication int, policy dfs.Stor
 		held := state.Held()
 		replication = averageReplication(state)
 		policy = state.PolicyAt(dfs.Root)
-		s.ClusterID, s.Level, s.Servers = string(state.ClusterID()), state.Level(), state.Servers()
+		s.ClusterID = string(state.ClusterID())
+		s.Level = state.Level()
+		s.Servers = state.Servers()
 		s.EncryptionRequired = state.RequiresEncryption()
 		s.Totals = health.Totals{Names: int64(names), Chunks: int64(chunks), Uploads: int64(uploads), Bytes: held.Bytes}
 		s.Trash = health.TrashOf(state.TrashedBy)
@@ -154,7 +159,7 @@ func (o *Overview) readState(s *health.Status) (replication int, policy dfs.Stor
 			s.Limits = append(s.Limits, health.Limit{Name: name, Used: int64(used), Max: int64(limit)})
 		})
 		for _, c := range state.OffsiteCopies() {
-			if c.Taken.After(state.Clock()) { // by a time that was set back since
+			if c.Taken.After(state.Clock()) { // the cluster's clock was set back since the copy was taken
 				c.Taken = state.ClockSetAt()
 			}
 			lag := max(0, s.Time.Sub(c.Taken).Seconds())
@@ -176,9 +181,11 @@ func (o *Overview) readState(s *health.Status) (replication int, policy dfs.Stor
 func gapsOf(state *fsm.State, c fsm.OffsiteCopy) *health.OffsiteGaps {
 	const maxPaths = 100
 	values, _ := state.Config()
-	buckets, _ := dfs.ParsePath(clusterconfig.Table(values).Resolve(clusterconfig.S3Root).Value) // it was checked when it was set
+	s3Root := clusterconfig.Table(values).Resolve(clusterconfig.S3Root).Value
+	buckets, _ := dfs.ParsePath(s3Root) // it was checked when it was set
 	paths, known := state.OffsiteGaps(c, buckets)
-	if c.Point == "" || known && len(paths) == 0 {
+	complete := known && len(paths) == 0
+	if c.Point == "" || complete {
 		return nil
 	}
 	gaps := &health.OffsiteGaps{Unknown: !known, Count: len(paths)}
@@ -193,7 +200,8 @@ func gapsOf(state *fsm.State, c fsm.OffsiteCopy) *health.OffsiteGaps {
 func averageReplication(state *fsm.State) int {
 	all, _ := state.As(access.Caller{})  // the operator is never refused
 	live, _, _, _ := all.Usage(dfs.Root) // and the root always exists
-	stored := all.Space(dfs.Root, 1).Used
+	const oneReplica = 1
+	stored := all.Space(dfs.Root, oneReplica).Used
 	if stored <= 0 {
 		return dfs.DefaultReplication
 	}
@@ -201,13 +209,13 @@ func averageReplication(state *fsm.State) int {
 }
 
 // readFits fills in how many bytes of files still fit, and with which redundancy.
-func readFits(s *health.Status, d *leader.Leader, policy dfs.StoragePolicy) {
+func readFits(s *health.Status, l *leader.Leader, policy dfs.StoragePolicy) {
 	nodes := make([]capacity.Node, len(s.DataNodes))
 	for i, free := range health.FreeShares(s.DataNodes) {
 		n := &s.DataNodes[i]
 		nodes[i] = capacity.Node{ID: n.ID, Rack: n.Rack, State: n.State, Reason: n.Reason, Writable: n.Writable, Free: free}
 	}
-	bytes, redundancy := d.Fits(nodes, policy)
+	bytes, redundancy := l.Fits(nodes, policy)
 	s.Capacity.Fits = bytes
 	s.Capacity.Redundancy = redundancy.String()
 }
@@ -225,8 +233,8 @@ func backupLoss(state *fsm.State, now time.Time) (loss health.BackupLoss) {
 }
 
 // readRepair fills in the chunk counts and the queues from the leader's last survey (scan of all chunks).
-func (o *Overview) readRepair(s *health.Status, d *leader.Leader) {
-	outlook := d.Repair.Outlook()
+func (o *Overview) readRepair(s *health.Status, l *leader.Leader) {
+	outlook := l.Repair.Outlook()
 	r := outlook.Report
 	if r == nil {
 		return
@@ -239,26 +247,29 @@ func (o *Overview) readRepair(s *health.Status, d *leader.Leader) {
 	if r.Chunks > 0 {
 		s.Margin = new(r.Margin)
 	}
-	s.Totals.Coded, s.Totals.SavedByCoding, s.Chunks.RecodeLacks = r.Coded, r.Saved, d.Stripes.MissingSpace()
-	s.Chunks.BelowPolicy = d.Policies.NoSpace()
-	saved := d.Tally.Savings(o.State)
+	s.Totals.Coded, s.Totals.SavedByCoding = r.Coded, r.Saved
+	s.Chunks.RecodeLacks = l.Stripes.MissingSpace()
+	s.Chunks.BelowPolicy = l.Policies.NoSpace()
+	saved := l.Tally.Savings(o.State)
 	s.Totals.SavedByCompression, s.Totals.SavedByDedup = saved.Compression, saved.Dedup
-	_, s.Chunks.IndexFull = d.Digests.Size()
+	_, s.Chunks.IndexFull = l.Digests.Size()
 	o.State.Read(func(state *fsm.State) {
 		for i := range s.DataNodes {
 			node, _ := state.Node(dfs.NodeID(s.DataNodes[i].ID))
 			s.DataNodes[i].Unreported = slices.Contains(r.Unreported, node.Num)
 		}
 	})
-	o.readPairs(s, d, r)
-	var toBalance int64 // chunks: the bytes to move, divided by the mean size of a chunk
+	o.readPairs(s, l, r)
+	var toBalance int64 // an estimate in chunks; outlook.Excess is the bytes to move
 	if outlook.Excess > 0 && s.Totals.Chunks > 0 {
-		toBalance = max(1, outlook.Excess/max(1, s.Totals.Bytes/s.Totals.Chunks))
+		meanChunkSize := max(1, s.Totals.Bytes/s.Totals.Chunks)
+		toBalance = max(1, outlook.Excess/meanChunkSize)
 	}
+	repairable := r.Under - r.Missing - r.Delayed // missing chunks have no source, and delayed ones wait on purpose
 	s.Queues = o.queues.measure(time.Now(), []health.Queue{
-		{Name: health.RepairQueue, Chunks: r.Under - r.Missing - r.Delayed + r.Misplaced},
+		{Name: health.RepairQueue, Chunks: repairable + r.Misplaced},
 		{Name: health.DrainQueue, Chunks: r.Draining},
-		{Name: health.BalanceQueue, Chunks: cmp.Or(d.Stripes.ToSplit(), toBalance)},
+		{Name: health.BalanceQueue, Chunks: cmp.Or(l.Stripes.ToSplit(), toBalance)},
 	})
 	if r.MassLoss() { // most of the work waits, so its rate predicts nothing
 		for i, queue := range s.Queues {
@@ -269,21 +280,21 @@ func (o *Overview) readRepair(s *health.Status, d *leader.Leader) {
 
 // readPairs fills in the facts about pairs, which are two shards of one stripe on the same DataNode. It adds nothing
 // in a cluster that never had pairs.
-func (o *Overview) readPairs(s *health.Status, d *leader.Leader, r *repair.Report) {
+func (o *Overview) readPairs(s *health.Status, l *leader.Leader, r *repair.Report) {
 	state := o.State.Freeze()
-	known := d.Pairs(state)
-	if !known.Used {
+	pairs := l.Pairs(state)
+	if !pairs.Used {
 		return
 	}
 	if r.Chunks > 0 {
-		s.DiskMargin = new(known.Promise(state.Nodes(), r.Margin, r.DiskMargin))
+		s.DiskMargin = new(pairs.Promise(state.Nodes(), r.Margin, r.DiskMargin))
 	}
 	for i := range s.DataNodes {
 		shown := &s.DataNodes[i]
 		node, _ := state.Node(dfs.NodeID(shown.ID))
-		shown.Slots = known.Nodes[node.Num].Slots
-		shown.SharedPairs = known.Nodes[node.Num].SharedPairs
-		shown.PairsUnchecked = known.Unchecked(&node)
+		shown.Slots = pairs.Nodes[node.Num].Slots
+		shown.SharedPairs = pairs.Nodes[node.Num].SharedPairs
+		shown.PairsUnchecked = pairs.Unchecked(&node)
 	}
 }
 
@@ -297,7 +308,8 @@ func (o *Overview) dataNodes(l *leader.Leader, now time.Time) []health.DataNode 
 			Disks: []health.Disk{},
 		}
 		if until := n.ExpectedUntil(now); !until.IsZero() {
-			node.MaintenanceUntil, node.Restarting = until.UTC(), !n.MaintenanceUntil.After(now)
+			node.MaintenanceUntil = until.UTC()
+			node.Restarting = !n.MaintenanceUntil.After(now) // it is expected back, but no maintenance is running
 		}
 		if l != nil {
 			l.Contacts.Describe(&node)
@@ -311,7 +323,7 @@ func (o *Overview) dataNodes(l *leader.Leader, now time.Time) []health.DataNode 
 
 // nameNodes asks all members in parallel for their status, and merges their new events into the history.
 func (o *Overview) nameNodes(ctx context.Context, members []protocol.Member) []health.NameNode {
-	own := o.Vitals() // first, so that nobody seems to lag by what is applied while it is asked
+	own := o.Vitals() // taken first, so that entries applied during the requests do not count as the others' lag
 	nodes := make([]health.NameNode, len(members))
 	cursors := make([]time.Time, len(members))
 	var asking sync.WaitGroup
@@ -324,15 +336,17 @@ func (o *Overview) nameNodes(ctx context.Context, members []protocol.Member) []h
 	}
 	asking.Wait()
 	clear(o.cursors)
+	leads := own.Follows == string(o.ID)
 	for i, m := range members {
 		n := &nodes[i]
 		n.ID, n.URL, n.RaftAddr, n.Role = string(m.ID), m.URL, m.RaftAddr, m.Role
-		// Lag is known only on the leader, and only of a member that has responded.
-		if n.Term > 0 && own.Follows == string(o.ID) && own.AppliedIndex > n.AppliedIndex {
+		reported := n.Term > 0 // the member has described its Raft state
+		lagKnown := leads && reported
+		if lagKnown && own.AppliedIndex > n.AppliedIndex {
 			n.Lag = own.AppliedIndex - n.AppliedIndex
 		}
 		o.cursors[m.ID] = cursors[i]
-		if n.Term == 0 { // it has not said how it is
+		if !reported {
 			n.Conflict = slices.Contains(o.Conflicts(), n.ID)
 		}
 	}
@@ -375,10 +389,11 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	defer cancel()
 	var reply protocol.MemberStatusReply
 	requestedAt := o.WallClock()
-	err := o.Others.Ask(ctx, peer.Request{Route: protocol.MemberStatus, To: protocol.Target{ID: m.ID, URL: m.URL}, Target: sinceTarget(since)}, nil, &reply)
+	to := protocol.Target{ID: m.ID, URL: m.URL}
+	err := o.Others.Ask(ctx, peer.Request{Route: protocol.MemberStatus, To: to, Target: sinceTarget(since)}, nil, &reply)
 	responded := o.WallClock()
 	switch {
-	case dfs.CodeOf(err) == dfs.NotFound:
+	case dfs.CodeOf(err) == dfs.NotFound: // its version does not have the route
 		return health.NameNode{Reachable: true, Outdated: true, Version: m.Version}, time.Time{}
 	case err != nil:
 		return health.NameNode{Problem: dfs.MessageOf(err), Unresolved: errors.As(err, new(*net.DNSError))}, time.Time{}
@@ -389,7 +404,8 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	if reply.NameNode.Loading {
 		return reply.NameNode, time.Time{}
 	}
-	if !reply.NameNode.Conflict && o.Leading() != nil { // the member itself needs a moment to find it
+	// The leader compares the logs too, because the member takes a moment to notice a conflict by itself.
+	if !reply.NameNode.Conflict && o.Leading() != nil {
 		conflict, err := o.ConflictWith(ctx, m.ID, reply.LastCommitted)
 		if err != nil { // no quorum confirms this leader, so the member may rightly be ahead
 			o.Logger.Debug("the log of a NameNode is compared later", "id", m.ID, "error", err)
@@ -398,11 +414,11 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	}
 	now := o.timeOfDay()
 	o.history.merge(reply.History, now)
-	known := reply.Time
-	if known.After(now) { // its events may be dated by a better time than its clock
-		known = now
+	knownUntil := reply.Time
+	if knownUntil.After(now) { // the member's wall clock is ahead, but it may date its events correctly
+		knownUntil = now
 	}
-	return reply.NameNode, known.Add(-overlap)
+	return reply.NameNode, knownUntil.Add(-overlap)
 }
 
 // withoutURL describes a member whose URL the state lacks. While other members run an outdated version, this

@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	// Events fall into three classes: changes by admins or by the cluster itself, starts of DataNodes, and all
-	// others. Each class has its own limit, so that neither a script nor a DataNode in a crash loop pushes out the
-	// other classes. The three limits must differ, because dropOldest tells the classes apart by them.
-	maxAdminEvents   = 300
-	maxJoined        = 200
-	maxOthers        = 500
+	// Each eventClass has its own limit, so that neither a script nor a DataNode in a crash loop pushes out the
+	// other classes.
+	maxAdminEvents = 300
+	maxJoined      = 200
+	maxOthers      = 500
+
 	maxText          = 500      // bytes of each text in an event
 	maxServerSamples = 20 * 360 // an hour of 20 busy servers; more servers get a shorter time
 	trafficSpan      = time.Hour
@@ -46,7 +46,7 @@ type topic struct {
 type history struct {
 	mu      sync.Mutex
 	all     health.History // each list sorted by time; guarded by mu
-	unsaved bool           // it has changed in more than traffic; guarded by mu
+	unsaved bool           // its events or its usage have changed since the last save; guarded by mu
 }
 
 // record adds an event of this NameNode. It dates the event after all known events of the same topic, even if those
@@ -55,7 +55,8 @@ func (h *history) record(e health.Event) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, known := range h.all.Events {
-		if e.Cause != "" && known.Cause == e.Cause && known.Subject == e.Subject && !known.Time.Before(e.Time) {
+		sameTopic := e.Cause != "" && topic{known.Cause, known.Subject} == topic{e.Cause, e.Subject}
+		if sameTopic && !known.Time.Before(e.Time) {
 			e.Time = known.Time.Add(time.Millisecond)
 		}
 	}
@@ -72,7 +73,8 @@ func (h *history) merge(other health.History, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.addEvents(other.Events)
-	for i := range other.Traffic { // JSON can read zones that it cannot write
+	// Convert to UTC, because encoding/json decodes some time zones that it refuses to encode.
+	for i := range other.Traffic {
 		other.Traffic[i].Time = other.Traffic[i].Time.UTC()
 	}
 	for i := range other.Usage {
@@ -82,12 +84,14 @@ func (h *history) merge(other health.History, now time.Time) {
 	h.all.Traffic = thinned(h.all.Traffic, other.Traffic, trafficTime, now, trafficSpan, health.TrafficInterval/2)
 	h.addServerTraffic(other.Servers)
 	usage := thinned(h.all.Usage, other.Usage, usageTime, now, usageSpan, usageInterval)
-	h.unsaved = h.unsaved || !slices.Equal(usage, h.all.Usage)
+	if !slices.Equal(usage, h.all.Usage) {
+		h.unsaved = true
+	}
 	h.all.Usage = usage
 }
 
-// addServerTraffic keeps the samples of servers that belong to a sample of the cluster. It is called
-// with mu held.
+// addServerTraffic merges in samples of single servers. It keeps a sample only while the history has a sample of the
+// whole cluster with the same time, and keeps at most the newest maxServerSamples. The caller holds mu.
 func (h *history) addServerTraffic(samples []health.ServerTraffic) {
 	all := h.all.Servers
 	for _, sample := range samples {
@@ -123,7 +127,8 @@ func thinned[T any](known, others []T, at func(T) time.Time, now time.Time, span
 	var last time.Time
 	return slices.DeleteFunc(all, func(sample T) bool {
 		t := at(sample)
-		if now.Sub(t) > span || t.Sub(now) > time.Minute || t.Sub(last) < interval {
+		outOfRange := now.Sub(t) > span || t.Sub(now) > time.Minute
+		if outOfRange || t.Sub(last) < interval {
 			return true
 		}
 		last = t
@@ -135,43 +140,56 @@ func compareEvents(a, b health.Event) int {
 	return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Observer, b.Observer), cmp.Compare(a.Message, b.Message))
 }
 
-// addEvents is called with mu held.
+// addEvents inserts the events that are new, with their texts cut to maxText. The caller holds mu.
 func (h *history) addEvents(events []health.Event) {
 	for _, e := range events {
 		e.Time = e.Time.UTC()
 		e.Observer, e.Kind, e.Subject, e.Message = cut(e.Observer), cut(e.Kind), cut(e.Subject), cut(e.Message)
 		e.Cause, e.State = cut(e.Cause), cut(e.State)
 		at, known := slices.BinarySearchFunc(h.all.Events, e, compareEvents)
-		if known || e.Time.Year() < 1970 || e.Time.Year() > 9000 { // JSON has years of four digits
+		absurdTime := e.Time.Year() < 1970 || e.Time.Year() > 9000 // JSON cannot encode years of over four digits
+		if known || absurdTime {
 			continue
 		}
-		h.all.Events, h.unsaved = slices.Insert(h.all.Events, at, e), true
-		h.dropOldest(e.Kind)
+		h.all.Events = slices.Insert(h.all.Events, at, e)
+		h.unsaved = true
+		h.dropOldest(classOf(e.Kind))
 	}
 }
 
-// dropOldest drops the oldest event of the class that kind belongs to, if that class is over its limit.
-func (h *history) dropOldest(kind string) {
-	most, count, oldest := boundOf(kind), 0, 0
+// eventClass is a group of kinds of events that share one limit.
+type eventClass int
+
+const (
+	adminEvents eventClass = iota // changes by admins, or by the cluster itself
+	joinEvents                    // starts of DataNodes
+	otherEvents
+)
+
+var classLimits = [...]int{adminEvents: maxAdminEvents, joinEvents: maxJoined, otherEvents: maxOthers}
+
+// dropOldest drops the oldest event of a class, if that class is over its limit.
+func (h *history) dropOldest(class eventClass) {
+	var count, oldest int
 	for i, e := range slices.Backward(h.all.Events) {
-		if boundOf(e.Kind) == most {
-			count, oldest = count+1, i
+		if classOf(e.Kind) == class {
+			count++
+			oldest = i
 		}
 	}
-	if count > most {
+	if count > classLimits[class] {
 		h.all.Events = slices.Delete(h.all.Events, oldest, oldest+1)
 	}
 }
 
-// boundOf returns the limit of the class of events that kind belongs to. The limit also identifies the class.
-func boundOf(kind string) int {
+func classOf(kind string) eventClass {
 	switch kind {
 	case health.Ordered, health.Automatic:
-		return maxAdminEvents
+		return adminEvents
 	case health.Joined:
-		return maxJoined
+		return joinEvents
 	}
-	return maxOthers
+	return otherEvents
 }
 
 // cut shortens a text to maxText bytes of valid UTF-8.
@@ -226,14 +244,15 @@ func (h *history) trends(now time.Time) (usage []health.Usage, elections int) {
 	return slices.Clone(h.all.Usage), elections
 }
 
-// load merges the saved history in. load returns nil content if there is none.
-func (h *history) load(load func() ([]byte, error), now time.Time) error {
-	content, err := load()
+// load merges the saved history in. read returns the content of its file, or nil if there is none.
+func (h *history) load(read func() ([]byte, error), now time.Time) error {
+	content, err := read()
 	if err != nil || content == nil {
 		return err
 	}
 	var kept health.History
-	if err := protocol.Decode(content, false, &kept); err != nil {
+	const refuseUnknown = false // a newer version may have saved more fields
+	if err := protocol.Decode(content, refuseUnknown, &kept); err != nil {
 		return err
 	}
 	h.merge(kept, now)
@@ -243,7 +262,7 @@ func (h *history) load(load func() ([]byte, error), now time.Time) error {
 // keep saves the history whenever it has changed, and once more when ctx ends. It saves only every saveInterval,
 // because the Raft log is on the same disk.
 func (h *history) keep(ctx context.Context, store func([]byte) error, logger hclog.Logger) {
-	failing := false
+	failing := false // the last save has failed: try again even without a change, and do not warn again
 	save := func() {
 		h.mu.Lock()
 		unsaved := h.unsaved

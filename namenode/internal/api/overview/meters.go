@@ -27,7 +27,9 @@ func (q *queues) measure(now time.Time, all []health.Queue) []health.Queue {
 	}
 	for i := range all {
 		queue := &all[i]
-		lengths := slices.DeleteFunc((*q)[queue.Name], func(l length) bool { return queue.Chunks == 0 || now.Sub(l.at) > rateWindow })
+		// Once a queue is empty, its next work is measured afresh.
+		obsolete := func(l length) bool { return queue.Chunks == 0 || now.Sub(l.at) > rateWindow }
+		lengths := slices.DeleteFunc((*q)[queue.Name], obsolete)
 		if queue.Chunks > 0 {
 			lengths = append(lengths, length{now, queue.Chunks})
 		}

@@ -28,8 +28,8 @@ func flag(is bool) float64 {
 	return 0
 }
 
-// collector shows how this NameNode is, and while it leads, the status that it gathered last
-// and the buckets.
+// collector exports the vitals of this NameNode. On the leader it also exports the status that was gathered last, and
+// the usage of the buckets.
 type collector struct {
 	*Overview
 	own     []gauge[*health.NameNode]

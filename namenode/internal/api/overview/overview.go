@@ -23,12 +23,13 @@ const (
 	// followerRounds makes a follower that has a leader run only one round in so many.
 	followerRounds = 5
 	// sharedFor is how long callers share one gathered status, however many dashboard pages are open.
-	sharedFor       = 250 * time.Millisecond
-	askTimeout      = 2 * time.Second // for another NameNode to say how it is
-	retryTimeout    = askTimeout / 4  // of that, for it to try the members that it does not reach
+	sharedFor = 250 * time.Millisecond
+
+	askTimeout      = 2 * time.Second // for another NameNode to send its status
+	retryTimeout    = askTimeout / 4  // the part of askTimeout in which that NameNode redials unreachable members
 	linkLossDelay   = 7 * time.Second // within which a NameNode notices that it no longer reaches another
-	lastSaveTimeout = 2 * time.Second // that the stop of a NameNode waits for the history
-	relayTimeout    = 2 * askTimeout  // for the leader, which asks the others first
+	lastSaveTimeout = 2 * time.Second // how long a stopping NameNode waits for its history to be saved
+	relayTimeout    = 2 * askTimeout  // for the leader to send its status, for which it asks the others first
 )
 
 // Asker sends a request to another NameNode: a *peer.Client.
@@ -97,24 +98,30 @@ func (o *Overview) getStatus(c *api.Request) (api.Reply, error) {
 	// Ask any NameNode that says that it leads, even if this NameNode does not hear it over Raft. Skip one of an
 	// outdated version, whose status would blame the network for that.
 	for _, n := range status.NameNodes {
-		if n.Follows == n.ID && n.ID != string(o.ID) && !n.Outdated {
-			if leaders := o.relay(c.Context(), &n); leaders != nil {
-				return o.showStatus(c, *leaders)
+		otherLeader := n.Follows == n.ID && n.ID != string(o.ID)
+		if otherLeader && !n.Outdated {
+			if relayed := o.relay(c.Context(), &n); relayed != nil {
+				return o.showStatus(c, *relayed)
 			}
 		}
 	}
 	return o.showStatus(c, *status)
 }
 
-// showStatus leaves out the directories that the caller may not read.
+// showStatus responds with a status. Paths that the caller may not read are removed from its off-site gaps.
 func (o *Overview) showStatus(c *api.Request, status health.Status) (api.Reply, error) {
-	hidden := func(text string) (hidden bool) {
-		path, badPath := dfs.ParsePath(text)
+	hidden := func(text string) bool {
+		path, err := dfs.ParsePath(text)
+		if err != nil {
+			return true
+		}
+		readable := false
 		o.State.Read(func(state *fsm.State) {
-			v, err := state.As(c.By)
-			hidden = badPath != nil || err != nil || !v.May(dfs.RightRead, path) || !v.Sees(dfs.Root, path)
+			if view, err := state.As(c.By); err == nil {
+				readable = view.May(dfs.RightRead, path) && view.Sees(dfs.Root, path)
+			}
 		})
-		return hidden
+		return !readable
 	}
 	status.Offsite = slices.Clone(status.Offsite) // callers share the status
 	for i, offsite := range status.Offsite {
@@ -128,29 +135,37 @@ func (o *Overview) showStatus(c *api.Request, status health.Status) (api.Reply, 
 }
 
 // relay fetches the status from a leader. It returns nil if that NameNode does not respond, or no longer leads.
-func (o *Overview) relay(ctx context.Context, leader *health.NameNode) *health.Status {
+func (o *Overview) relay(ctx context.Context, from *health.NameNode) *health.Status {
 	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 	var status health.Status
-	request := peer.Request{Route: protocol.GetStatus, To: protocol.Target{ID: dfs.NodeID(leader.ID), URL: leader.URL}, Target: protocol.GetStatus.Pattern + "?" + protocol.QueryOwn + "=true"}
+	request := peer.Request{
+		Route:  protocol.GetStatus,
+		To:     protocol.Target{ID: dfs.NodeID(from.ID), URL: from.URL},
+		Target: protocol.GetStatus.Pattern + "?" + protocol.QueryOwn + "=true",
+	}
 	if err := o.Others.Ask(ctx, request, nil, &status); err != nil || status.Leader == "" {
-		o.Logger.Debug("the leader gave no status", "leader", leader.ID, "error", err)
+		o.Logger.Debug("the leader gave no status", "leader", from.ID, "error", err)
 		return nil
 	}
 	status.AnsweredBy = string(o.ID)
 	return &status
 }
 
+// getHistory responds with the events and samples after the time in the query.
 func (o *Overview) getHistory(c *api.Request) (api.Reply, error) {
 	since, err := sinceOf(c)
-	if err == nil {
-		_, err = o.Status(c.Context()) // which fetches the news of the others
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if _, err := o.Status(c.Context()); err != nil { // gathering a status merges in the other NameNodes' events
+		return api.Reply{}, err
 	}
 	history := o.history.after(since)
-	if !o.isAdmin(c) { // they name keys and addresses
+	if !o.isAdmin(c) { // the events about changes name keys and addresses
 		history.Events = slices.DeleteFunc(history.Events, func(e health.Event) bool { return e.Kind == health.Ordered || e.Kind == health.Automatic })
 	}
-	return api.OK(history), err
+	return api.OK(history), nil
 }
 
 func (o *Overview) isAdmin(c *api.Request) (is bool) {
@@ -161,13 +176,15 @@ func (o *Overview) isAdmin(c *api.Request) (is bool) {
 	return is
 }
 
+// memberStatus responds to another NameNode with this NameNode's vitals and its recent history. It first redials the
+// members that it does not reach, so that the vitals are current.
 func (o *Overview) memberStatus(c *api.Request) (api.Reply, error) {
 	ctx, cancel := context.WithTimeout(c.Context(), retryTimeout)
 	defer cancel()
 	o.Raft.RetryLinks(ctx)
 	since, err := sinceOf(c)
 	reply := protocol.MemberStatusReply{History: o.history.after(since), NameNode: o.Vitals()}
-	if reply.NameNode.Problem == "" { // else the state may stand still
+	if reply.NameNode.Problem == "" { // with a problem, reading the state may hang
 		reply.LastCommitted = o.DescribeCommitted(o.EntryToCompare())
 	}
 	reply.Time = o.WallClock().UTC()
@@ -192,7 +209,9 @@ func sinceTarget(since time.Time) string {
 // marked protocol.Harmless change nothing, and record no event: a large locate would otherwise push the real changes
 // out of the history.
 func (o *Overview) Noting(e api.Endpoint) api.Endpoint {
-	if !e.Mutates() || e.Is(protocol.Harmless) || e.Permission != protocol.Admin && e.Permission != protocol.Own {
+	changesCluster := e.Mutates() && !e.Is(protocol.Harmless)
+	administrative := e.Permission == protocol.Admin || e.Permission == protocol.Own
+	if !changesCluster || !administrative {
 		return e
 	}
 	serve := e.Serve
@@ -242,8 +261,9 @@ func (o *Overview) Run(ctx context.Context) {
 	}()
 	rounds := 0
 	_ = leader.Every(ctx, roundInterval, func() { // ends with ctx alone
-		// A leader, and a NameNode without a leader, run every round.
-		if rounds++; o.Leading() != nil || o.Vitals().Follows == "" || rounds%followerRounds == 1 {
+		rounds++
+		isFollower := o.Leading() == nil && o.Vitals().Follows != ""
+		if !isFollower || rounds%followerRounds == 1 {
 			o.round(ctx)
 		}
 	})
@@ -264,7 +284,8 @@ func (o *Overview) round(ctx context.Context) {
 		return
 	}
 	if o.term != l.Term {
-		o.term, previous = l.Term, nil
+		o.term = l.Term
+		previous = nil // it was gathered before this term, so it cannot be compared
 		message := fmt.Sprintf("NameNode %s leads in term %d.", o.ID, l.Term)
 		handedOver := o.Raft.WasHandedOver(l.Term)
 		if handedOver {
@@ -284,7 +305,7 @@ func (o *Overview) round(ctx context.Context) {
 // recordLeaderless records an event when two rounds in a row have found no leader. Followers have to do that, since
 // only a leader records other findings. The next leader records the end.
 func (o *Overview) recordLeaderless(previous, status *health.Status) {
-	leaderless := func(s *health.Status) bool {
+	leaderless := func(s *health.Status) bool { // the cluster exists, and no reachable NameNode knows a leader
 		for _, n := range s.NameNodes {
 			if n.Reachable && n.Follows != "" {
 				return false

@@ -10,8 +10,8 @@ import (
 // traffic turns the counters of DataNodes and the calls of clients into samples. It
 // belongs to one goroutine.
 type traffic struct {
-	last  time.Time
-	nodes map[string]counters
+	last  time.Time           // of the last sample; zero before the first
+	nodes map[string]counters // the totals of each DataNode at that time
 }
 
 // counters holds either the totals of a DataNode since its start, or a sum of increases of such totals.
@@ -53,11 +53,13 @@ func (c *counters) rates(at time.Time, span time.Duration) health.Traffic {
 
 func (t *traffic) reset() { t.last, t.nodes = time.Time{}, nil }
 
-// sample returns the traffic since the last sample, when it is time for one: that of the cluster,
-// and that of each server that had any.
+// sample returns the traffic since the last sample: that of the cluster, and that of each server that had any. ok is
+// false if it is too early for a sample. It is also false on the first call and after the clock went back: those calls
+// only record the totals from which the next sample counts.
 func (t *traffic) sample(s *health.Status, requests *inspect.LatencyHistogram) (sample health.Traffic, servers []health.ServerTraffic, ok bool) {
 	span := s.Time.Sub(t.last)
-	if span >= 0 && span < health.TrafficInterval-roundInterval/2 {
+	const minSpan = health.TrafficInterval - roundInterval/2 // sample in the round that is nearest to the interval
+	if span >= 0 && span < minSpan {
 		return sample, nil, false
 	}
 	var total counters
@@ -67,22 +69,23 @@ func (t *traffic) sample(s *health.Status, requests *inspect.LatencyHistogram) (
 		if len(n.Disks) == 0 {
 			continue // it has not reported to this leader
 		}
-		now := countersOf(n)
-		nodes[n.ID] = now
+		after := countersOf(n)
+		nodes[n.ID] = after
 		before, known := t.nodes[n.ID]
-		if !known || before.incarnation != now.incarnation {
+		if !known || before.incarnation != after.incarnation { // a restart resets the totals
 			continue
 		}
 		var own counters
-		own.addGrowth(&before, &now)
-		total.addGrowth(&before, &now)
+		own.addGrowth(&before, &after)
+		total.addGrowth(&before, &after)
 		if n.Server != nil && own != (counters{}) {
 			servers = append(servers, health.ServerTraffic{Server: n.ID, Traffic: own.rates(s.Time, span)})
 		}
 	}
 	calls := requests.Take()
 	sample = total.rates(s.Time, span)
-	sample.Calls, sample.P50, sample.P99 = float64(calls.Total())/span.Seconds(), calls.Quantile(0.5), calls.Quantile(0.99)
+	sample.Calls = float64(calls.Total()) / span.Seconds()
+	sample.P50, sample.P99 = calls.Quantile(0.5), calls.Quantile(0.99)
 	ok = !t.last.IsZero() && span > 0
 	t.last, t.nodes = s.Time, nodes
 	return sample, servers, ok
