@@ -297,3 +297,33 @@ func TestAFileThatIsRewrittenOnFullDataNodesKeepsItsNewContent(t *testing.T) {
 		t.Errorf("%d of %d bytes are stored: %v", len(stored), len(large), err)
 	}
 }
+
+func TestAWriteOnAFullSpoolDiskChangesOnlyWhatItCounts(t *testing.T) {
+	site, spool := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2}), t.TempDir()
+	check(t, syscall.Mount("tmpfs", spool, "tmpfs", 0, "size=4m"))
+	t.Cleanup(func() { check(t, syscall.Unmount(spool, syscall.MNT_DETACH)) })
+	m := site.mount("--spool-dir", spool, "--commit-interval", "0s")
+	f, err := os.Create(m.dir + "/f")
+	check(t, err)
+	defer f.Close()
+	want := make([]byte, 2*mib)
+	write := func(letter string, length, offset int) (int, error) {
+		data := bytes.Repeat([]byte(letter), length)
+		n, err := syscall.Pwrite(int(f.Fd()), data, int64(offset))
+		copy(want[offset:], data[:max(n, 0)])
+		return n, err
+	}
+	_, tailErr := write("x", mib, mib)
+	_, err = write("A", 8<<10, 0) // it goes backwards, and so into the spool
+	check(t, errors.Join(tailErr, err))
+	if err := os.WriteFile(spool+"/filler", make([]byte, 4*mib), 0o600); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("filling the disk: %v", err)
+	}
+	if n, err := write("B", 64<<10, 0); n == 64<<10 {
+		t.Fatalf("the full disk has taken all: %v", err)
+	}
+	check(t, f.Sync())
+	if stored, err := os.ReadFile(site.mount().dir + "/f"); !bytes.Equal(stored, want) {
+		t.Errorf("the file begins with %.8q; want %.8q: %v", stored, want, err)
+	}
+}

@@ -97,7 +97,7 @@ func (b *Buffer) unstage() error {
 			if err != nil {
 				return err
 			}
-			if err := s.writeToSpool(part[:n], c.Offset); err != nil {
+			if _, err := s.writeToSpool(part[:n], c.Offset); err != nil {
 				return err
 			}
 			c = c.From(c.Offset + int64(n))
@@ -166,7 +166,7 @@ func (b *Buffer) placeAppends() error {
 			part := page[newOffset%PageSize:] // a write to the spool must lie within one page
 			n, err := s.read(part, c)
 			if err == nil {
-				err = other.Write(part[:n], newOffset)
+				_, err = other.Write(part[:n], newOffset)
 			}
 			if err != nil {
 				return b.public(err)

@@ -2,6 +2,7 @@ package writebuffer
 
 import (
 	"errors"
+	"io"
 	"os"
 	"sync/atomic"
 	"syscall"
@@ -47,27 +48,32 @@ func (s *Spool) Read(p []byte, offset int64) error {
 	return spoolError(err)
 }
 
-// Write stores p at offset. The bytes must lie within one page.
-func (s *Spool) Write(p []byte, offset int64) (err error) {
+// Write stores p at offset. The bytes must lie within one page. It returns how many bytes it has stored, also with an
+// error: a full disk still takes those that replace earlier ones.
+func (s *Spool) Write(p []byte, offset int64) (n int, err error) {
 	if s.file == nil {
 		file, err := os.CreateTemp(s.disk.dir, "dfs-spool-")
 		if err != nil {
-			return spoolError(err)
+			return 0, spoolError(err)
 		}
 		s.file, s.slots = file, make(map[int64]int64)
 		if err := os.Remove(file.Name()); err != nil {
-			return spoolError(err)
+			return 0, spoolError(err)
 		}
 	}
 	slot, known := s.slots[offset/PageSize]
 	if !known {
 		if slot, err = s.place(); err != nil {
-			return err
+			return 0, err
 		}
 		s.slots[offset/PageSize] = slot
 	}
-	_, err = s.file.WriteAt(p, slot+offset%PageSize)
-	return spoolError(err)
+	// os.File.WriteAt would not count the bytes of a short write.
+	if _, err := s.file.Seek(slot+offset%PageSize, io.SeekStart); err != nil {
+		return 0, spoolError(err)
+	}
+	n, err = s.file.Write(p)
+	return n, spoolError(err)
 }
 
 // place finds space for a page in the file.

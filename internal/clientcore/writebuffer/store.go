@@ -44,10 +44,10 @@ func (s *changeStore) write(p []byte, offset int64) (done int, _ error) {
 		at := offset + int64(done)
 		inPage := min(int64(len(p)-done), PageSize-at%PageSize)
 		n, err := s.writeSome(p[done:][:inPage], at)
+		done += n
 		if err != nil {
 			return done, cmp.Or(s.rejection, err) // a rejection is the real cause: it has sent the bytes to the spool
 		}
-		done += n
 	}
 	return done, nil
 }
@@ -69,7 +69,7 @@ func (s *changeStore) writeSome(p []byte, offset int64) (int, error) {
 	}
 	maySend := offset >= s.next && s.rejection == nil && s.scratch.writes.Hold(&s.writing)
 	if !maySend {
-		return len(p), s.writeToSpool(p, offset)
+		return s.writeToSpool(p, offset)
 	}
 	// A tail that fits a preallocated chunk needs no upload, so its commit takes only one Raft entry.
 	fitsPut := newTail <= frame.MaxReserved && newTail < s.chunkSize
@@ -78,7 +78,7 @@ func (s *changeStore) writeSome(p []byte, offset int64) (int, error) {
 			if !s.recordRejection(err) {
 				return 0, err
 			}
-			return len(p), s.writeToSpool(p, offset)
+			return s.writeToSpool(p, offset)
 		}
 	}
 	p = p[:min(int64(len(p)), s.chunkSize-int64(len(s.tail)))]
@@ -118,14 +118,15 @@ func (s *changeStore) appendToLog(p []byte, offset int64) error {
 	return err
 }
 
-func (s *changeStore) writeToSpool(p []byte, offset int64) error {
+// writeToSpool returns how many bytes the spool has taken, also with an error.
+func (s *changeStore) writeToSpool(p []byte, offset int64) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.spool.Write(p, offset); err != nil {
-		return err
+	n, err := s.spool.Write(p, offset)
+	if n > 0 {
+		s.changes.Put(Change{Offset: offset, End: offset + int64(n), Kind: Spooled})
 	}
-	s.changes.Put(Change{Offset: offset, End: offset + int64(len(p)), Kind: Spooled})
-	return nil
+	return n, err
 }
 
 // sendChunk makes a chunk of the beginning of the tail, which has enough for one.
@@ -155,7 +156,7 @@ func (s *changeStore) keepCopy(chunk []byte) {
 	}
 	for len(chunk) > 0 {
 		n := min(int64(len(chunk)), PageSize-s.copied%PageSize)
-		if s.copies.Write(chunk[:n], s.copied) != nil { // others need the space more
+		if _, err := s.copies.Write(chunk[:n], s.copied); err != nil { // others need the space more
 			s.dropCopies()
 			return
 		}
