@@ -37,7 +37,7 @@ func (fs *fileSystem) writesDirectly(flags uint32) bool {
 // so must not be committed by itself. A first part begins inside a page and ends exactly at the end of that page. The
 // next append within restWait counts as the rest. The caller holds the file's lock.
 func (h *handle) recordAppend(w *pendingWrite) (isPart bool) {
-	isRest := time.Since(h.splitAt) < restWait
+	isRest := h.awaitsRest()
 	offsetInPage := w.Offset % pageSize
 	fillsUpPage := offsetInPage != 0 && offsetInPage+int64(len(w.Data)) == pageSize
 	if fillsUpPage && !h.Direct {
@@ -48,6 +48,10 @@ func (h *handle) recordAppend(w *pendingWrite) (isPart bool) {
 	return isRest
 }
 
+// awaitsRest tells whether the first part of a split append may have arrived without its rest. The caller holds the
+// file's lock.
+func (f *file) awaitsRest() bool { return time.Since(f.splitAt) < restWait }
+
 // commitBetweenAppends is the periodic commit. It waits while only the first part of a split append has arrived.
 // Close and fsync need no such care, because the kernel does not let them run during a write.
 func (f *file) commitBetweenAppends(ctx context.Context) error {
@@ -55,7 +59,7 @@ func (f *file) commitBetweenAppends(ctx context.Context) error {
 		if err := f.Take(ctx); err != nil {
 			return err
 		}
-		if time.Since(f.splitAt) >= restWait {
+		if !f.awaitsRest() {
 			defer f.Give()
 			return f.CommitIfOpen()
 		}

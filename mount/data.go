@@ -163,6 +163,9 @@ func (fs *fileSystem) write(ctx context.Context, h *handle, w *pendingWrite) (in
 		h.Shown = max(h.Shown, w.Offset+int64(n))
 		h.openedEmpty = false
 	}
+	if fs.replaced.Load() && !w.Mapped && !h.awaitsRest() {
+		_ = h.CommitIfOpen() // the write is accepted; a failure leaves the file held or lost, as after a close
+	}
 	return n, err
 }
 

@@ -36,6 +36,9 @@ func (fs *fileSystem) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, name string
 	if (name == drainAttribute || name == reasonAttribute) && in.NodeId == inodes.RootID {
 		return fs.serveDrain(in, name, dest)
 	}
+	if name == replacedAttribute && in.NodeId == inodes.RootID {
+		return 0, fs.serveReplaced(in)
+	}
 	attribute, status := attributeOf(name)
 	if !status.Ok() && !posix.IsACL(name) {
 		return 0, status

@@ -67,7 +67,9 @@ func TestReplacingAMountLeavesNoGap(t *testing.T) {
 	replace()
 	m.shows("/log", "before")
 	_, err = f.WriteString(" and after")
-	check(t, errors.Join(err, f.Close(), old.cmd.Wait()))
+	check(t, err)
+	m.shows("/log", "before and after") // so no write waits in the old mount, to overwrite a later one
+	check(t, errors.Join(f.Close(), old.cmd.Wait()))
 	m.shows("/log", "before and after")
 	stop.Store(true)
 	looking.Wait()
