@@ -149,6 +149,7 @@ func (f *File[F]) Publish(how Naming) error {
 	if f.State() == Held && how != Linked && f.isLog(how) {
 		return nil
 	}
+	f.namingRefused = f.State() == Held
 	return err
 }
 

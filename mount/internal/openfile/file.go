@@ -55,6 +55,9 @@ type whileOpen struct {
 	// deletionKnown says that the changes are knowingly made to a deleted file: this mount has deleted it, or learned
 	// of the deletion before the changes were late. Otherwise a late commit to a deleted file fails.
 	deletionKnown bool
+	// namingRefused says that a rename or a link has failed because the file is Held. A script may have destroyed its
+	// input by then, and delete the file as a leftover. So even a deletion by this mount then saves the changes.
+	namingRefused bool
 
 	isNew      bool // the current open created the file, and nothing was committed since
 	unfinished bool // the file was created or changed since finishSave last told the cluster that it is whole

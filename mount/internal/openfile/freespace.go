@@ -134,12 +134,15 @@ func (f *File[F]) checkSpaceOf(h *Handle, growth int64) error {
 	return err
 }
 
-// reusesTruncated tells whether a write is admitted in spite of a rejection. On full DataNodes, a handle may write as
-// much as it has truncated, also while the file is held. A local disk would reuse the freed blocks, and "sort -o f f"
-// counts on that: the old content is gone already.
+// reusesTruncated tells whether a write is admitted although space or quota is lacking. A handle may write as much as
+// it has truncated, in whole blocks, also while the file is held. A local disk would reuse the freed blocks, and
+// "sort -o f f" counts on that: the old content is gone already.
 func (f *File[F]) reusesTruncated(h *Handle, growth int64, rejection error) bool {
-	fits := h.truncatedFrom > 0 && f.writeBuffer.Size()+growth <= h.truncatedFrom
-	return fits && dfs.CodeOf(rejection) == dfs.NoSpace
+	const block = 4 << 10 // of ext4
+	freed := (h.truncatedFrom + block - 1) / block * block
+	fits := freed > 0 && f.writeBuffer.Size()+growth <= freed
+	code := dfs.CodeOf(rejection)
+	return fits && (code == dfs.NoSpace || code == dfs.OverQuota)
 }
 
 // checkSpace refuses a write whose commit would certainly fail: shells do not check close, and a refused commit holds

@@ -175,7 +175,7 @@ func (f *File[F]) Release(h *Handle) {
 	f.closeIfUnused()
 }
 
-var errDeleted = dfs.Errorf(dfs.Conflict, "another client has deleted the file while this mount could not store its changes")
+var errDeleted = dfs.Errorf(dfs.Conflict, "the file was deleted while this mount could not store its changes")
 
 // saveIfDeleted handles a late commit (doc.go, rule 4) that failed because another client deleted the file while it
 // is still open here. That client has missed the changes, so they are saved locally and reported as lost. It then
@@ -203,7 +203,8 @@ func (f *File[F]) Removed() {
 	if f.State() == Closed {
 		return
 	}
-	f.deletionKnown = f.m.Nodes.Info(f.Node).Deleted // false if the file has another name
+	deleted := f.m.Nodes.Info(f.Node).Deleted // false if the file has another name
+	f.deletionKnown = deleted && !f.namingRefused
 	f.giveUpIfDeleted()
 	f.closeIfUnused()
 }

@@ -61,6 +61,7 @@ func (f *File[F]) apply(e event, cause error) {
 		f.retryLater(0)
 	case from == Held && to != Held:
 		f.m.heldFiles.Add(-1)
+		f.namingRefused = false
 		f.retryNow() // its unlocks can go, and it may be unused
 	}
 }

@@ -420,6 +420,13 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 			_ = r.close() // as a shell does
 			return r.Publish(Moved)
 		}, [...]string{"ok Closed 0123 -", "ok Closed 012AB -", "fails Held 0123 -", ended}},
+		{"a rename of a closed file, and its unlink", func(r *rig) error {
+			_ = r.close()        // as a shell does
+			_ = r.Publish(Moved) // as a script does whose trap removes the temporary file
+			r.remove()
+			r.Removed()
+			return r.m.Sync(r.ctx, SyncCommand)
+		}, [...]string{"ok Closed - -", "ok Closed - -", "fails Closed - ...AB", "fails Closed - ...AB"}},
 		{"an unlink, and a read", func(r *rig) error {
 			r.remove()
 			r.Removed()
@@ -822,6 +829,27 @@ func TestASavedFileThatLacksBytesSaysSo(t *testing.T) {
 		}
 		if saved := r.saved(); len(saved) != len(content) || !strings.HasSuffix(content, strings.TrimLeft(saved, "\x00")) {
 			r.t.Errorf("the %d saved bytes are not the end of the file", len(saved))
+		}
+	})
+}
+
+// Another writer takes the quota that the truncation has freed.
+func TestARewriteAtAFullQuotaIsHeld(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		r := next()
+		r.must(r.Truncate(r.ctx, r.h, 0), r.operator.SetQuota(r.ctx, r.dir, client.Quota{Bytes: 4}))
+		r.must(errorOf(r.operator.Upload(r.ctx, r.dir+"/g", strings.NewReader("0123"), client.UploadOptions{})))
+		r.must(r.write(Write{Data: []byte("32")}))
+		if got := r.result(r.sync()); got != "fails Held - -" {
+			t.Errorf("at the quota: %s", got)
+		}
+		r.must(r.write(Write{Data: []byte("10\n"), Offset: 2}))
+		if err := r.write(Write{Data: make([]byte, 4<<10), Offset: 5}); err == nil {
+			t.Error("it takes more than the freed block")
+		}
+		r.must(r.operator.SetQuota(r.ctx, r.dir, client.Quota{}))
+		if got := r.result(r.sync()); got != "ok Clean 3210\n -" {
+			t.Errorf("without the quota: %q", got)
 		}
 	})
 }
