@@ -68,7 +68,7 @@ func (fs *fileSystem) attrIn(v inodes.View) fuse.Attr {
 		Blocks:  uint64(entry.Size-entry.Holes+511) / 512, // of 512 bytes, rounded up
 		Blksize: blockSizeOf(entry),
 		Mode:    inodes.TypeOf(entry) | shownMode(v),
-		Owner:   fs.ids.shown(fs.storedOwner(v)),
+		Owner:   fs.ids.shown(storedOwner(v, fs.owner)),
 		Rdev:    uint32(unix.Mkdev(special.Major, special.Minor)),
 		Nlink:   uint32(max(1, entry.Links)), // of a directory, 1 tells find that subdirectories are not counted
 	}
@@ -107,7 +107,7 @@ func (fs *fileSystem) firstAttributes(at name, owner fuse.Owner, what newNode) (
 	kind := what.mode & syscall.S_IFMT
 	owner = fs.ids.stored(owner)
 	if above := fs.nodes.View(at.Dir); shownMode(above)&syscall.S_ISGID != 0 {
-		owner.Gid = fs.storedOwner(above).Gid
+		owner.Gid = storedOwner(above, fs.owner).Gid
 		if kind == syscall.S_IFDIR {
 			what.mode |= syscall.S_ISGID
 		}
@@ -305,7 +305,7 @@ func (fs *fileSystem) changesOf(in *fuse.SetAttrIn, v inodes.View) map[string]st
 	}
 	if gid, ok := in.GetGID(); ok {
 		// Several stored groups may show as one. Keep the present group if it already shows as gid.
-		stored := fs.storedOwner(v).Gid
+		stored := storedOwner(v, fs.owner).Gid
 		if fs.ids.shownGroup(stored) != gid {
 			stored = fs.ids.storedGroup(gid)
 		}

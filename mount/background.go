@@ -46,7 +46,7 @@ func (fs *fileSystem) background() {
 			if round%ownerRounds != 0 {
 				return
 			}
-			if above, err := fs.ownershipAbove(fs.ctx, fs.rootInfo().Path); err == nil { // else the old owners stay
+			if above, err := ownershipAbove(fs.ctx, fs.c, fs.rootInfo().Path); err == nil { // else the old owners stay
 				fs.nodes.SetAboveRoot(above)
 			}
 		})

@@ -18,7 +18,7 @@ import (
 // among all clients. Under a write delegation the creation may be queued, but is stored before anybody else can look.
 func (fs *fileSystem) Create(_ <-chan struct{}, in *fuse.CreateIn, text string, out *fuse.CreateOut) fuse.Status {
 	at := name{Dir: fs.nodes.Get(in.NodeId), Name: text}
-	t := fs.beginTry(in.Pid, at) // see paths.go for the two tries
+	t := fs.retries.beginTry(in.Pid, at) // see paths.go for the two tries
 	t.previous.drop()
 	status := fs.serve(&in.InHeader, func(ctx context.Context) error {
 		for range openTries {

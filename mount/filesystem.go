@@ -125,7 +125,7 @@ func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *clie
 	fs.nodes = inodes.NewTable(root, config.AttrTimeout, newFile)
 	if config.InheritOwner {
 		fs.nodes.InheritOwner = true
-		above, err := fs.ownershipAbove(ctx, entry.Path)
+		above, err := ownershipAbove(ctx, fs.c, entry.Path)
 		if err != nil {
 			return nil, err
 		}

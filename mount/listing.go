@@ -61,7 +61,7 @@ func (l *listing) advance(offset uint64) bool {
 func (fs *fileSystem) OpenDir(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	l := &listing{dir: fs.nodes.Get(in.NodeId)}
 	status := fs.serveTry(&in.InHeader, fs.nodes.LastName(l.dir), func(ctx context.Context, t try) error {
-		if expected, err := fs.expectedPath(t, l.dir); expected == nil {
+		if expected, err := t.expectedPath(fs.nodes, l.dir); expected == nil {
 			// The path is known to be outdated, or there is none to check, and ReadDir fetches the first page.
 			return err
 		}

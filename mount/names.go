@@ -45,7 +45,7 @@ func (fs *fileSystem) writableLocation(t try, at name) (location, error) {
 	if p.InSnapshot() {
 		return p, syscall.EROFS
 	}
-	p.Expected, err = fs.expectedPath(t, at.Dir)
+	p.Expected, err = t.expectedPath(fs.nodes, at.Dir)
 	return p, err
 }
 
@@ -148,7 +148,7 @@ func (fs *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, text string, out 
 			return syscall.EXDEV
 		}
 		if t.node == n { // the thread has found the source by a path; a source given by a descriptor has none to check
-			if source.Expected, err = fs.expectedPath(t, n); err != nil {
+			if source.Expected, err = t.expectedPath(fs.nodes, n); err != nil {
 				return err
 			}
 		}

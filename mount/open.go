@@ -109,7 +109,7 @@ func (fs *fileSystem) lookupToOpen(ctx context.Context, at name, pins bool) (_ *
 // Open implements fuse.RawFileSystem. It asks the cluster, unless a delegation covers the file: that is close-to-open.
 func (fs *fileSystem) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	n := fs.nodes.Get(in.NodeId)
-	t := fs.beginTry(in.Pid, fs.nodes.LastName(n))
+	t := fs.retries.beginTry(in.Pid, fs.nodes.LastName(n))
 	// See paths.go for the two tries. Thread 0 is in another PID namespace, so its second try cannot be recognized.
 	reopens := t.previous != nil && t.previous.node == n
 	if reopens || in.Pid == 0 {

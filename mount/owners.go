@@ -22,10 +22,10 @@ import (
 // file a name in another directory.
 
 // ownershipAbove returns what the root of a mount inherits from the directories above it that its key can see.
-func (fs *fileSystem) ownershipAbove(ctx context.Context, root string) (above inodes.Ownership, _ error) {
+func ownershipAbove(ctx context.Context, c *client.Client, root string) (above inodes.Ownership, _ error) {
 	for dir := root; dir != "/" && !above.Complete(); {
 		dir = path.Dir(dir)
-		entry, err := fs.c.Stat(ctx, dir)
+		entry, err := c.Stat(ctx, dir)
 		if errors.Is(err, client.ErrForbidden) || missing(err) {
 			continue
 		}
@@ -37,10 +37,10 @@ func (fs *fileSystem) ownershipAbove(ctx context.Context, root string) (above in
 	return above, nil
 }
 
-// storedOwner returns the owner of a node in the IDs of the cluster: its own, else the inherited one, else fs.owner.
-func (fs *fileSystem) storedOwner(v inodes.View) fuse.Owner {
-	uid := parseNumber(v.Above.UID, 10, fs.owner.Uid)
-	gid := parseNumber(v.Above.GID, 10, fs.owner.Gid)
+// storedOwner returns the owner of a node in the IDs of the cluster: its own, else the inherited one, else fallback.
+func storedOwner(v inodes.View, fallback fuse.Owner) fuse.Owner {
+	uid := parseNumber(v.Above.UID, 10, fallback.Uid)
+	gid := parseNumber(v.Above.GID, 10, fallback.Gid)
 	return fuse.Owner{
 		Uid: numericAttribute(v.Entry, dfs.AttrUID, 10, uid),
 		Gid: numericAttribute(v.Entry, dfs.AttrGID, 10, gid),
@@ -77,7 +77,7 @@ func (fs *fileSystem) withInherited(n *node, set map[string]string) map[string]s
 		return set
 	}
 	v := fs.nodes.View(n)
-	owner := fs.storedOwner(v)
+	owner := storedOwner(v, fs.owner)
 	all := make(map[string]string)
 	if _, has := v.Attributes.Get(dfs.AttrUID); !has {
 		all[dfs.AttrUID] = decimal(owner.Uid)

@@ -35,28 +35,28 @@ type try struct {
 }
 
 // beginTry finds out which try of a thread's call this is; at is the last name of the call's path. It removes the
-// thread's trail and retry from fs.retries. The caller must drop try.previous.
-func (fs *fileSystem) beginTry(thread uint32, at name) try {
-	t := try{trail: fs.retries.takeTrail(thread), previous: fs.retries.take(thread)}
-	t.first = !t.previous.repeats(at) && !fs.retries.mayRepeat(thread)
+// thread's trail and retry. The caller must drop try.previous.
+func (s *retries) beginTry(thread uint32, at name) try {
+	t := try{trail: s.takeTrail(thread), previous: s.take(thread)}
+	t.first = !t.previous.repeats(at) && !s.mayRepeat(thread)
 	return t
 }
 
 // expectedPath returns the path that a first try must check for a node, or nil if there is none to check. It returns
 // ESTALE if that path is already known to be outdated.
-func (fs *fileSystem) expectedPath(t try, n *node) (*inodes.Expected, error) {
+func (t try) expectedPath(nodes *inodes.Table[file], n *node) (*inodes.Expected, error) {
 	switch {
 	case !t.first:
 		return nil, nil
 	case t.node == n: // check the name by which this thread has found it
-		return fs.nodes.Expect(t.at, n)
+		return nodes.Expect(t.at, n)
 	}
-	return fs.nodes.Expect(fs.nodes.LastName(n), n)
+	return nodes.Expect(nodes.LastName(n), n)
 }
 
 // checkPath returns ESTALE if a first try has reached a node by another path than the one that the node has now.
 func (fs *fileSystem) checkPath(t try, n *node) error {
-	expected, err := fs.expectedPath(t, n)
+	expected, err := t.expectedPath(fs.nodes, n)
 	moved := expected != nil && expected.Path != fs.nodes.Info(n).Path
 	if err != nil || moved {
 		return fs.nodes.Failed(n, syscall.ESTALE)
@@ -67,7 +67,7 @@ func (fs *fileSystem) checkPath(t try, n *node) error {
 // serveTry is serve for a request that has two tries; at is the last name of the call's path. If a first try fails
 // with ESTALE, serveTry records a retry, by which the second try is recognized.
 func (fs *fileSystem) serveTry(in *fuse.InHeader, at name, do func(context.Context, try) error) fuse.Status {
-	t := fs.beginTry(in.Pid, at)
+	t := fs.retries.beginTry(in.Pid, at)
 	t.previous.drop()
 	status := fs.serve(in, func(ctx context.Context) error { return do(ctx, t) })
 	if status == fuse.Status(syscall.ESTALE) && t.first {
