@@ -12,11 +12,11 @@ import (
 // chunks get another form (change.go). Most changes start only if the free space holds the result of all changes
 // of their kind. placeGroups makes the same kind of check for new stripes.
 
-// conversion is stripes whose chunks are to get another form together.
+// conversion sums up a set of stripes whose chunks are to get another form together.
 type conversion struct {
-	bytes   int64                 // of the chunks in use
-	largest int64                 // of the shards
-	held    map[fsm.NodeNum]int64 // what the stripes take now
+	bytes   int64                 // the total size of the chunks in use
+	largest int64                 // the size of the largest shard
+	held    map[fsm.NodeNum]int64 // the bytes that the stripes take on each node now, which the conversion frees
 }
 
 func (c *conversion) add(shards []fsm.Chunk) {
@@ -50,11 +50,12 @@ func (s *site) shortfall(c *conversion, target dfs.Redundancy, limit int) int64 
 			racks.Add(n.Rack, bytes)
 		}
 	}
-	// The bytes of data that do not fit, times the space that the target takes for each.
-	return int64(float64(max(0, c.bytes-racks.Holds(int(target.Data), int(target.Parity), limit))) * target.Cost())
+	fitting := racks.Holds(int(target.Data), int(target.Parity), limit) // bytes of data
+	return int64(float64(max(0, c.bytes-fitting)) * target.Cost())
 }
 
-// leastShortfall is shortfall for the target or any narrower form with its parity.
+// leastShortfall returns the lowest shortfall of the target, of all narrower codes with its parity, and of
+// replicas that survive as many losses.
 func (s *site) leastShortfall(c *conversion, target dfs.Redundancy) int64 {
 	least := s.shortfall(c, dfs.Copies(target.Replication()), noLimit)
 	for ; target.Coded(); target.Data-- {
@@ -86,12 +87,13 @@ func (s *scanner) admit() {
 	kinds := make(map[kind][]*change)
 	for _, c := range s.changes {
 		switch {
-		case c.why < displaced && s.recent[c.stripe]: // optional, and its chunks would not be coded again yet
+		case c.why.optional() && s.recent[c.stripe]: // its chunks would not be coded again yet
 			c.blocked = recent
 		case c.why == wider && s.trashed[c.stripe]: // chunks in the trash would not be coded again
 			c.blocked = narrow
-		case c.why <= displaced: // the space is checked below; more urgent changes need no check
-			kinds[kind{c.why, c.target}] = append(kinds[kind{c.why, c.target}], c)
+		case !c.why.urgent(): // the space is checked below; urgent changes need no check
+			k := kind{c.why, c.target}
+			kinds[k] = append(kinds[k], c)
 		}
 	}
 	for k, changes := range kinds {
@@ -100,54 +102,61 @@ func (s *scanner) admit() {
 			continue
 		}
 		all := s.conversionOf(changes)
-		missing := s.leastShortfall(all, s.widest(k.target, all.largest)) // bytes of free space
-		if k.why == crowded {                                             // only a code that is spread over the racks helps
+		var missing int64 // bytes of free space
+		if k.why == crowded {
+			// Only a code that is spread over the racks helps, so no other form is considered.
 			missing = s.shortfall(all, k.target, s.rackLimit(k.target.Parity))
 		} else {
+			missing = s.leastShortfall(all, s.widest(k.target, all.largest))
 			s.MissingSpace += missing
 		}
-		if missing > 0 && k.why != displaced { // a displaced stripe only reports the shortfall
-			block(changes, noSpace)
+		if missing > 0 && k.why.optional() { // a displaced stripe only reports the shortfall
+			setBlocked(changes, noSpace)
 		}
 	}
 	s.changes = slices.DeleteFunc(s.changes, func(c *change) bool { return c.blocked != none })
 }
 
-func block(changes []*change, why cause) {
+func setBlocked(changes []*change, why cause) {
 	for _, c := range changes {
 		c.blocked = why
 	}
 }
 
-// admitWider unblocks the changes if there is a wider code that all their stripes fit into, and that saves space.
-// It tries the widest code first. The code must be spread over the racks, because the replicas that the chunks
-// have during the conversion will be.
+// admitWider decides on changes with the motive wider. It looks for the widest code that saves space, and into
+// which all narrower stripes fit. The changes of those stripes may start; all others are blocked. The code must
+// be spread over the racks, because the replicas that the chunks have during the conversion will be.
 func (s *scanner) admitWider(changes []*change, target dfs.Redundancy) {
-	block(changes, narrow)
+	setBlocked(changes, narrow)
 	// With less free space than this on a node, the chunks might be coded narrow again, and so on for ever.
 	headroom := 2 * s.conversionOf(changes).largest
 	for code := s.spread.widest(target, headroom); code.Coded(); code.Data-- {
-		changes = slices.DeleteFunc(changes, func(c *change) bool { return len(inUse(s.shardsOf(c))) >= int(code.Data) })
-		if s.shortfall(s.conversionOf(changes), code, s.spread.rackLimit(code.Parity)) == 0 && s.saves(changes, target, code) {
-			block(changes, none)
+		wideEnough := func(c *change) bool { return len(inUse(s.shardsOf(c))) >= int(code.Data) }
+		changes = slices.DeleteFunc(changes, wideEnough)
+		fits := s.shortfall(s.conversionOf(changes), code, s.spread.rackLimit(code.Parity)) == 0
+		if fits && s.savesSpace(changes, target, code) {
+			setBlocked(changes, none)
 			return
 		}
 	}
 }
 
-// saves tells whether stripes, and the chunks that wait for a stripe of the target, take less when they
-// are grouped anew. Chunks that fill no stripe stay replicas, so a few stripes may take more.
-func (s *scanner) saves(changes []*change, target, code dfs.Redundancy) bool {
-	var saved int64 // the bytes stored now, less those stored after the regrouping
+// savesSpace tells whether it saves space to regroup chunks into stripes of code, which is the target or narrower.
+// It simulates that for the chunks of the changes, together with the leftover chunks that wait for a stripe of
+// the target. Chunks that fill no stripe stay replicas, so regrouping a few stripes may cost space.
+func (s *scanner) savesSpace(changes []*change, target, code dfs.Redundancy) bool {
+	var saved int64
 	var g grouper
 	replicas := int64(code.Replication())
+	// Add the bytes that are stored now.
 	for _, c := range s.grouper.rest {
 		if c.code == s.spreadIf(c.spread).fit(target) {
 			saved += replicas * c.size
 			g.rest = append(g.rest, candidate{id: c.id, size: c.size, code: code})
 		}
 	}
-	for _, c := range changes[:min(len(changes), maxCandidates/dfs.MaxDataShards)] {
+	const maxStripes = maxCandidates / dfs.MaxDataShards // as many as one scan groups
+	for _, c := range changes[:min(len(changes), maxStripes)] {
 		for _, shard := range s.shardsOf(c) {
 			saved += shard.Size
 			if shard.Refs > 0 {
@@ -155,6 +164,7 @@ func (s *scanner) saves(changes []*change, target, code dfs.Redundancy) bool {
 			}
 		}
 	}
+	// Subtract the bytes that would be stored afterwards: the new stripes, and the replicas of the other chunks.
 	for _, group := range g.finish() {
 		saved -= int64(code.Parity) * group[0].size
 		for _, c := range group {
@@ -164,7 +174,7 @@ func (s *scanner) saves(changes []*change, target, code dfs.Redundancy) bool {
 	for _, c := range g.rest {
 		saved -= replicas * c.size
 	}
-	if code != target { // the last chunks may wait for a stripe of the target
+	if code != target { // the last chunks may keep their replicas, while they wait for a stripe of the target
 		saved -= int64(target.Data) * int64(code.Parity) * s.conversionOf(changes).largest
 	}
 	return saved > dfs.BlockSize
@@ -174,19 +184,19 @@ func (s *scanner) saves(changes []*change, target, code dfs.Redundancy) bool {
 // chunks with one data shard less, which needs one node less, and tries again, down to two data shards. Chunks
 // that still find no space end in s.unplaced.
 func (s *scanner) placeGroups(groups []group) {
-	var waiting []candidate
+	// Leftovers fill no group. Those whose code is too wide for the nodes with space may fill a narrower one.
+	var waiting []candidate // the chunks that are to be regrouped
 	s.grouper.rest = slices.DeleteFunc(s.grouper.rest, func(c candidate) bool {
-		full := s.spreadIf(c.spread).widest(c.code, c.size) != c.code
-		if full {
+		tooWide := s.spreadIf(c.spread).widest(c.code, c.size) != c.code
+		if tooWide {
 			waiting = append(waiting, c)
 		}
-		return full
+		return tooWide
 	})
-	// So far waiting has only chunks that fill no group, and whose code is too wide for the nodes with space.
-	leftovers := slices.Clone(waiting)
+	leftovers := slices.Clone(waiting) // with their original codes
 	for {
 		for _, g := range groups {
-			if s.spreadIf(g[0].spread).widest(g[0].code, g[0].size+dfs.BlockSize) == g[0].code || s.layOutGroup(g, s.random) != nil {
+			if s.hasSpaceFor(g) {
 				s.groups = append(s.groups, g)
 			} else {
 				waiting = append(waiting, g...)
@@ -203,9 +213,19 @@ func (s *scanner) placeGroups(groups []group) {
 		waiting = narrower.rest
 		s.narrowed = true
 	}
-	if len(s.groups) == 0 && len(waiting) == len(leftovers) { // no full group lacked space
+	onlyLeftovers := len(s.groups) == 0 && len(waiting) == len(leftovers)
+	if onlyLeftovers { // they wait for more chunks, not for space
 		s.grouper.rest = append(s.grouper.rest, leftovers...)
 	} else {
 		s.unplaced = waiting
 	}
+}
+
+// hasSpaceFor tells whether a group can become a stripe: either enough nodes have space for a shard, or a layout
+// can be found, which also uses existing replicas and the nodes' reserves.
+func (s *scanner) hasSpaceFor(g group) bool {
+	largest := g[0]
+	paritySize := largest.size + dfs.BlockSize // parity is a little longer than its data
+	widest := s.spreadIf(largest.spread).widest(largest.code, paritySize)
+	return widest == largest.code || s.layOutGroup(g, s.random) != nil
 }

@@ -10,14 +10,21 @@ import (
 // PairLosses is how many DataNodes a stripe with pairs is promised to survive. Two of them may have four shards.
 const PairLosses = 1
 
-// siteWithPairs returns the site as it would be with shards-per-server 2, or with 1.
+// Whether pairs are allowed: shards-per-server 2, or 1.
+const withPairs, withoutPairs = true, false
+
+// siteWithPairs returns the site as it would be if pairs were allowed, or if they were not.
 func siteWithPairs(v *View, allowed bool) *site {
 	other := *v
 	other.Pairs.Allowed = allowed
-	other.Pairs.Used = other.Pairs.Used || allowed
+	if allowed {
+		other.Pairs.Used = true
+	}
 	s := newSite(&other)
 	for _, n := range s.all {
-		n.lastingPairs = n.lastingPairs && (v.Pairs.Allowed || n.slots > 1) // do not assume pairs on an unheard node
+		if !v.Pairs.Allowed && n.slots <= 1 { // supposed pairs go only to nodes that have reported two slots
+			n.lastingPairs = false
+		}
 	}
 	return s
 }
@@ -35,15 +42,15 @@ func choices(single, paired *site) (all []protocol.PolicyChoice) {
 		}
 		all = append(all, choice)
 	}
-	add(dfs.Copies(dfs.DefaultReplication), false)
+	add(dfs.Copies(dfs.DefaultReplication), withoutPairs)
 	for parity := uint8(1); parity <= 2; parity++ {
 		if code := single.fit(dfs.Redundancy{Data: dfs.MaxDataShards, Parity: parity}); code.Coded() {
-			add(code, false)
+			add(code, withoutPairs)
 		}
 	}
 	for _, wanted := range []dfs.Redundancy{{Data: 4, Parity: 2}, {Data: 5, Parity: 3}} {
 		if code := paired.fit(wanted); paired.makesPairs(code) {
-			add(code, true)
+			add(code, withPairs)
 		}
 	}
 	if !slices.ContainsFunc(all, func(c protocol.PolicyChoice) bool { return c.Pairs }) {

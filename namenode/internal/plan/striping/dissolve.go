@@ -29,10 +29,12 @@ func (s *step) dissolve() {
 			s.setAside(stripe)
 		}
 	}
-	for ; len(f.changes) > 0 && s.dissolving < maxDissolving && s.visit(); f.changes = f.changes[1:] {
+	for ; len(f.changes) > 0 && s.dissolving < maxDissolving && s.takeVisit(); f.changes = f.changes[1:] {
 		c := f.changes[0]
-		// Optional changes (see admit) wait for repairs. They and displaced stripes also wait for new stripes.
-		if c.why < displaced && (s.Repairing || s.mending) || c.why < raised && len(f.groups) > 0 {
+		// The changes are sorted by urgency, so if this one must wait, all later ones must too.
+		waitsForRepair := c.why.optional() && (s.Repairing || s.mending)
+		waitsForEncoding := !c.why.urgent() && len(f.groups) > 0
+		if waitsForRepair || waitsForEncoding {
 			return
 		}
 		stripe := s.stripe(c.stripe)
@@ -40,17 +42,17 @@ func (s *step) dissolve() {
 			continue
 		}
 		shards := s.State.ShardsOf(stripe)
-		extra := s.extra(f, stripe, shards)
-		// Enough is dissolving: the next scan finds the rest again. A stripe with the motive unused is exempt.
-		if c.why != unused && s.dissolved > 0 && s.dissolved+extra > free/dissolveShare {
-			f.changes = nil
+		extra := s.extraBytes(f, stripe, shards)
+		overBudget := s.dissolvedBytes > 0 && s.dissolvedBytes+extra > free/dissolveShare
+		if overBudget && c.why != unused { // a stripe with at most one chunk in use frees space
+			f.changes = nil // the next scan finds them again
 			return
 		}
 		if s.obstacle(f, c, stripe, shards) != none {
 			continue
 		}
 		s.propose(&fsm.DissolveStripe{Stripe: c.stripe})
-		s.dissolved += extra
+		s.dissolvedBytes += extra
 		s.dissolving++
 		if s.active[c.stripe] == nil {
 			s.active[c.stripe] = &work{stripe: c.stripe}
@@ -71,7 +73,7 @@ func (s *step) setAside(stripe *fsm.Stripe) {
 	targets, _ := s.placeReplicas(shards, s.findings.replicasOf(stripe, shards))
 	for i, nums := range targets {
 		for _, num := range nums {
-			s.add(num, shards[i].Size)
+			s.addUsed(num, shards[i].Size)
 		}
 	}
 }
@@ -81,7 +83,7 @@ func (f *Findings) replicasOf(stripe *fsm.Stripe, shards []fsm.Chunk) []int {
 	counts := make([]int, len(shards))
 	for i := range shards {
 		if shards[i].Refs > 0 {
-			counts[i] = f.wantedOf(stripe, shards[i].ID)
+			counts[i] = f.replicationOf(stripe, shards[i].ID)
 		}
 	}
 	return counts
@@ -93,20 +95,27 @@ func (f *Findings) replicasOf(stripe *fsm.Stripe, shards []fsm.Chunk) []int {
 // stripe may use the nodes' reserves, because its replicas take less space than the stripe.
 func (s *site) placeReplicas(shards []fsm.Chunk, counts []int) (targets [][]fsm.NodeNum, fit bool) {
 	targets = make([][]fsm.NodeNum, len(shards))
-	planned := make(map[fsm.NodeNum]int64)
-	last := len(inUse(shards)) == 1 // only one chunk of the stripe is still in use
+	planned := make(map[fsm.NodeNum]int64) // bytes that this call has placed on each node
+	freeOn := func(num fsm.NodeNum) int64 { return s.nodes[num].FreeSpace() - planned[num] }
+	onlyChunk := len(inUse(shards)) == 1
 	fit = true
 	for i, c := range shards {
-		holders := s.those(c.Replicas, (*node).Serving)
+		holders := s.filter(c.Replicas, (*node).Serving)
 		for len(holders) < counts[i] {
-			others := s.numbers(func(n *node) bool { return n.working() && !slices.Contains(holders, n.Num) })
-			options := s.those(others, func(n *node) bool { return n.takes(planned[n.Num]+c.Size) || last && s.lends(n, c.Size, shards) })
+			others := s.nodesWhere(func(n *node) bool { return n.working() && !slices.Contains(holders, n.Num) })
+			options := s.filter(others, func(n *node) bool {
+				inReserve := onlyChunk && s.mayUseReserve(n, c.Size, shards)
+				return inReserve || n.takes(planned[n.Num]+c.Size)
+			})
 			if len(options) == 0 {
-				fit = fit && len(others) == 0
+				if len(others) > 0 { // there are nodes, but they lack space
+					fit = false
+				}
 				break
 			}
 			best := slices.MinFunc(options, func(a, b fsm.NodeNum) int {
-				return cmp.Or(s.sharingRack(holders, a)-s.sharingRack(holders, b), cmp.Compare(s.nodes[b].FreeSpace()-planned[b], s.nodes[a].FreeSpace()-planned[a]))
+				byRack := s.sharingRack(holders, a) - s.sharingRack(holders, b)
+				return cmp.Or(byRack, cmp.Compare(freeOn(b), freeOn(a)))
 			})
 			planned[best] += c.Size
 			holders = append(holders, best)
@@ -116,10 +125,10 @@ func (s *site) placeReplicas(shards []fsm.Chunk, counts []int) (targets [][]fsm.
 	return targets, fit
 }
 
-// placeAvoiding is placeReplicas without the node whose command has failed last, if there are others.
+// placeAvoiding is placeReplicas, but it avoids the failed node if the replicas fit on the others.
 func (s *site) placeAvoiding(failed fsm.NodeNum, shards []fsm.Chunk, counts []int) [][]fsm.NodeNum {
 	if n := s.nodes[failed]; n != nil && n.Writable {
-		n.Writable = false
+		n.Writable = false // only for this attempt
 		targets, fit := s.placeReplicas(shards, counts)
 		n.Writable = true
 		if fit {
@@ -130,6 +139,7 @@ func (s *site) placeAvoiding(failed fsm.NodeNum, shards []fsm.Chunk, counts []in
 	return targets
 }
 
+// sharingRack counts the holders that are on the rack of num.
 func (s *site) sharingRack(holders []fsm.NodeNum, num fsm.NodeNum) (count int) {
 	for _, holder := range holders {
 		if s.nodes[holder].Rack == s.nodes[num].Rack {
@@ -145,43 +155,50 @@ func (s *site) replicasFit(f *Findings, stripe *fsm.Stripe, shards []fsm.Chunk) 
 	return fit
 }
 
-// replicate gives the chunks of a dissolving stripe their replicas, and then drops it.
+// replicate gives the chunks of a dissolving stripe their replicas, and then proposes to drop the stripe. It returns
+// whether the stripe stays active.
 //
 // A stripe with an unreadable chunk is stuck: it cannot be dropped, since its other shards may yet bring that
 // chunk back. It must not hold up a drain either, so all its shards are moved off draining nodes.
-func (s *step) replicate(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn bool) {
+func (s *step) replicate(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (staysActive bool) {
 	if s.Outdated || s.postponed(stripe, shards) {
 		return false
 	}
 	live, serving := s.holders(shards, (*node).Live), s.holders(shards, (*node).Serving)
-	stuck, complete := s.margin(stripe, shards) < 0, true
-	wanted := make([]uint8, len(stripe.Data))
-	counts := s.findings.replicasOf(stripe, shards)
+	stuck := s.margin(stripe, shards) < 0
+	counts := s.findings.replicasOf(stripe, shards) // by shard: the replicas to reach
+	wanted := make([]uint8, len(stripe.Data))       // the counts of the chunks in use, which the drop checks again
 	for i := range shards {
 		if counts[i] > 0 {
 			wanted[i] = uint8(counts[i])
-		} else if stuck && len(live[i]) > 0 {
+		} else if stuck && len(live[i]) > 0 { // keep parity and deleted chunks, too
 			counts[i] = 1
 		}
 	}
-	targets := s.placeAvoiding(w.failed, shards, counts)
-	w.reserve = len(inUse(shards)) == 1
+	targets := s.placeAvoiding(w.failedNode, shards, counts)
+	w.reserve = len(inUse(shards)) == 1 // as placeReplicas has assumed
 	var tasks []*Task
+	complete := true // every shard has its count of sure replicas
 	for i, count := range counts {
 		// sure is the serving holders that are up, and have themselves reported the replica.
-		sure := s.those(serving[i], func(n *node) bool { return n.Up() && n.Inventoried && s.State.Reported(n.Num, shards[i].ID) })
+		sure := s.filter(serving[i], func(n *node) bool {
+			return n.Up() && n.Inventoried && s.State.Reported(n.Num, shards[i].ID)
+		})
+		keptSafely := count > 0 && len(sure) >= count
 		complete = complete && len(sure) >= count
 		switch {
 		case len(serving[i]) < count && obtainable(live, i, stripe): // make the replicas that it lacks
 			for _, num := range targets[i] {
 				tasks = append(tasks, &Task{kind: protocol.CommandReconstruct, node: num, shard: i})
 				if len(live[i]) == 0 {
-					break // it is decoded once, and copied then
+					break // a lost shard is decoded only once; a later step copies the result
 				}
 			}
-		case stuck && count > 0 && len(sure) >= count && !s.Partition: // empty the draining nodes
-			for _, num := range s.those(live[i], func(n *node) bool { return !n.Serving() && n.Steady }) {
-				tasks = append(tasks, &Task{kind: protocol.CommandTrim, node: num, shard: i, victims: []int{i}, retained: sure, keep: count})
+		case stuck && keptSafely && !s.Partition: // empty the draining nodes
+			for _, num := range s.filter(live[i], func(n *node) bool { return !n.Serving() && n.Steady }) {
+				tasks = append(tasks, &Task{
+					kind: protocol.CommandTrim, node: num, shard: i, victims: []int{i}, retained: sure, keep: count,
+				})
 			}
 		}
 	}
@@ -190,5 +207,5 @@ func (s *step) replicate(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesO
 		return false
 	}
 	s.assign(w, shards, tasks...)
-	return complete || len(tasks) > 0
+	return complete || len(tasks) > 0 // a complete stripe stays active until its pending trims have ended
 }

@@ -23,18 +23,18 @@ type drainCheck struct {
 
 // newDrainCheck changes the site's nodes to how they will be in the end: writable, and without garbage.
 func newDrainCheck(s *site) *drainCheck {
-	const usable = 0.9 // of the free space: the planners will not pack it as tightly as this does
+	const usable = 0.9 // of the free space: the planners will not pack it as tightly as the simulation does
 	for _, n := range s.all {
 		n.Used -= s.Garbage[n.Num]
 		n.Free += s.Garbage[n.Num]
 		n.Usable = int64(usable * float64(n.Free))
-		n.EmptiestDisk = 0 // it says what fits now, not in the end
-		n.Writable = true  // one that is starting will be
+		n.EmptiestDisk = 0 // means unknown: the reported value says what fits now, not in the end
+		n.Writable = true  // a node that is starting will become writable
 	}
 	return &drainCheck{site: s}
 }
 
-// CheckDrain finds out whether the other DataNodes can take what one holds, besides what other drains
+// CheckDrain finds out whether the other DataNodes can take the chunks of node num, besides what other drains
 // and repair will bring them. It looks at all files, as Scan does.
 func CheckDrain(v *View, num fsm.NodeNum) DrainOutlook {
 	s := newScanner(v)
@@ -45,37 +45,43 @@ func CheckDrain(v *View, num fsm.NodeNum) DrainOutlook {
 	leaving.counts = false
 	leaving.Service = fsm.Draining
 	d := newDrainCheck(s.site)
-	needed := false // the node holds something at all
-	s.chunks(func(c *fsm.Chunk, wanted wantedStorage) {
-		needed = needed || slices.Contains(c.Replicas, num)
-		if stripe := s.State.StripeOf(c.ID); stripe != nil && stripe.Phase != fsm.Encoding {
-			s.wanted[c.ID] = wanted.wanted
-		} else if s.hasLiveReplica(c) {
-			d.replicate([]fsm.Chunk{*c}, []int{int(wanted.wanted)})
+	holdsAnything := false // without chunks on the node, its drain always finishes
+	const alsoUncodable = true
+	s.walkChunks(func(c *fsm.Chunk, want wantedStorage) {
+		if slices.Contains(c.Replicas, num) {
+			holdsAnything = true
 		}
-	}, true) // also the chunks whose size cannot be coded
+		if stripe := s.State.StripeOf(c.ID); stripe != nil && stripe.Phase != fsm.Encoding {
+			s.wanted[c.ID] = want.replication // for replicasOf; the chunk is placed with its stripe, below
+		} else if s.hasLiveReplica(c) {
+			d.replicate([]fsm.Chunk{*c}, []int{int(want.replication)})
+		}
+	}, alsoUncodable)
 	var narrower []*fsm.Stripe // stripes that must be re-encoded with fewer shards
 	for stripe := range s.State.Stripes {
 		shards := s.State.ShardsOf(stripe)
-		needed = needed || s.heldBy(shards, func(n *node) bool { return n == leaving })
+		if !holdsAnything {
+			holdsAnything = s.heldBy(shards, func(n *node) bool { return n == leaving })
+		}
 		switch counts := s.replicasOf(stripe, shards); {
 		case stripe.Phase == fsm.Encoding: // its chunks were counted as replicas above
-		// Its chunks will get their replicas back.
-		case stripe.Phase == fsm.Dissolving || slices.Max(counts) > stripe.Code().Replication():
-			d.replicate(shards, counts)
-		// move charges the shards to their new nodes, if it finds some.
-		case !s.settled(stripe, shards) && !d.move(stripe, shards) && s.heldBy(shards, (*node).leaving):
-			narrower = append(narrower, stripe)
+		case stripe.Phase == fsm.Dissolving, slices.Max(counts) > stripe.Code().Replication():
+			d.replicate(shards, counts) // its chunks will get their replicas back
+		case !s.settled(stripe, shards):
+			relocated := d.tryRelocate(stripe, shards)
+			if !relocated && s.heldBy(shards, (*node).leaving) {
+				narrower = append(narrower, stripe)
+			}
 		}
 	}
-	if !needed {
+	if !holdsAnything {
 		return DrainOutlook{}
 	}
 	d.recode(&s.Findings, narrower)
 	return d.DrainOutlook
 }
 
-// enoughNodes tells whether so many replicas are possible at all, and notes it if not.
+// enoughNodes tells whether enough nodes remain for so many replicas. If not, it records that in the outlook.
 func (d *drainCheck) enoughNodes(replicas int) bool {
 	nodes := d.count((*node).working)
 	if nodes < replicas {
@@ -86,26 +92,27 @@ func (d *drainCheck) enoughNodes(replicas int) bool {
 }
 
 // replicate simulates giving chunks their counts of replicas, and adds what does not fit to MissingSpace.
+// Only chunks that a draining node holds can add to it: the others do not hold up a drain.
 func (d *drainCheck) replicate(chunks []fsm.Chunk, counts []int) {
 	targets, _ := d.placeReplicas(chunks, counts)
 	for i, c := range chunks {
 		for _, num := range targets[i] {
-			d.add(num, c.Size)
+			d.addUsed(num, c.Size)
 		}
-		lacking := counts[i] - len(d.those(c.Replicas, (*node).Serving)) - len(targets[i])
+		lacking := counts[i] - len(d.filter(c.Replicas, (*node).Serving)) - len(targets[i])
 		if lacking > 0 && d.heldBy(chunks, (*node).leaving) && d.enoughNodes(counts[i]) {
 			d.MissingSpace += int64(lacking) * c.Size
 		}
 	}
 }
 
-// move tells whether a stripe can keep its code on the remaining nodes. If so, it charges the moved shards to
-// their new nodes.
-func (d *drainCheck) move(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
+// tryRelocate simulates moving the shards of a stripe to the remaining nodes, and charges the shards to those
+// nodes. It returns false, and charges nothing, if the stripe cannot keep its code there.
+func (d *drainCheck) tryRelocate(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 	retained := d.eventualRetained(shards, stripe.Parity, (*node).takes)
 	for i, retainedNode := range retained {
 		if !slices.Contains(shards[i].Replicas, retainedNode) {
-			d.add(retainedNode, shards[i].Size)
+			d.addUsed(retainedNode, shards[i].Size)
 		}
 	}
 	return retained != nil
@@ -115,7 +122,8 @@ func (d *drainCheck) move(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 // new stripes, and also for the temporary replicas of one stripe at a time.
 func (d *drainCheck) recode(f *Findings, stripes []*fsm.Stripe) {
 	var all conversion
-	var working int64 // bytes of temporary space: the data of the largest stripe
+	var temporary int64 // bytes: the data of the largest stripe
+	// All stripes are estimated with one code: the fewest data shards and the most parity of any of them.
 	target := dfs.Redundancy{Data: dfs.MaxDataShards}
 	for _, stripe := range stripes {
 		shards := d.State.ShardsOf(stripe)
@@ -123,15 +131,15 @@ func (d *drainCheck) recode(f *Findings, stripes []*fsm.Stripe) {
 			continue
 		}
 		all.add(shards)
-		working = max(working, int64(len(stripe.Data))*shards[len(shards)-1].Size)
+		temporary = max(temporary, int64(len(stripe.Data))*largestShard(shards))
 		target.Data = min(target.Data, stripe.Code().Data)
 		target.Parity = max(target.Parity, stripe.Parity)
 		if !d.replicasFit(f, stripe, shards) {
-			d.MissingSpace = max(d.MissingSpace, d.extra(f, stripe, shards))
+			d.MissingSpace = max(d.MissingSpace, d.extraBytes(f, stripe, shards))
 		}
 	}
 	if all.bytes > 0 {
-		all.bytes += working
+		all.bytes += temporary
 		d.MissingSpace += d.leastShortfall(&all, d.widest(target, all.largest))
 	}
 }

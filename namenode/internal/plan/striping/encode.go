@@ -26,21 +26,23 @@ func (s *site) layOut(data []fsm.Chunk, parity uint8, limit int, freed []fsm.Chu
 	for i := range data {
 		sizes[i] = data[i].Size
 	}
-	shards := slices.Concat(data, slices.Repeat([]fsm.Chunk{{Size: dfs.ParitySize(sizes)}}, int(parity)))
+	paritySize := dfs.ParitySize(sizes)
+	shards := slices.Concat(data, slices.Repeat([]fsm.Chunk{{Size: paritySize}}, int(parity)))
 	for _, reserve := range []bool{false, true} {
 		targets := func(shard int) []fsm.NodeNum {
 			takers := s.takers(shards[shard].Size, random)
 			if !reserve {
 				return takers
 			}
-			current := func(n *node) bool { return n.Heard }
-			return append(s.those(takers, current), s.numbers(func(n *node) bool { return s.lends(n, shards[shard].Size, freed) })...)
+			heard := s.filter(takers, func(n *node) bool { return n.Heard }) // this leader knows their disks
+			inReserve := s.nodesWhere(func(n *node) bool { return s.mayUseReserve(n, shards[shard].Size, freed) })
+			return append(heard, inReserve...)
 		}
 		options := s.holders(shards, (*node).working)
 		for shard := len(data); shard < len(shards); shard++ {
 			options[shard] = targets(shard)
 		}
-		mayPair := s.newPairRule(codeOf(len(shards), parity), shards[len(data)].Size, reserve)
+		mayPair := s.newPairRule(codeOf(len(shards), parity), paritySize, reserve)
 		if m := s.matchWith(options, limit, mayPair); m.extend(targets) {
 			return &layout{shards, m.retained, reserve}
 		}
@@ -57,7 +59,10 @@ func (s *site) layOutGroup(g group, random *rand.Rand) *layout {
 	for i, c := range g {
 		data[i], _ = s.State.Chunk(c.id)
 	}
-	return s.layOut(data, g[0].code.Parity, s.spreadIf(g[0].spread).rackLimit(g[0].code.Parity), data, random)
+	parity := g[0].code.Parity
+	limit := s.spreadIf(g[0].spread).rackLimit(parity)
+	freed := data // the excess replicas of the same chunks are trimmed after the seal
+	return s.layOut(data, parity, limit, freed, random)
 }
 
 // data returns the IDs of the data chunks.
@@ -70,16 +75,16 @@ func (l *layout) data() (ids []dfs.ChunkID) {
 	return ids
 }
 
-// parity returns the bytes of the parity chunks.
-func (l *layout) parity() int64 {
-	return int64(len(l.shards)-len(l.data())) * l.shards[len(l.shards)-1].Size
+// parityBytes returns the total size of the parity chunks.
+func (l *layout) parityBytes() int64 {
+	return int64(len(l.shards)-len(l.data())) * largestShard(l.shards)
 }
 
 // begin proposes a new stripe, and reserves its space.
 func (s *step) begin(command fsm.Command, l *layout) {
 	for i, retainedNode := range l.retained {
 		if !slices.Contains(l.shards[i].Replicas, retainedNode) {
-			s.add(retainedNode, l.shards[i].Size)
+			s.addUsed(retainedNode, l.shards[i].Size)
 		}
 	}
 	s.proposals = append(s.proposals, Proposal{command, l})
@@ -101,17 +106,21 @@ func (s *step) encode() {
 	if s.Outdated || s.Partition {
 		f.groups = nil
 	}
-	// Narrowed groups wait too if work was under way at the scan, since that may have freed space for wider ones.
-	if s.Repairing && !s.shortOfSpace() || s.mending || len(f.amiss) > 0 || f.narrowed && s.busyAtScan {
+	waitsForRepair := s.Repairing && !s.shortOfSpace()
+	waitsForStripes := s.mending || len(f.unsettled) > 0
+	waitsForScan := f.narrowed && s.busyAtScan // the work during the last scan may have freed space for wider groups
+	if waitsForRepair || waitsForStripes || waitsForScan {
 		return
 	}
-	var inFlight int64
+	var inFlight int64 // bytes of parity; see encodeShare
 	for _, w := range s.active {
-		inFlight += w.parity
+		inFlight += w.parityBytes
 	}
 	free, _ := s.freeSpace()
 	limit := s.encodingLimit()
-	for active := len(s.active); len(f.groups) > 0 && s.encoding < limit && active < 2*limit && s.visit(); f.groups = f.groups[1:] {
+	active := len(s.active) // includes sealed stripes that await their trims, and the stripes proposed below
+	belowLimits := func() bool { return s.encoding < limit && active < 2*limit }
+	for ; len(f.groups) > 0 && belowLimits() && s.takeVisit(); f.groups = f.groups[1:] {
 		g := f.groups[0]
 		l := s.layOutGroup(g, s.random)
 		if l == nil {
@@ -120,18 +129,19 @@ func (s *step) encode() {
 			}
 			continue
 		}
-		if inFlight > 0 && inFlight+l.parity() > free/encodeShare {
+		if inFlight > 0 && inFlight+l.parityBytes() > free/encodeShare {
 			return
 		}
-		inFlight += l.parity()
+		inFlight += l.parityBytes()
 		s.begin(&fsm.BeginStripe{Data: l.data(), Parity: g[0].code.Parity}, l)
 		active++
 	}
 }
 
-// stillWanted tells whether the chunks of a group are as the scan found them.
+// stillWanted tells whether a group can still become a stripe: enough nodes are up, and since the scan none of its
+// chunks has been deleted or put into a stripe.
 func (s *site) stillWanted(g group) bool {
-	return s.possible(g[0].code) && !slices.ContainsFunc(g, func(c candidate) bool {
+	return s.canEncode(g[0].code) && !slices.ContainsFunc(g, func(c candidate) bool {
 		chunk, _ := s.State.Chunk(c.id)
 		return chunk.Refs == 0 || s.State.StripeOf(c.id) != nil
 	})
@@ -140,40 +150,48 @@ func (s *site) stillWanted(g group) bool {
 // convert takes a stripe in the phase Encoding one step on. The steps are: the retained nodes fetch their data
 // chunks, one encodes, another audits, and the stripe is sealed. The switch tests for the last step first. After
 // any failure the stripe is dropped: no replica was touched, and the next scan finds its chunks again.
-func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn bool) {
+func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (staysActive bool) {
 	data := len(stripe.Data)
 	lacking := s.lacking(w.retained, shards)
 	if w.failure != "" {
-		if s.failure == "" {
+		if s.encodeFailure == "" {
 			s.failingSince = s.now
 		}
-		s.failure = w.failure
+		s.encodeFailure = w.failure
 	}
 	if s.startsOf(pairRetained(w.retained)) != w.starts {
-		w.proved = nil // while a DataNode is stopped, its chunk files may be moved to other disks
+		w.proved = nil // audit again: while a DataNode is stopped, its chunk files may be moved to other disks
 	}
-	// No trim checks the pairs of a replacement again, so their audit is the last step before the seal.
-	awaitsTrims := s.mayBeTrimming(stripe) || s.mayBeTrimming(s.stripe(stripe.Replaces)) // such trims rely on other retained nodes
+	encoded := w.encoder != 0
+	hasPairs := len(pairRetained(w.retained)) > 0
+	// Pending trims rely on other retained nodes, so the seal waits for them. With pairs the audit waits too, and so is
+	// the last step before the seal: no trim checks the pairs of a replacement again.
+	awaitsTrims := s.mayBeTrimming(stripe) || s.mayBeTrimming(s.stripe(stripe.Replaces))
 	switch {
-	// No retained nodes are known, a task has failed, a retained node is not up, or a shard is lacking after encoding.
-	case w.retained == nil, w.failure != "", len(s.those(w.retained, (*node).Up)) < len(shards), w.encoder != 0 && lacking != nil:
+	case w.retained == nil, // begun by an earlier leader, or the seal was refused
+		w.failure != "",
+		len(s.filter(w.retained, (*node).Up)) < len(shards),
+		encoded && lacking != nil:
 		s.propose(&fsm.DropStripe{Stripe: stripe.ID})
 		return false
-	case awaitsTrims && (w.proved != nil || w.encoder != 0 && len(pairRetained(w.retained)) > 0): // wait
+	case awaitsTrims && w.proved != nil: // the seal waits
+	case awaitsTrims && encoded && hasPairs: // the audit waits
 	case w.proved != nil: // audited: seal
 		s.propose(&fsm.SealStripe{Stripe: stripe.ID, Retained: w.retained, Checksums: w.proved})
 		w.reserve = false
-		if len(pairRetained(w.retained)) > 0 {
+		if hasPairs {
 			w.audited = w.retained
 		}
 		w.retained = nil // if the seal is refused, the stripe is dropped
 	case w.encoder != 0: // encoded: audit
 		w.starts = s.startsOf(pairRetained(w.retained))
 		if others := s.auditors(w, data); len(others) > 0 {
-			s.assign(w, shards, &Task{kind: protocol.CommandAudit, node: s.idlest(others, protocol.CommandAudit), shard: data, retained: w.retained})
+			auditor := s.idlest(others, protocol.CommandAudit)
+			s.assign(w, shards, &Task{kind: protocol.CommandAudit, node: auditor, shard: data, retained: w.retained})
 		}
 	case len(lacking) > 0 && lacking[0] < data: // fetch the data chunks first
-		s.assign(w, shards, reconstructions(w.retained, shards, slices.DeleteFunc(lacking, func(shard int) bool { return shard >= data }))...)
+		lackingData := slices.DeleteFunc(lacking, func(shard int) bool { return shard >= data })
+		s.assign(w, shards, reconstructions(w.retained, shards, lackingData)...)
 	case w.reserve: // the retained nodes of the parity each encode for themselves
 		var tasks []*Task
 		for i, retainedNode := range w.retained[data:] {
@@ -201,10 +219,10 @@ func (s *step) auditors(w *work, data int) []fsm.NodeNum {
 		encoders = w.retained[data:]
 	}
 	idle := func(n *node) bool { return !slices.Contains(encoders, n.Num) }
-	if retained := s.those(w.retained, idle); len(retained) > 0 {
+	if retained := s.filter(w.retained, idle); len(retained) > 0 {
 		return retained
 	}
-	return s.numbers(func(n *node) bool { return n.working() && idle(n) })
+	return s.nodesWhere(func(n *node) bool { return n.working() && idle(n) })
 }
 
 // idlest returns the node with the fewest bytes in tasks of a kind.
@@ -212,9 +230,9 @@ func (s *step) idlest(nums []fsm.NodeNum, kind string) fsm.NodeNum {
 	return slices.MinFunc(nums, func(a, b fsm.NodeNum) int { return cmp.Compare(s.loadOf(a).bytes[kind], s.loadOf(b).bytes[kind]) })
 }
 
-// reconstructions are the tasks that bring some shards to their retained nodes.
-func reconstructions(retained []fsm.NodeNum, shards []fsm.Chunk, some []int) (tasks []*Task) {
-	for _, shard := range some {
+// reconstructions returns the tasks that bring the shards with the given indexes to their retained nodes.
+func reconstructions(retained []fsm.NodeNum, shards []fsm.Chunk, indexes []int) (tasks []*Task) {
+	for _, shard := range indexes {
 		t := &Task{kind: protocol.CommandReconstruct, node: retained[shard], shard: shard}
 		if partner := partnerOf(retained, shard); partner >= 0 {
 			t.partner = shards[partner].ID

@@ -22,27 +22,28 @@ func (n *node) spare() int64 { return max(0, int64(nearFull*float64(n.Used+n.Fre
 // takes tells whether the node can be given a shard of size bytes now.
 func (n *node) takes(size int64) bool { return n.working() && n.Takes(size+fileOverhead) }
 
-// mayTake is takes for the time when all nodes that are expected back are there.
+// mayTake predicts takes for the time when all nodes that are expected back have returned.
 func (n *node) mayTake(size int64) bool {
+	hasSpace := n.Free >= size+fileOverhead && n.HasDiskFor(size+fileOverhead)
 	// A failing node reports no space, but is assumed to have some when its disks work again.
-	return n.counts && (n.Failing || n.Free >= size+fileOverhead && n.HasDiskFor(size+fileOverhead))
+	return n.counts && (hasSpace || n.Failing)
 }
 
-// lends tells whether a node may store a chunk in its reserve. It may only if it gets the space back later, when
-// its replicas of the freed chunks are trimmed.
-func (s *site) lends(n *node, size int64, freed []fsm.Chunk) bool {
+// mayUseReserve tells whether a node may store size bytes in its reserve. It may only if it gets the space back
+// later, when its replicas of the freed chunks are trimmed.
+func (s *site) mayUseReserve(n *node, size int64, freed []fsm.Chunk) bool {
 	repaid := int64(dfs.BlockSize) // parity is a little longer than its data
 	for i := range freed {
 		if slices.Contains(freed[i].Replicas, n.Num) {
 			repaid += freed[i].Size
 		}
 	}
-	reserve := n.Reserve
-	return n.working() && repaid >= size && reserve > 0 && n.FreeSpace()+reserve >= size+fileOverhead
+	fits := n.Reserve > 0 && n.FreeSpace()+n.Reserve >= size+fileOverhead
+	return n.working() && fits && repaid >= size
 }
 
-// numbers returns the nodes that pass a test.
-func (s *site) numbers(pass func(*node) bool) (nums []fsm.NodeNum) {
+// nodesWhere returns the numbers of all nodes that pass a test.
+func (s *site) nodesWhere(pass func(*node) bool) (nums []fsm.NodeNum) {
 	for _, n := range s.all {
 		if pass(n) {
 			nums = append(nums, n.Num)
@@ -66,21 +67,22 @@ func (s *site) widest(code dfs.Redundancy, size int64) dfs.Redundancy {
 	return code
 }
 
-// takers returns the nodes that can take a chunk, about the emptiest first: chance decides among
-// those that are alike, so that one which keeps failing is not chosen for ever.
+// takers returns the nodes that can take a chunk, about the emptiest first. Nodes of similar fill come in random
+// order, so that a node which keeps failing is not chosen for ever.
 func (s *site) takers(size int64, random *rand.Rand) (nums []fsm.NodeNum) {
 	const alike = 0.02 // fills within two percentage points
 	rank := make(map[fsm.NodeNum]float64, len(s.all))
 	for _, n := range s.all {
 		if n.takes(size) {
-			nums, rank[n.Num] = append(nums, n.Num), n.fill()+alike*random.Float64()
+			nums = append(nums, n.Num)
+			rank[n.Num] = n.fill() + alike*random.Float64()
 		}
 	}
 	slices.SortFunc(nums, func(a, b fsm.NodeNum) int { return cmp.Compare(rank[a], rank[b]) })
 	return nums
 }
 
-// canHold tells whether so many nodes in service have a chunk or can take it.
+// canHold tells whether at least wanted nodes in service have a chunk or can take it.
 func (s *site) canHold(c *fsm.Chunk, wanted int) bool {
 	for _, n := range s.all {
 		if n.Serving() && (slices.Contains(c.Replicas, n.Num) || n.Takes(c.Size)) {
@@ -90,9 +92,9 @@ func (s *site) canHold(c *fsm.Chunk, wanted int) bool {
 	return wanted <= 0
 }
 
-// add records that a node will have more bytes, or fewer. Bytes that are yet to be freed lower the node's fill,
-// but do not count as space for new shards.
-func (s *site) add(num fsm.NodeNum, bytes int64) {
+// addUsed records that a node will store more bytes, or fewer if bytes is negative. Bytes that are yet to be freed
+// lower the node's fill, but do not count as space for new shards.
+func (s *site) addUsed(num fsm.NodeNum, bytes int64) {
 	if n := s.nodes[num]; n != nil {
 		n.Used, n.Free = n.Used+bytes, n.Free-bytes
 		n.InFlight += max(0, bytes)

@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// maxCandidates bounds the chunks that one scan takes up to be coded. The next takes the others.
+// maxCandidates bounds the chunks that one scan takes up to be coded. The next scan takes the others.
 const maxCandidates = 1 << 17
 
 // candidate is a chunk that is due to be coded.
@@ -35,7 +35,7 @@ type group []candidate
 type grouper struct {
 	groups     []group
 	file, rest []candidate // not grouped yet: of the current file, and of earlier files
-	count      int
+	count      int         // chunks that were added
 }
 
 // add adds a chunk of the current file. It returns false if the scan has reached maxCandidates.
@@ -43,7 +43,8 @@ func (g *grouper) add(c candidate) bool {
 	if g.count == maxCandidates {
 		return false
 	}
-	g.file, g.count = append(g.file, c), g.count+1
+	g.file = append(g.file, c)
+	g.count++
 	return true
 }
 
@@ -51,10 +52,12 @@ func (g *grouper) add(c candidate) bool {
 // largest. The other chunks go to rest.
 func (g *grouper) endFile() {
 	left := g.take(g.file, func(some group) bool { return 8*some[len(some)-1].size >= 7*some[0].size })
-	g.rest, g.file = append(g.rest, left...), g.file[:0]
+	g.rest = append(g.rest, left...)
+	g.file = g.file[:0]
 }
 
-// finish makes groups across files, if they save a tenth at least. What is left stays in rest.
+// finish groups the chunks in rest across files, and returns all groups. A stripe must take at least a tenth less
+// space than the replicas of its chunks. The other chunks stay in rest.
 func (g *grouper) finish() []group {
 	g.rest = g.take(g.rest, func(some group) bool {
 		var data int64
@@ -62,7 +65,9 @@ func (g *grouper) finish() []group {
 			data += c.size
 		}
 		code := some[0].code
-		return 10*(data+int64(code.Parity)*some[0].size) <= 9*data*int64(code.Replication())
+		asStripe := data + int64(code.Parity)*some[0].size
+		asReplicas := data * int64(code.Replication())
+		return 10*asStripe <= 9*asReplicas
 	})
 	return g.groups
 }
@@ -71,13 +76,22 @@ func (g *grouper) finish() []group {
 // the chunks that are in no group.
 func (g *grouper) take(all []candidate, good func(group) bool) (left []candidate) {
 	slices.SortFunc(all, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.code.Data, b.code.Data), cmp.Compare(a.code.Parity, b.code.Parity), cmp.Compare(a.class(), b.class()), cmp.Compare(b.size, a.size), cmp.Compare(a.id, b.id))
+		return cmp.Or(
+			cmp.Compare(a.code.Data, b.code.Data), cmp.Compare(a.code.Parity, b.code.Parity),
+			cmp.Compare(a.class(), b.class()), cmp.Compare(b.size, a.size), cmp.Compare(a.id, b.id),
+		)
 	})
-	for all = slices.Compact(all); len(all) > 0; {
-		if count := int(all[0].code.Data); count <= len(all) && all[count-1].code == all[0].code && all[count-1].spread == all[0].spread && good(all[:count]) {
-			g.groups, all = append(g.groups, slices.Clone(all[:count])), all[count:]
+	all = slices.Compact(all)
+	for len(all) > 0 {
+		first, count := all[0], int(all[0].code.Data)
+		// The chunks are sorted, so a run is of one code and class if its first and last chunks are.
+		fullRun := count <= len(all) && all[count-1].code == first.code && all[count-1].spread == first.spread
+		if fullRun && good(all[:count]) {
+			g.groups = append(g.groups, slices.Clone(all[:count]))
+			all = all[count:]
 		} else {
-			left, all = append(left, all[0]), all[1:]
+			left = append(left, first)
+			all = all[1:]
 		}
 	}
 	return left

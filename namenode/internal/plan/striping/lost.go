@@ -32,7 +32,10 @@ func (s *site) isLost(c *fsm.Chunk) bool {
 		return false
 	}
 	stripe, shards := s.protection(c)
-	return stripe == nil || !obtainable(s.holders(shards, (*node).Live), slices.Index(stripe.Data, c.ID), stripe)
+	if stripe == nil {
+		return true
+	}
+	return !obtainable(s.holders(shards, (*node).Live), slices.Index(stripe.Data, c.ID), stripe)
 }
 
 // homesFor returns the DataNodes that can store a lost chunk again: those that are up and pass the test able.
@@ -62,7 +65,7 @@ func (s *site) homesFor(c *fsm.Chunk, able func(n *fsm.Node, size int64) bool) (
 		}
 		return 1
 	}
-	nums = plan.ByLot(nums, uint64(c.ID))
+	nums = plan.ByLot(nums, uint64(c.ID)) // a pseudo-random order among nodes of one rank
 	slices.SortStableFunc(nums, func(a, b fsm.NodeNum) int { return cmp.Compare(rank(a), rank(b)) })
 	return nums
 }
@@ -92,18 +95,24 @@ func Takers(state *fsm.State, c *fsm.Chunk) ([]protocol.Target, error) {
 // chunks and then for their uses, because the state does not lead from a chunk to its files.
 func Lost(state *fsm.State, after dfs.ChunkID, bytes int) protocol.LostReply {
 	s := plainSite(state)
-	found, onlyInUndo := make(map[dfs.ChunkID]bool), state.OnlyInUndo()
+	found := make(map[dfs.ChunkID]bool)
+	onlyInUndo := state.OnlyInUndo() // a chunk that only the snapshots for undo keep is not reported
 	for file := range state.WalkDistinct {
 		for i := range file.Contents {
-			// A chunk that only the snapshots for undo keep is not reported.
-			if c := &file.Contents[i]; c.ID > after && !found[c.ID] && s.isLost(c) && !onlyInUndo(c.ID) {
+			c := &file.Contents[i]
+			isNew := c.ID > after && !found[c.ID]
+			if isNew && s.isLost(c) && !onlyInUndo(c.ID) {
 				found[c.ID] = true
 			}
 		}
 	}
 	ids := slices.Sorted(maps.Keys(found))
-	page := &lostPage{state: state, snapshots: make(map[uint64]string), byID: make(map[dfs.ChunkID]*protocol.LostChunk), budget: bytes}
-	for _, id := range ids[:min(len(ids), max(1, bytes/useBytes))] {
+	page := &lostPage{
+		state: state, budget: bytes,
+		snapshots: make(map[uint64]string), byID: make(map[dfs.ChunkID]*protocol.LostChunk),
+	}
+	maxChunks := max(1, bytes/useBytes)
+	for _, id := range ids[:min(len(ids), maxChunks)] {
 		page.ids = append(page.ids, id)
 		page.byID[id] = s.describeLost(id)
 		page.budget -= useBytes
@@ -160,7 +169,7 @@ func (s *site) describeLost(id dfs.ChunkID) *protocol.LostChunk {
 	}
 	if stripe, shards := s.protection(&c); stripe != nil {
 		gone := slices.DeleteFunc(shards, func(shard fsm.Chunk) bool { return s.hasLiveReplica(&shard) })
-		lost.Stripe = stripe.Data[0]
+		lost.Stripe = stripe.Data[0]                // the response names a stripe by its first data chunk
 		lost.Lacks = len(gone) - int(stripe.Parity) // how many shards must return before the stripe can be decoded
 	}
 	return lost
@@ -191,11 +200,11 @@ func (p *lostPage) addUses(file *fsm.File) bool {
 	var extent protocol.Extent
 	for i := range file.Contents {
 		c := &file.Contents[i]
-		// In a file without Extents, whole chunks follow each other.
-		extent = protocol.Extent{Offset: extent.Offset + extent.Length, Length: c.Length()}
 		if file.Extents != nil {
 			x := file.Extents[i]
 			extent = protocol.Extent{Offset: x.Offset, Length: int64(x.Length), Skip: int64(x.Skip)}
+		} else { // whole chunks follow each other, so this one begins where the previous extent ends
+			extent = protocol.Extent{Offset: extent.Offset + extent.Length, Length: c.Length()}
 		}
 		if p.byID[c.ID] == nil {
 			continue
@@ -259,12 +268,17 @@ func (p *lostPage) add(id dfs.ChunkID, use protocol.LostUse) {
 	c.Uses = append(c.Uses, use)
 	p.budget -= useBytes + len(use.Path)
 	for p.budget < 0 && len(p.ids) > 1 {
-		last := p.ids[len(p.ids)-1]
-		p.budget += useBytes + snapshotBytes*len(p.byID[last].Snapshots)
-		for _, use := range p.byID[last].Uses {
-			p.budget += useBytes + len(use.Path)
-		}
-		p.ids = p.ids[:len(p.ids)-1]
-		delete(p.byID, last)
+		p.dropLast()
 	}
+}
+
+// dropLast removes the chunk with the highest ID from the page, and returns its bytes to the budget.
+func (p *lostPage) dropLast() {
+	last := p.ids[len(p.ids)-1]
+	p.budget += useBytes + snapshotBytes*len(p.byID[last].Snapshots)
+	for _, use := range p.byID[last].Uses {
+		p.budget += useBytes + len(use.Path)
+	}
+	p.ids = p.ids[:len(p.ids)-1]
+	delete(p.byID, last)
 }

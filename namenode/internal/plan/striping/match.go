@@ -14,10 +14,10 @@ type matching struct {
 	site     *site
 	limit    int
 	mayPair  func(*node) bool // the node may keep two shards; nil if none may
-	options  [][]fsm.NodeNum  // of each shard, the best first
-	retained []fsm.NodeNum    // 0 for a shard without one
-	seen     []bool           // shards that one search has tried to move
-	pairing  bool             // this search may take second slots
+	options  [][]fsm.NodeNum  // by shard: the nodes that it may get, the best first
+	retained []fsm.NodeNum    // by shard: the node that it has got; 0 for none
+	seen     []bool           // by shard: the current search has tried to move it; cleared before each search
+	pairing  bool             // set during pairUp, when shards may take the second slots of nodes
 }
 
 // match finds retained nodes among the holders of a stripe's shards.
@@ -28,7 +28,10 @@ func (s *site) match(holders [][]fsm.NodeNum, parity uint8, limit int) *matching
 // matchWith finds retained nodes for as many shards as can have one. The last shards choose first: parity has
 // the fewest choices when disks are full.
 func (s *site) matchWith(options [][]fsm.NodeNum, limit int, mayPair func(*node) bool) *matching {
-	m := &matching{site: s, limit: limit, mayPair: mayPair, options: slices.Clone(options), retained: make([]fsm.NodeNum, len(options)), seen: make([]bool, len(options))}
+	m := &matching{
+		site: s, limit: limit, mayPair: mayPair, options: slices.Clone(options),
+		retained: make([]fsm.NodeNum, len(options)), seen: make([]bool, len(options)),
+	}
 	for shard := range slices.Backward(options) {
 		clear(m.seen)
 		m.place(shard)
@@ -37,8 +40,8 @@ func (s *site) matchWith(options [][]fsm.NodeNum, limit int, mayPair func(*node)
 	return m
 }
 
-// extend lets the shards that have no retained node choose among further nodes, and tells whether all have
-// one then.
+// extend adds the nodes from more to the options of each shard that has no retained node, and tries again to place
+// those shards. It tells whether the matching is complete afterwards.
 func (m *matching) extend(more func(shard int) []fsm.NodeNum) bool {
 	for shard := range m.retained {
 		if m.retained[shard] == 0 {
@@ -65,20 +68,24 @@ func (m *matching) pairUp() {
 			m.place(shard)
 		}
 	}
-	// The search for single slots may have pushed a shard off its best node. So each shard of a pair
-	// returns to a better node if one fits. Otherwise the trim after a move of the balancer would undo the move.
+	m.improvePairs()
+	m.pairing = false
+}
+
+// improvePairs moves each shard of a pair to a better node of its options, if one fits. The search for single slots
+// may have pushed the shard off its best node, and the trim after a move of the balancer would then undo the move.
+func (m *matching) improvePairs() {
 	for shard, retainedNode := range m.retained {
 		if partnerOf(m.retained, shard) < 0 {
 			continue
 		}
-		m.retained[shard] = 0
+		m.retained[shard] = 0 // so that fits does not count the shard itself
 		better := m.options[shard][:slices.Index(m.options[shard], retainedNode)]
 		if at := slices.IndexFunc(better, m.fits); at >= 0 {
 			retainedNode = better[at]
 		}
 		m.retained[shard] = retainedNode
 	}
-	m.pairing = false
 }
 
 // place finds a retained node for a shard that has none, if need be by moving others.
@@ -95,14 +102,15 @@ func (m *matching) place(shard int) bool {
 			rivals = shardsOn(m.retained, num)
 		}
 		for _, other := range rivals {
-			old := m.retained[other]
 			if m.seen[other] {
 				continue
 			}
-			if m.retained[shard], m.retained[other] = num, 0; m.place(other) {
+			old := m.retained[other]
+			m.retained[shard], m.retained[other] = num, 0
+			if m.place(other) {
 				return true
 			}
-			m.retained[shard], m.retained[other] = 0, old
+			m.retained[shard], m.retained[other] = 0, old // undo
 		}
 	}
 	return false

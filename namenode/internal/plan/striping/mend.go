@@ -21,8 +21,11 @@ func obtainable(live [][]fsm.NodeNum, shard int, stripe *fsm.Stripe) bool {
 // postponed tells whether the repair of a stripe should wait, because its absent holders are likely to return:
 // the leader is new, or a partition is suspected and the stripe can still lose a node.
 func (s *step) postponed(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
-	absent := slices.ContainsFunc(shards, func(c fsm.Chunk) bool { return len(s.those(c.Replicas, (*node).Live)) < len(c.Replicas) })
-	return s.NewLeader && absent || s.Partition && s.margin(stripe, shards) > 0
+	hasAbsentHolder := func(c fsm.Chunk) bool { return len(s.filter(c.Replicas, (*node).Live)) < len(c.Replicas) }
+	if s.NewLeader && slices.ContainsFunc(shards, hasAbsentHolder) {
+		return true
+	}
+	return s.Partition && s.margin(stripe, shards) > 0
 }
 
 // awaitsMaintenance tells whether a stripe has a margin, and is whole again once the nodes in
@@ -39,9 +42,10 @@ func (s *step) awaitsMaintenance(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 // replicas. If a shard finds no node, mend relaxes the rules: first it ignores the rack limit, then it also
 // counts replicas on draining nodes and allows the pairs of lastPairRule. It returns whether the stripe stays
 // active.
-func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn bool) {
+func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (staysActive bool) {
 	// Keep the retained nodes of the audit (work.audited) as long as they all serve and have their shards.
-	if w.failure != "" || len(s.those(w.audited, (*node).Serving)) < len(shards) || s.lacking(w.audited, shards) != nil {
+	allServing := len(s.filter(w.audited, (*node).Serving)) >= len(shards)
+	if w.failure != "" || !allServing || s.lacking(w.audited, shards) != nil {
 		w.audited = nil
 	}
 	if w.audited != nil {
@@ -59,18 +63,16 @@ func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn boo
 		if !obtainable(live, shard, stripe) {
 			return nil
 		}
-		takers := s.pairTakersFirst(s.takers(shards[shard].Size, s.random), stripe.Parity, shards[shard].Size)
-		// Prefer a node with a damaged replica of the shard, then one that is not busy, then any.
-		inPlace := slices.DeleteFunc(slices.Clone(takers), func(num fsm.NodeNum) bool { return !slices.Contains(shards[shard].Damaged, num) })
-		return slices.Concat(inPlace, s.those(takers, func(n *node) bool { return !s.busy(n.Num, protocol.CommandReconstruct) }), takers)
+		return s.rebuildTargets(&shards[shard], stripe.Parity)
 	}
-	if !m.extend(targets) { // any DataNode is better than none, on whatever rack
+	if !m.extend(targets) { // ignore the rack limit: any DataNode is better than none
 		m = s.match(s.holders(shards, (*node).Serving), stripe.Parity, noLimit)
 		if m.complete() {
 			return s.trim(w, stripe, shards, m.retained)
 		}
 	}
-	if !m.extend(targets) { // a draining one too
+	// m is now either complete, or the matching without a rack limit, which has not been extended yet.
+	if !m.extend(targets) { // the last resort: count replicas on draining nodes, too
 		m = s.matchWith(live, noLimit, s.lastPairRule(live, stripe))
 		m.extend(targets)
 	}
@@ -82,27 +84,44 @@ func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn boo
 	return len(tasks) > 0
 }
 
-// trim removes all replicas of a stripe except those on the retained nodes. It does nothing while a holder is not
-// steady, or while a chunk needs more protection than the code gives.
-func (s *step) trim(w *work, stripe *fsm.Stripe, shards []fsm.Chunk, retained []fsm.NodeNum) (goesOn bool) {
-	if s.Outdated || s.Partition || s.lacking(retained, shards) != nil || !s.canConfirmPairs(retained) {
+// rebuildTargets returns the nodes that can take a shard, the best first: nodes with a damaged replica of the shard,
+// then nodes that are not busy, then all. A node may so appear more than once.
+func (s *step) rebuildTargets(shard *fsm.Chunk, parity uint8) []fsm.NodeNum {
+	takers := s.pairTakersFirst(s.takers(shard.Size, s.random), parity, shard.Size)
+	inPlace := s.filter(takers, func(n *node) bool { return slices.Contains(shard.Damaged, n.Num) })
+	idle := s.filter(takers, func(n *node) bool { return !s.busy(n.Num, protocol.CommandReconstruct) })
+	return slices.Concat(inPlace, idle, takers)
+}
+
+// trim removes all replicas of a stripe except those on the retained nodes, with one task for each node that loses
+// some. It does nothing while a holder is not steady, or while a chunk needs more protection than the code gives.
+// It returns whether the stripe stays active.
+func (s *step) trim(w *work, stripe *fsm.Stripe, shards []fsm.Chunk, retained []fsm.NodeNum) (staysActive bool) {
+	if s.Outdated || s.Partition { // the replicas may be needed after all
+		return false
+	}
+	if s.lacking(retained, shards) != nil || !s.canConfirmPairs(retained) { // the retained nodes are not ready
 		return false
 	}
 	var tasks []*Task
 	for i, holders := range s.holders(shards, (*node).Live) {
-		if i < len(stripe.Data) && s.findings.wantedOf(stripe, shards[i].ID) > stripe.Code().Replication() {
+		if i < len(stripe.Data) && s.findings.replicationOf(stripe, shards[i].ID) > stripe.Code().Replication() {
 			return false
 		}
 		for _, num := range holders {
-			if !s.nodes[num].Steady {
-				return w.parity > 0 && s.nodes[num].Up() && s.nodes[num].Inventoried // steady soon; the parity stays in flight
+			if n := s.nodes[num]; !n.Steady {
+				// A new stripe stays active for a short wait, so that encode goes on counting its parity as in flight.
+				steadySoon := n.Up() && n.Inventoried
+				return w.parityBytes > 0 && steadySoon
 			}
 			if num == retained[i] {
 				continue
 			}
 			at := slices.IndexFunc(tasks, func(t *Task) bool { return t.node == num })
 			if at < 0 {
-				at, tasks = len(tasks), append(tasks, &Task{kind: protocol.CommandTrimShards, node: num, shard: len(stripe.Data), retained: retained})
+				at = len(tasks)
+				t := &Task{kind: protocol.CommandTrimShards, node: num, shard: len(stripe.Data), retained: retained}
+				tasks = append(tasks, t)
 			}
 			tasks[at].victims = append(tasks[at].victims, i)
 		}

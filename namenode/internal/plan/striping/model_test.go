@@ -373,7 +373,7 @@ func TestMatchingIsMaximal(t *testing.T) {
 		mayPair := func(n *node) bool { return n.Num <= paired }
 		fits := func(retained []fsm.NodeNum, num fsm.NodeNum) bool {
 			held := len(shardsOn(retained, num))
-			return (held == 0 || held == 1 && num <= paired) && len(s.those(retained, func(n *node) bool { return n.Rack == s.nodes[num].Rack })) < limit
+			return (held == 0 || held == 1 && num <= paired) && len(s.filter(retained, func(n *node) bool { return n.Rack == s.nodes[num].Rack })) < limit
 		}
 		var most func(shard int, retained []fsm.NodeNum) int
 		most = func(shard int, retained []fsm.NodeNum) int {

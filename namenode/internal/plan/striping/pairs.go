@@ -22,9 +22,13 @@ func (n *node) takesPair(size int64) bool {
 	return n.hasTwoSlots() && min(n.pairSpace, n.FreeSpace()) >= 2*(size+fileOverhead)
 }
 
-// mayTakePair is takesPair for the time when all nodes and disks that are expected back are there.
+// mayTakePair predicts takesPair for the time when all nodes and disks that are expected back have returned.
 func (n *node) mayTakePair(size int64) bool {
-	return n.keepsPairs() && (!n.hasTwoSlots() || n.Failing || min(n.pairSpace, n.Free) >= 2*(size+fileOverhead))
+	if !n.keepsPairs() {
+		return false
+	}
+	awaitsDisks := !n.hasTwoSlots() || n.Failing // disks that are away are assumed to have space
+	return awaitsDisks || min(n.pairSpace, n.Free) >= 2*(size+fileOverhead)
 }
 
 // makesPairs tells whether stripes of a code get pairs in this cluster.
@@ -46,8 +50,8 @@ func codeOf(shards int, parity uint8) dfs.Redundancy {
 	return dfs.Redundancy{Data: uint8(shards) - parity, Parity: parity}
 }
 
-// pairRule tells which nodes may keep two shards of a stripe that exists; nil if none may. In a cluster
-// that has grown, the pairs that are there stand until the balancer splits them, and no others are made.
+// pairRule returns the test for whether a node may keep two shards of an existing stripe, or nil if no node may. In
+// a cluster that has outgrown pairs, existing pairs stay until the balancer splits them, and no others are made.
 func (s *site) pairRule(holders [][]fsm.NodeNum, parity uint8) func(*node) bool {
 	switch {
 	case !s.Pairs.Allowed || !s.Pairs.MayExist(parity):
@@ -66,8 +70,12 @@ func (s *site) newPairRule(code dfs.Redundancy, size int64, reserve bool) func(*
 		return nil
 	}
 	return func(n *node) bool {
-		lends := n.hasTwoSlots() && n.Free-n.pairSpace < 2*size && n.FreeSpace()+n.Reserve >= 2*(size+fileOverhead)
-		return n.takesPair(size) || reserve && lends
+		if n.takesPair(size) {
+			return true
+		}
+		equallyFull := n.hasTwoSlots() && n.Free-n.pairSpace < 2*size
+		fitsWithReserve := n.FreeSpace()+n.Reserve >= 2*(size+fileOverhead)
+		return reserve && equallyFull && fitsWithReserve
 	}
 }
 
@@ -75,8 +83,11 @@ func (s *site) newPairRule(code dfs.Redundancy, size int64, reserve bool) func(*
 // shard, any node may take a second shard: a pair on a single disk is safer than a missing shard.
 func (s *site) lastPairRule(live [][]fsm.NodeNum, stripe *fsm.Stripe) func(*node) bool {
 	lacksShard := plan.ShardMargin(live, stripe.Parity) < int(stripe.Parity)
-	if lacksShard && s.Pairs.MayExist(stripe.Parity) && (plan.PairsIn(live) || s.makesPairs(stripe.Code())) {
-		return func(*node) bool { return true }
+	if lacksShard && s.Pairs.MayExist(stripe.Parity) {
+		reliesOnPairs := plan.PairsIn(live) || s.makesPairs(stripe.Code())
+		if reliesOnPairs {
+			return func(*node) bool { return true }
+		}
 	}
 	return s.pairRule(live, stripe.Parity)
 }
@@ -87,14 +98,15 @@ func (s *site) pairTakersFirst(nums []fsm.NodeNum, parity uint8, size int64) []f
 		return nums
 	}
 	takesPair := func(n *node) bool { return n.takesPair(size) }
-	return slices.Concat(s.those(nums, takesPair), s.those(nums, func(n *node) bool { return !takesPair(n) }))
+	return slices.Concat(s.filter(nums, takesPair), s.filter(nums, func(n *node) bool { return !takesPair(n) }))
 }
 
 // narrowTo returns the widest form of a code for which there are enough slots. single is the number of slots
 // without pairs, and paired the number with pairs. For example, 6+2 on five slots becomes 3+2.
 func (s *site) narrowTo(code dfs.Redundancy, single, paired int) dfs.Redundancy {
 	within := func(width int) dfs.Redundancy {
-		return dfs.Redundancy{Data: uint8(max(1, min(int(code.Data), width-int(code.Parity)))), Parity: code.Parity}
+		data := min(int(code.Data), width-int(code.Parity))
+		return dfs.Redundancy{Data: uint8(max(1, data)), Parity: code.Parity} // one data shard means replicas
 	}
 	if s.makesPairs(within(paired)) {
 		return within(paired)
@@ -115,7 +127,7 @@ func partnerOf(retained []fsm.NodeNum, shard int) int {
 // pairRetained returns the nodes that keep two shards.
 func pairRetained(retained []fsm.NodeNum) (nums []fsm.NodeNum) {
 	for shard, retainedNode := range retained {
-		if partnerOf(retained, shard) > shard {
+		if partnerOf(retained, shard) > shard { // true only for the first shard of a pair
 			nums = append(nums, retainedNode)
 		}
 	}
@@ -135,26 +147,27 @@ func (s *site) startsOf(nums []fsm.NodeNum) (sum uint64) {
 // canConfirmPairs tells whether all retained nodes of pairs have two disks for them.
 func (s *site) canConfirmPairs(retained []fsm.NodeNum) bool {
 	paired := pairRetained(retained)
-	return len(s.those(paired, (*node).hasTwoSlots)) == len(paired)
+	return len(s.filter(paired, (*node).hasTwoSlots)) == len(paired)
 }
 
 // cannotSeparate tells whether a retained node lacks the second disk for its pair, or the space there.
 func (s *site) cannotSeparate(retained []fsm.NodeNum, shards []fsm.Chunk) bool {
 	stuck := func(n *node) bool {
-		return s.Pairs.OnOneDisk(n.Num, shards) && !n.takesPair(shards[len(shards)-1].Size)
+		return s.Pairs.OnOneDisk(n.Num, shards) && !n.takesPair(largestShard(shards))
 	}
-	return !s.canConfirmPairs(retained) || len(s.those(pairRetained(retained), stuck)) > 0
+	return !s.canConfirmPairs(retained) || len(s.filter(pairRetained(retained), stuck)) > 0
 }
 
 // SpaceToEndPairs returns about how many bytes of free space are lacking for every shard to get a
 // DataNode of its own, in its stripe or a narrower one. It looks at all stripes.
 func SpaceToEndPairs(v *View) int64 {
-	d := newDrainCheck(siteWithPairs(v, false))
-	var narrower []*fsm.Stripe
+	d := newDrainCheck(siteWithPairs(v, withoutPairs))
+	var narrower []*fsm.Stripe // stripes that must be re-encoded with fewer shards
 	for stripe := range v.State.Stripes {
 		shards := v.State.ShardsOf(stripe)
 		counted := d.holders(shards, func(n *node) bool { return n.counts })
-		if stripe.Phase == fsm.Sealed && plan.PairsIn(counted) && !d.move(stripe, shards) {
+		hasPairs := stripe.Phase == fsm.Sealed && plan.PairsIn(counted)
+		if hasPairs && !d.tryRelocate(stripe, shards) {
 			narrower = append(narrower, stripe)
 		}
 	}

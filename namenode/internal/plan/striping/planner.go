@@ -18,9 +18,9 @@ import (
 
 const (
 	maxActive     = 1024 // stripes that are worked on at a time
-	maxEncoding   = 256  // of those: that are not sealed yet
-	maxDissolving = 64   // of those: whose chunks are getting their replicas back
-	maxVisits     = 4096 // stripes and groups that one step takes up, also in vain
+	maxEncoding   = 256  // active stripes that are not sealed yet
+	maxDissolving = 64   // active stripes whose chunks are getting their replicas back
+	maxVisits     = 4096 // stripes and groups that one step looks at, whether or not it starts work on them
 
 	troubleAfter = time.Minute // how long encoding must fail without a success before Trouble reports it
 )
@@ -32,46 +32,49 @@ type Planner struct {
 	random *rand.Rand
 
 	findings   *Findings             // the work from the last scan that has not begun
-	changed    bool                  // see Replace
-	busyAtScan bool                  // work was under way then, which may have freed space since
-	dissolved  int64                 // bytes of the replicas of the stripes that were dissolved since the last scan, or were dissolving then
+	busyAtScan bool                  // work was under way at the last scan, and may have freed space since
 	active     map[dfs.ChunkID]*work // the stripes that are worked on, by ID
 
-	incoming map[fsm.NodeNum]int64 // as of the last step
+	replicationChanged bool // set by Replace; the next Step cancels the pending trims, and clears it
+	// dissolvedBytes is the size of the extra replicas of the stripes that were dissolving at the last scan, or have
+	// begun to dissolve since.
+	dissolvedBytes int64
 
-	failure      string // of the last attempt to encode, unless a stripe was sealed since
-	failingSince time.Time
-	failures     []commands.Failure[*Task]
+	incoming map[fsm.NodeNum]int64     // see Incoming
+	failures []commands.Failure[*Task] // see Failures
+
+	encodeFailure string    // why the last attempt to encode failed; "" once a stripe is sealed
+	failingSince  time.Time // when encodeFailure became non-empty
 }
 
-// work is a stripe that is worked on. Its next step is planned when all tasks of the last have
-// ended, so no two choose a DataNode without knowing of each other.
+// work is the planner's record of an active stripe. The stripe's next tasks are planned only when all its earlier
+// tasks have ended, so that no two tasks choose a DataNode without knowing of each other.
 type work struct {
-	stripe  dfs.ChunkID
-	tasks   []*Task     // that are open, as of this step
-	failure string      // of one of the last tasks
-	failed  fsm.NodeNum // whose task has failed last
-	reserve bool        // its commands may use the reserves of full disks
+	stripe     dfs.ChunkID
+	tasks      []*Task     // the open tasks, as of this step
+	failure    string      // why one of the last tasks failed; "" if none did
+	failedNode fsm.NodeNum // the node of the task that failed last
+	reserve    bool        // its commands may use the reserves of full disks
 
-	parity int64 // bytes that a new stripe takes until its excess replicas are gone
+	parityBytes int64 // of a new stripe: the extra space that it takes until its excess replicas are gone
 
-	// Of a move for balancing: the node that is to lose a shard, and its bytes.
-	leaves  fsm.NodeNum
-	leaving int64
+	// Of a move for balancing: the node that is to lose a shard, and the shard's size. Both are 0 for other work.
+	moveFrom  fsm.NodeNum
+	moveBytes int64
 
 	// audited is the retained nodes at the seal of a stripe with pairs. Those pairs are on two disks already,
 	// so the trim keeps them unless it fails.
 	audited []fsm.NodeNum
 
-	// Of a stripe that is not sealed:
-	replaces dfs.ChunkID
-	retained []fsm.NodeNum
+	// Of a stripe that is not sealed; convert (encode.go) advances these:
+	replaces dfs.ChunkID    // the stripe whose place it takes; 0 for none
+	retained []fsm.NodeNum  // by shard; nil if an earlier leader began the stripe, and once the seal is proposed
 	encoder  fsm.NodeNum    // 0 before the command to encode is issued
 	proved   []dfs.Checksum // the checksums of the parity, from the audit; nil before it
-	starts   uint64         // see site.startsOf; when the audit was issued
+	starts   uint64         // startsOf the nodes with pairs when the audit was issued, to detect a restart
 }
 
-// NewPlanner returns the planner of a leadership. It leaves DataNodes alone that differ by no more than slack bytes.
+// NewPlanner returns the planner of a leadership. Its balancing ignores differences of up to slack bytes.
 func NewPlanner(queue *commands.Queue, slack int64, random *rand.Rand) *Planner {
 	return &Planner{queue: queue, slack: slack, random: random, findings: new(Findings), active: make(map[dfs.ChunkID]*work)}
 }
@@ -81,8 +84,10 @@ func NewPlanner(queue *commands.Queue, slack int64, random *rand.Rand) *Planner 
 func (p *Planner) Replace(f *Findings, changed bool) {
 	p.findings = f
 	p.busyAtScan = len(p.active) > 0
-	p.dissolved = f.dissolving
-	p.changed = p.changed || changed
+	p.dissolvedBytes = f.dissolvingBytes
+	if changed {
+		p.replicationChanged = true
+	}
 }
 
 // Failures returns the failed commands that the last Step has found.
@@ -91,7 +96,7 @@ func (p *Planner) Failures() []commands.Failure[*Task] { return p.failures }
 // Busy tells whether Step has anything to look at.
 func (p *Planner) Busy() bool {
 	f := p.findings
-	return len(p.active)+len(f.amiss)+len(f.groups)+len(f.wasteful)+len(f.changes)+len(f.movable) > 0
+	return len(p.active)+len(f.unsettled)+len(f.groups)+len(f.toReplace)+len(f.changes)+len(f.movable) > 0
 }
 
 // Trouble tells why encoding keeps failing, "" when it does not.
@@ -99,7 +104,7 @@ func (p *Planner) Trouble(now time.Time) string {
 	if now.Sub(p.failingSince) < troubleAfter {
 		return ""
 	}
-	return p.failure
+	return p.encodeFailure
 }
 
 // Proposal is a command for the log. Its result must be given to Applied.
@@ -108,15 +113,16 @@ type Proposal struct {
 	layout  *layout // of a new stripe
 }
 
-// Applied takes in what a command that was carried out has returned.
+// Applied tells the planner that the state machine has applied a proposal. A new stripe becomes active.
 func (p *Planner) Applied(proposal Proposal, result fsm.Result) {
+	id, l := result.First, proposal.layout // of a new stripe
 	switch command := proposal.Command.(type) {
 	case *fsm.BeginStripe:
-		p.active[result.First] = &work{stripe: result.First, retained: proposal.layout.retained, reserve: proposal.layout.reserve, parity: proposal.layout.parity()}
+		p.active[id] = &work{stripe: id, retained: l.retained, reserve: l.reserve, parityBytes: l.parityBytes()}
 	case *fsm.ReplaceStripe:
-		p.active[result.First] = &work{stripe: result.First, retained: proposal.layout.retained, reserve: proposal.layout.reserve, replaces: command.Stripe}
+		p.active[id] = &work{stripe: id, retained: l.retained, reserve: l.reserve, replaces: command.Stripe}
 	case *fsm.SealStripe:
-		p.failure = ""
+		p.encodeFailure = ""
 	}
 }
 
@@ -133,14 +139,14 @@ type step struct {
 
 	encoding, dissolving int  // how many active stripes are in each phase
 	mending              bool // shards are being rebuilt
-	visits               int  // see visit
+	visits               int  // see takeVisit
 }
 
 // Step checks the results of commands, queues new commands, and returns the proposals for the log. The view must
 // not be stale.
 func (p *Planner) Step(v *View, now time.Time) []Proposal {
 	s := &step{Planner: p, site: newSite(v), now: now, loads: make(map[fsm.NodeNum]*load)}
-	s.settle()
+	s.settleTasks()
 	ids := slices.Sorted(maps.Keys(p.active))
 	for _, id := range ids {
 		s.chargeWork(p.active[id])
@@ -148,23 +154,28 @@ func (p *Planner) Step(v *View, now time.Time) []Proposal {
 	for _, id := range ids {
 		s.advance(id)
 	}
-	f := p.findings
-	for ; len(f.amiss) > 0 && len(p.active) < maxActive && s.visit(); f.amiss = f.amiss[1:] {
-		if id := f.amiss[0]; p.active[id] == nil {
-			p.active[id] = &work{stripe: id}
-			s.advance(id)
-		}
-	}
+	s.activateUnsettled()
 	s.replace()
 	s.encode()
 	s.dissolve()
 	s.balance()
 	p.queue.Add(now, s.assigned...)
 	p.incoming = make(map[fsm.NodeNum]int64)
-	for i, n := range s.all {
+	for i, n := range s.all { // the step has added its shards to its own copies of the nodes
 		p.incoming[n.Num] = n.InFlight - v.Nodes[i].InFlight
 	}
 	return s.proposals
+}
+
+// activateUnsettled starts work on the stripes whose replicas the last scan has found in need of it.
+func (s *step) activateUnsettled() {
+	f := s.findings
+	for ; len(f.unsettled) > 0 && len(s.active) < maxActive && s.takeVisit(); f.unsettled = f.unsettled[1:] {
+		if id := f.unsettled[0]; s.active[id] == nil {
+			s.active[id] = &work{stripe: id}
+			s.advance(id)
+		}
+	}
 }
 
 // Incoming returns the bytes of the shards that are on their way to each DataNode. The map is never changed.
@@ -173,15 +184,15 @@ func (p *Planner) Incoming() map[fsm.NodeNum]int64 { return p.incoming }
 // Coding tells whether replicas are becoming stripes, which take less space.
 func (p *Planner) Coding() bool {
 	for _, w := range p.active {
-		if w.parity > 0 {
+		if w.parityBytes > 0 {
 			return true
 		}
 	}
 	return false
 }
 
-// visit counts one more stripe or group against maxVisits, and tells whether this step may still look at it.
-func (s *step) visit() bool {
+// takeVisit counts one more stripe or group against maxVisits, and tells whether this step may still look at it.
+func (s *step) takeVisit() bool {
 	s.visits++
 	return s.visits <= maxVisits
 }
@@ -192,8 +203,11 @@ func (s *step) propose(command fsm.Command) {
 
 // mayBeTrimming tells whether a replica in a stripe, which may be nil, may have a pending trim.
 func (s *step) mayBeTrimming(stripe *fsm.Stripe) bool {
+	if s.pending.Inherited { // the trims of an earlier leader are unknown
+		return true
+	}
 	trimmed := func(id dfs.ChunkID) bool { return len(s.pending.Trimmed(id)) > 0 }
-	return s.pending.Inherited || stripe != nil && slices.ContainsFunc(stripe.Shards(), trimmed)
+	return stripe != nil && slices.ContainsFunc(stripe.Shards(), trimmed)
 }
 
 // lastingShards returns the shards of a stripe without the replicas that have a pending trim.
@@ -201,7 +215,8 @@ func (s *step) lastingShards(stripe *fsm.Stripe) []fsm.Chunk {
 	shards := s.State.ShardsOf(stripe)
 	for i := range shards {
 		trimmed := s.pending.Trimmed(shards[i].ID)
-		shards[i].Replicas = s.those(shards[i].Replicas, func(n *node) bool { return !slices.Contains(trimmed, n.Num) })
+		stays := func(n *node) bool { return !slices.Contains(trimmed, n.Num) }
+		shards[i].Replicas = s.filter(shards[i].Replicas, stays)
 	}
 	return shards
 }
@@ -214,29 +229,30 @@ func (s *step) stripe(id dfs.ChunkID) *fsm.Stripe {
 	return nil
 }
 
-// advance plans the next tasks of a stripe. One for which nothing can be done is left to the next scan.
+// advance plans the next tasks of an active stripe, and counts it in s.encoding, s.dissolving or s.mending. A stripe
+// for which nothing can be done now stops being active; the next scan finds it again if it still needs work.
 func (s *step) advance(id dfs.ChunkID) {
 	w, stripe := s.active[id], s.stripe(id)
-	goesOn := stripe != nil && !s.beingReplaced(stripe)
-	if goesOn && len(w.tasks) == 0 { // the tasks of its last step have ended
+	staysActive := stripe != nil && !s.beingReplaced(stripe)
+	if staysActive && len(w.tasks) == 0 { // the tasks of its last step have ended
 		switch stripe.Phase {
 		case fsm.Encoding:
-			goesOn = s.convert(w, stripe, s.State.ShardsOf(stripe))
+			staysActive = s.convert(w, stripe, s.State.ShardsOf(stripe))
 		case fsm.Sealed:
-			goesOn = s.mend(w, stripe, s.lastingShards(stripe))
+			staysActive = s.mend(w, stripe, s.lastingShards(stripe))
 		case fsm.Dissolving:
-			goesOn = s.replicate(w, stripe, s.lastingShards(stripe))
+			staysActive = s.replicate(w, stripe, s.lastingShards(stripe))
 		}
 		w.failure = ""
 	}
 	switch {
-	case !goesOn:
+	case !staysActive:
 		delete(s.active, id)
 	case stripe.Phase == fsm.Encoding:
 		s.encoding++
 	case stripe.Phase == fsm.Dissolving:
 		s.dissolving++
-	default:
-		s.mending = s.mending || slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.kind == protocol.CommandReconstruct })
+	case slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.kind == protocol.CommandReconstruct }):
+		s.mending = true
 	}
 }

@@ -81,7 +81,7 @@ func (s *site) canBeSpread(shards []fsm.Chunk, parity uint8) bool {
 	}
 	inPlace := s.match(s.holders(shards, (*node).Serving), parity, int(parity))
 	nodesWithSpace := func(shard int) []fsm.NodeNum {
-		return s.numbers(func(n *node) bool { return n.takes(shards[shard].Size) })
+		return s.nodesWhere(func(n *node) bool { return n.takes(shards[shard].Size) })
 	}
 	return inPlace.extend(nodesWithSpace)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 )
 
-// inUse returns the shards that files have.
+// inUse returns the shards that files use: the data chunks that are not deleted.
 func inUse(shards []fsm.Chunk) []fsm.Chunk {
 	return slices.DeleteFunc(slices.Clone(shards), func(c fsm.Chunk) bool { return c.Refs == 0 })
 }
@@ -23,17 +23,20 @@ func (s *site) layOutReplacement(f *Findings, stripe *fsm.Stripe, shards []fsm.C
 	data := inUse(shards)
 	// A chunk may need more protection than the code gives, and get it from the parity and extra replicas together.
 	reliesOnBoth := func(c fsm.Chunk) bool {
-		return len(c.Replicas) > 1 && f.wantedOf(stripe, c.ID) > stripe.Code().Replication()
+		return len(c.Replicas) > 1 && f.replicationOf(stripe, c.ID) > stripe.Code().Replication()
 	}
 	if !s.replaceable(stripe, shards) || slices.ContainsFunc(data, reliesOnBoth) {
 		return nil
 	}
 	limit := s.rackLimitToKeep(shards, stripe.Parity)
-	l := s.layOut(data, stripe.Parity, limit, shards, random)
-	if l == nil && !s.match(s.holders(shards, (*node).Serving), stripe.Parity, limit).complete() { // the old one is not spread either
-		l = s.layOut(data, stripe.Parity, noLimit, shards, random)
+	if l := s.layOut(data, stripe.Parity, limit, shards, random); l != nil {
+		return l
 	}
-	return l
+	// The new stripe may exceed the rack limit only if the old stripe does not meet it either.
+	if s.match(s.holders(shards, (*node).Serving), stripe.Parity, limit).complete() {
+		return nil
+	}
+	return s.layOut(data, stripe.Parity, noLimit, shards, random)
 }
 
 // replace begins stripes that take the place of others. Each frees more than it takes, so this waits
@@ -41,10 +44,11 @@ func (s *site) layOutReplacement(f *Findings, stripe *fsm.Stripe, shards []fsm.C
 func (s *step) replace() {
 	f := s.findings
 	if s.Outdated || s.Partition {
-		f.wasteful = nil
+		f.toReplace = nil
 	}
-	for limit := s.encodingLimit(); len(f.wasteful) > 0 && s.encoding < limit && s.visit(); f.wasteful = f.wasteful[1:] {
-		stripe := s.stripe(f.wasteful[0])
+	limit := s.encodingLimit()
+	for ; len(f.toReplace) > 0 && s.encoding < limit && s.takeVisit(); f.toReplace = f.toReplace[1:] {
+		stripe := s.stripe(f.toReplace[0])
 		if stripe == nil || s.active[stripe.ID] != nil || s.beingReplaced(stripe) {
 			continue
 		}

@@ -15,8 +15,8 @@ import (
 // maxLost bounds the lost chunks that one call of Salvages takes up.
 const maxLost = 1 << 16
 
-// Salvage is the ways to rebuild one lost chunk, and the DataNodes that could. Neither is empty, and
-// the best comes first.
+// Salvage lists the alternative commands that could rebuild one lost chunk, and the DataNodes that could run them.
+// Neither list is empty, and each has the best first.
 type Salvage struct {
 	Commands []protocol.Command
 	Targets  []fsm.NodeNum
@@ -76,7 +76,8 @@ func (s *site) lostChunks() (lost map[dfs.ChunkID]bool, twins map[dfs.SHA256]dfs
 	for file := range s.State.WalkDistinct {
 		for i := range file.Contents {
 			c := &file.Contents[i]
-			if known, wanted := twins[digestOf(c)]; wanted && c.ID > known && s.hasLiveReplica(c) {
+			newest, wanted := twins[digestOf(c)]
+			if wanted && c.ID > newest && s.hasLiveReplica(c) {
 				twins[digestOf(c)] = c.ID
 			}
 		}
@@ -115,8 +116,9 @@ func (s *site) salvageCommands(c *fsm.Chunk, twinID dfs.ChunkID) (commands []pro
 	command.Sources = targets(s.State, c.Damaged, fsm.Suspect, dfs.MaxReplication)
 	if stripe != nil {
 		command.Stripe = Layout(s.State, stripe, fsm.Suspect)
-		for i, shard := range shards {
-			command.Stripe.Shards[i].Holders = targets(s.State, slices.Concat(shard.Replicas, shard.Damaged), fsm.Suspect, protocol.MaxShardHolders)
+		for i, shard := range shards { // unlike a rebuild, a salvage also reads damaged replicas
+			holders := slices.Concat(shard.Replicas, shard.Damaged)
+			command.Stripe.Shards[i].Holders = targets(s.State, holders, fsm.Suspect, protocol.MaxShardHolders)
 		}
 	}
 	return append(commands, command)

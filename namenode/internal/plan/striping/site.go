@@ -28,7 +28,8 @@ type View struct {
 	Trouble   string // why encoding keeps failing, if it does
 }
 
-// age returns how long ago something happened. It may lie ahead once the cluster's time was set back.
+// age returns how long ago something happened. A time in the future, which occurs after the cluster's time was set
+// back, counts by its distance from now.
 func (v *View) age(then time.Time) time.Duration {
 	return cmp.Or(v.Time, v.State.Clock()).Sub(then).Abs()
 }
@@ -38,9 +39,9 @@ type node struct {
 	plan.Node
 	counts bool // it counts for the width of codes: it is in service, and up or expected back
 
-	lastingPairs bool  // see plan.PairView.Keeps
-	slots        int   // that it has reported
-	pairSpace    int64 // see protocol.PairReport
+	lastingPairs bool  // pairs may stay on it; see plan.PairView.Keeps
+	slots        int   // as it has last reported them
+	pairSpace    int64 // free bytes for pairs; see protocol.PairReport
 }
 
 // working tells whether the node can be given shards now, if it has space.
@@ -63,8 +64,10 @@ type site struct {
 
 	spread *site // the same nodes, with the rack limit whatever it costs; see racks.go
 
-	limits, widths, upWidths [dfs.MaxParityShards + 1]int // by the parity; see measure
-	pairWidths, upPairWidths [dfs.MaxParityShards + 1]int // likewise, with the second slots
+	// Caches that measure fills, indexed by the parity. A width is the most shards that a stripe can have.
+	limits                 [dfs.MaxParityShards + 1]int // the rack limit; 0 until it is computed
+	widths, pairWidths     [dfs.MaxParityShards + 1]int // on the nodes that count, without and with pairs
+	upWidths, upPairWidths [dfs.MaxParityShards + 1]int // on the working nodes, without and with pairs
 }
 
 func newSite(v *View) *site {
@@ -72,21 +75,24 @@ func newSite(v *View) *site {
 	for i := range v.Nodes {
 		n := &node{Node: v.Nodes[i]}
 		n.counts = n.InService() && n.URL != "" && n.TakesCommands() && !n.WrittenOff
-		n.Steady = n.Steady && n.Reliable()
+		if !n.Reliable() { // in this package, Steady implies Reliable
+			n.Steady = false
+		}
 		n.lastingPairs = v.Pairs.Keeps(n.Num)
-		n.slots, n.pairSpace = v.Pairs.Nodes[n.Num].Slots, v.Pairs.Nodes[n.Num].PairSpace
-		s.all, s.nodes[n.Num] = append(s.all, n), n
+		report := v.Pairs.Nodes[n.Num]
+		n.slots, n.pairSpace = report.Slots, report.PairSpace
+		s.all = append(s.all, n)
+		s.nodes[n.Num] = n
 	}
 	s.spread = &site{View: v, all: s.all, nodes: s.nodes}
-	s.spread.spread = s.spread // the spread site is its own; measure recognizes it by that
+	s.spread.spread = s.spread // measure recognizes the spread site by this link to itself
 	return s
 }
 
 // noLimit is more shards than a stripe has.
 const noLimit = capacity.NoLimit
 
-// measure computes, once for each parity, the rack limit and the widest stripe that the cluster can hold. widths
-// counts all nodes that are up or expected back, and upWidths only those that work now.
+// measure computes, once for each parity, the rack limit and the widest stripes that the cluster can hold.
 func (s *site) measure(parity uint8) {
 	if s.limits[parity] != 0 { // already computed
 		return
@@ -99,14 +105,17 @@ func (s *site) measure(parity uint8) {
 			sizes.Add(n.Rack, n.Capacity)
 		}
 	}
-	s.limits[parity] = noLimit
-	if repair.RacksNamed(counted) && (s == s.spread || sizes.CanSpan(dfs.MaxDataShards, int(parity))) {
-		s.limits[parity] = int(parity)
+	limit := noLimit
+	alwaysSpread := s == s.spread
+	if repair.RacksNamed(counted) && (alwaysSpread || sizes.CanSpan(dfs.MaxDataShards, int(parity))) {
+		limit = int(parity)
 	}
-	s.widths[parity] = s.width(s.limits[parity], func(n *node) bool { return n.counts })
-	s.upWidths[parity] = s.width(s.limits[parity], (*node).working)
-	s.pairWidths[parity] = s.pairWidth(s.limits[parity], func(n *node) bool { return n.counts }, (*node).keepsPairs)
-	s.upPairWidths[parity] = s.pairWidth(s.limits[parity], (*node).working, (*node).hasTwoSlots)
+	s.limits[parity] = limit
+	counts := func(n *node) bool { return n.counts }
+	s.widths[parity] = s.width(limit, counts)
+	s.upWidths[parity] = s.width(limit, (*node).working)
+	s.pairWidths[parity] = s.pairWidth(limit, counts, (*node).keepsPairs)
+	s.upPairWidths[parity] = s.pairWidth(limit, (*node).working, (*node).hasTwoSlots)
 }
 
 // width returns how many shards the nodes that pass a test can hold, with at most limit on a rack.
@@ -114,7 +123,7 @@ func (s *site) width(limit int, pass func(*node) bool) int {
 	return s.pairWidth(limit, pass, func(*node) bool { return false })
 }
 
-// pairWidth is width if the nodes that also pass a second test hold two shards.
+// pairWidth is like width, except that a node for which paired is true holds two shards.
 func (s *site) pairWidth(limit int, pass, paired func(*node) bool) (width int) {
 	onRack := make(map[string]int)
 	for _, n := range s.all {
@@ -150,8 +159,8 @@ func (s *site) fit(r dfs.Redundancy) dfs.Redundancy {
 	return r
 }
 
-// possible tells whether enough nodes are up to make stripes of a code now.
-func (s *site) possible(code dfs.Redundancy) bool {
+// canEncode tells whether enough nodes are up to make stripes of a code now.
+func (s *site) canEncode(code dfs.Redundancy) bool {
 	return !s.Partition && s.hasSlotsFor(code)
 }
 
@@ -164,8 +173,8 @@ func (s *site) hasSlotsFor(code dfs.Redundancy) bool {
 	return s.upWidths[code.Parity] >= code.Width()
 }
 
-// those returns the nodes among some that are known and pass a test.
-func (s *site) those(nums []fsm.NodeNum, pass func(*node) bool) []fsm.NodeNum {
+// filter returns, in a new slice, the nodes of nums that are known and pass a test.
+func (s *site) filter(nums []fsm.NodeNum, pass func(*node) bool) []fsm.NodeNum {
 	return slices.DeleteFunc(slices.Clone(nums), func(num fsm.NodeNum) bool { return s.nodes[num] == nil || !pass(s.nodes[num]) })
 }
 
@@ -173,13 +182,14 @@ func (s *site) those(nums []fsm.NodeNum, pass func(*node) bool) []fsm.NodeNum {
 func (s *site) holders(shards []fsm.Chunk, pass func(*node) bool) [][]fsm.NodeNum {
 	all := make([][]fsm.NodeNum, len(shards))
 	for i := range shards {
-		all[i] = s.those(shards[i].Replicas, pass)
+		all[i] = s.filter(shards[i].Replicas, pass)
 		slices.SortStableFunc(all[i], func(a, b fsm.NodeNum) int { return cmp.Compare(s.nodes[a].fill(), s.nodes[b].fill()) })
 	}
 	return all
 }
 
-// margin is nodeMargin, except that the two shards of a pair count as two losses, as their disks would.
+// margin returns how many more losses the chunks of a stripe survive; it is negative if one is unreadable. Losses
+// are counted in DataNodes (nodeMargin), or in disks for a stripe that may have pairs.
 func (s *site) margin(stripe *fsm.Stripe, shards []fsm.Chunk) int {
 	margin := s.nodeMargin(stripe, shards)
 	if s.Pairs.Protect(stripe) {

@@ -14,18 +14,18 @@ import (
 // checks whether a task is still needed, and builds its command. doc.go explains the terms.
 
 const (
-	maxTasks     = 64        // of a kind, that one DataNode has at a time
-	maxTaskBytes = 128 << 20 // of the shards in those tasks; commands to trim expire if they wait long
+	maxTasks     = 64        // tasks of one kind that a DataNode has at a time
+	maxTaskBytes = 128 << 20 // bytes of the shards in those tasks; a command to trim expires in a long queue
 )
 
 // Task is the work of a command about a stripe. It does not change once it is assigned.
 type Task struct {
-	work     *work // that waits for it
-	kind     string
+	work     *work  // the active stripe that waits for the task
+	kind     string // of the protocol.Command
 	node     fsm.NodeNum
 	shard    int           // the index of the shard to reconstruct or trim; for a whole stripe, the first parity
-	victims  []int         // shards that are trimmed
-	retained []fsm.NodeNum // of each shard; nil when any holder will do
+	victims  []int         // the indexes of the shards that the node trims
+	retained []fsm.NodeNum // by shard, or nil when any holder will do; for a CommandTrim, the holders that stay
 	keep     int           // of a protocol.CommandTrim: how many holders in service must confirm
 	urgent   bool          // see protocol.Command.Urgent
 	partner  dfs.ChunkID   // of the shard that is reconstructed; 0 for none
@@ -58,22 +58,24 @@ func (s *step) charge(t *Task, shards []fsm.Chunk) {
 	l.count[t.kind]++
 	l.bytes[t.kind] += shards[t.shard].Size
 	if t.kind == protocol.CommandReconstruct {
-		s.add(t.node, shards[t.shard].Size)
+		s.addUsed(t.node, shards[t.shard].Size)
 	}
 	for _, shard := range t.victims {
 		if slices.Contains(shards[shard].Replicas, t.node) {
-			s.add(t.node, -shards[shard].Size)
+			s.addUsed(t.node, -shards[shard].Size)
 		}
 	}
 }
 
-// assign gives tasks to a stripe: all of them, or none while one of their nodes is busy.
+// assign makes tasks the open tasks of a stripe, charges them to their nodes, and prepares their commands for the
+// queue. If one of the nodes is busy, it assigns none of the tasks and returns false.
 func (s *step) assign(w *work, shards []fsm.Chunk, tasks ...*Task) bool {
 	if slices.ContainsFunc(tasks, func(t *Task) bool { return s.busy(t.node, t.kind) }) {
 		return false
 	}
 	for _, t := range tasks {
-		t.work, t.incarnation, t.reserve = w, s.nodes[t.node].Incarnation, w.reserve
+		t.work, t.reserve = w, w.reserve
+		t.incarnation = s.nodes[t.node].Incarnation
 		s.charge(t, shards)
 		command := commands.Command{Node: t.node, Kind: t.kind, Work: t}
 		for _, shard := range t.victims {
@@ -85,21 +87,21 @@ func (s *step) assign(w *work, shards []fsm.Chunk, tasks ...*Task) bool {
 	return true
 }
 
-// settle ends the tasks that are done or have failed, and gives each stripe those that are left.
-func (s *step) settle() {
+// settleTasks ends the tasks that are done or have failed, and gives each stripe those that are left.
+func (s *step) settleTasks() {
 	nodes := s.State.Nodes()
 	s.failures = commands.Settle(s.queue, s.now, nodes, s.check)
 	for _, failure := range s.failures {
 		w := failure.Work.work
-		w.failure, w.failed = failure.Reason, failure.Node
+		w.failure, w.failedNode = failure.Reason, failure.Node
 		if n := s.nodes[failure.Node]; n != nil {
 			w.failure = string(n.ID) + ": " + failure.Reason
 		}
 	}
-	if len(s.failures) > 0 { // that may have made other tasks needless
+	if len(s.failures) > 0 { // check cancels the other tasks of a stripe whose encoding has failed
 		commands.Settle(s.queue, s.now, nodes, s.check)
 	}
-	s.changed = false
+	s.replicationChanged = false
 	s.pending = s.queue.Pending()
 	for _, w := range s.active {
 		w.tasks = nil
@@ -109,7 +111,8 @@ func (s *step) settle() {
 	}
 }
 
-// check is the commands.Check of tasks.
+// check is the commands.Check of tasks: it tells whether a task is still needed, and what makes it fail, if
+// anything. It also records the result of an audit.
 func (s *step) check(t *Task, result *protocol.CommandResult) (needed bool, obstacle string) {
 	w, stripe := t.work, s.stripe(t.work.stripe)
 	switch {
@@ -117,7 +120,7 @@ func (s *step) check(t *Task, result *protocol.CommandResult) (needed bool, obst
 		return false, ""
 	case w.failure != "" && stripe.Phase == fsm.Encoding: // the stripe is dropped
 		return false, ""
-	case t.trims() && (s.Outdated || s.changed || s.Partition): // the replicas may be needed after all
+	case t.trims() && (s.Outdated || s.replicationChanged || s.Partition): // the replicas may be needed after all
 		return false, ""
 	}
 	shards := s.State.ShardsOf(stripe)
@@ -125,10 +128,12 @@ func (s *step) check(t *Task, result *protocol.CommandResult) (needed bool, obst
 	case protocol.CommandReconstruct:
 		needed = !s.State.Reported(t.node, shards[t.shard].ID)
 	case protocol.CommandEncode:
-		data := len(stripe.Data) // no encoder brings back a replica of those that was trimmed meanwhile
+		// Only the parity is checked: an encoder does not bring back a data replica that was trimmed meanwhile.
+		data := len(stripe.Data)
 		needed = s.lacking(t.retained[data:], shards[data:]) != nil
 	case protocol.CommandAudit:
-		obstacle = t.prove(result, len(shards)-t.shard)
+		parityShards := len(shards) - t.shard
+		obstacle = t.recordAudit(result, parityShards)
 		needed = w.proved == nil
 	default:
 		// A trim is needed while the state lists one of its replicas.
@@ -142,12 +147,16 @@ func (s *step) check(t *Task, result *protocol.CommandResult) (needed bool, obst
 
 // suits tells whether the task makes sense for its stripe, which is nil if it is gone.
 func (t *Task) suits(stripe *fsm.Stripe) bool {
-	return stripe != nil && !(t.kind == protocol.CommandTrimShards && stripe.Phase != fsm.Sealed)
+	if stripe == nil {
+		return false
+	}
+	unsafeTrim := t.kind == protocol.CommandTrimShards && stripe.Phase != fsm.Sealed // the chunks need their replicas
+	return !unsafeTrim
 }
 
-// prove stores the parity checksums from the result of an audit, which may be nil. It returns why the result is
-// not sufficient, or "".
-func (t *Task) prove(result *protocol.CommandResult, parity int) (lack string) {
+// recordAudit stores the parity checksums from the result of an audit, which may be nil. It returns why the result
+// is not sufficient, or "".
+func (t *Task) recordAudit(result *protocol.CommandResult, parity int) (obstacle string) {
 	switch {
 	case result == nil: // the audit is still running
 	case len(result.Parity) != parity:
@@ -170,13 +179,15 @@ func (s *step) chargeWork(w *work) {
 	for _, t := range w.tasks {
 		s.charge(t, shards)
 	}
+	// A move frees space on its source. While the shard is still being copied, no trim accounts for that.
 	if slices.ContainsFunc(w.tasks, func(t *Task) bool { return !t.trims() }) {
-		s.add(w.leaves, -w.leaving) // until its trim is charged
+		s.addUsed(w.moveFrom, -w.moveBytes)
 	}
+	// An unsealed stripe needs space for each shard that its retained node lacks and that no task is fetching.
 	for i, retainedNode := range w.retained {
 		charged := slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.kind == protocol.CommandReconstruct && t.shard == i })
 		if !charged && !slices.Contains(shards[i].Replicas, retainedNode) {
-			s.add(retainedNode, shards[i].Size)
+			s.addUsed(retainedNode, shards[i].Size)
 		}
 	}
 }
@@ -200,8 +211,10 @@ func (t *Task) Build(state *fsm.State) (protocol.Command, bool) {
 	return t.command(state, stripe), true
 }
 
-// command builds the DataNode's command. The liveness that it passes to targets is the worst that is accepted, so
-// fsm.Down accepts any node.
+// anyLiveness makes targets accept every node, since no liveness is worse.
+const anyLiveness = fsm.Down
+
+// command builds the DataNode's command.
 func (t *Task) command(state *fsm.State, stripe *fsm.Stripe) protocol.Command {
 	shards := state.ShardsOf(stripe)
 	subject := &shards[t.shard]
@@ -215,24 +228,25 @@ func (t *Task) command(state *fsm.State, stripe *fsm.Stripe) protocol.Command {
 		command.Chunks = append(command.Chunks, shards[shard].ID)
 	}
 	if stripe.Replaces != 0 && t.kind == protocol.CommandReconstruct {
-		stripe = state.StripeOf(stripe.Replaces) // only that has parity yet
+		stripe = state.StripeOf(stripe.Replaces) // decode from the old stripe: the new one has no parity yet
 	}
 	command.Stripe = Layout(state, stripe, fsm.Suspect)
 	for i, retainedNode := range t.retained {
 		// Each shard names only its retained node, except that an encoder may read the data from any holder.
-		if t.kind != protocol.CommandEncode || i >= len(stripe.Data) {
-			command.Stripe.Shards[i].Holders = targets(state, []fsm.NodeNum{retainedNode}, fsm.Down, 1)
+		anyHolder := t.kind == protocol.CommandEncode && i < len(stripe.Data)
+		if !anyHolder {
+			command.Stripe.Shards[i].Holders = targets(state, []fsm.NodeNum{retainedNode}, anyLiveness, 1)
 		}
 		if partner := partnerOf(t.retained, i); partner >= 0 {
 			command.Stripe.Shards[i].Partner = shards[partner].ID
 		}
 	}
-	if t.partner != 0 {
+	if t.partner != 0 { // the shard is found by its ID, because the layout may be that of the old stripe
 		at := slices.IndexFunc(command.Stripe.Shards, func(shard protocol.Shard) bool { return shard.ID == subject.ID })
 		command.Stripe.Shards[at].Partner = t.partner
 	}
 	if t.kind == protocol.CommandAudit {
-		command.Retained = targets(state, pairRetained(t.retained), fsm.Down, len(t.retained))
+		command.Retained = targets(state, pairRetained(t.retained), anyLiveness, len(t.retained))
 	}
 	return command
 }
@@ -254,7 +268,9 @@ func Layout(state *fsm.State, stripe *fsm.Stripe, worst fsm.Liveness) *protocol.
 func targets(state *fsm.State, nums []fsm.NodeNum, worst fsm.Liveness, limit int) (found []protocol.Target) {
 	for liveness := fsm.Up; liveness <= worst; liveness++ {
 		for _, num := range nums {
-			if n, known := state.NodeByNum(num); known && n.URL != "" && n.Liveness == liveness && len(found) < limit {
+			n, known := state.NodeByNum(num)
+			hasAddress := known && n.URL != ""
+			if hasAddress && n.Liveness == liveness && len(found) < limit {
 				found = append(found, protocol.Target{ID: n.ID, URL: n.URL})
 			}
 		}
