@@ -21,13 +21,13 @@ const maxSkipped = 8192
 type Backlog struct {
 	copies  map[urgency]*queue // chunks that need another replica
 	surplus queue              // chunks with a replica too many
-	epoch   time.Time          // of item.since
+	epoch   time.Time          // the time from which item.since counts
 }
 
 // queue is a ring of chunks, sorted by ID.
 type queue struct {
 	items []item
-	after dfs.ChunkID // where the next step continues
+	after dfs.ChunkID // the next step continues behind this ID
 	open  int         // items that are not closed
 }
 
@@ -43,7 +43,8 @@ const tick = 100 * time.Millisecond
 
 // add queues a chunk for a trim, for a copy, or for both.
 func (b *Backlog) add(p *Problem) {
-	if p.trimmable() || len(p.Doomed) > 0 && p.Stripe == nil { // its trim may fail
+	beingTrimmed := len(p.Doomed) > 0 && p.Stripe == nil // queued too, because the trim may fail
+	if p.trimmable() || beingTrimmed {
 		b.surplus.add(p)
 	}
 	if !p.copyable() || p.Delayed {
@@ -75,18 +76,23 @@ func SurveyBacklog(view View, limit int, random *rand.Rand, previous *Backlog, n
 		q.sort()
 	}
 	b.surplus.sort()
-	// Both lists are sorted by ID. A chunk in both keeps its time, and a new one gets now, rounded up to a tick.
-	ticks, known := uint32((now.Sub(b.epoch)+tick-1)/tick), previous.surplus.items
-	for i := range b.surplus.items {
-		it := &b.surplus.items[i]
-		for len(known) > 0 && known[0].id < it.id {
-			known = known[1:]
+	nowInTicks := uint32((now.Sub(b.epoch) + tick - 1) / tick) // rounded up
+	b.surplus.setSince(previous.surplus.items, nowInTicks)
+	return report, b
+}
+
+// setSince gives each item the time that its chunk has in previous, which is sorted by ID too, or else now.
+func (q *queue) setSince(previous []item, now uint32) {
+	for i := range q.items {
+		it := &q.items[i]
+		for len(previous) > 0 && previous[0].id < it.id {
+			previous = previous[1:]
 		}
-		if it.since = ticks; len(known) > 0 && known[0].id == it.id {
-			it.since = known[0].since
+		it.since = now
+		if len(previous) > 0 && previous[0].id == it.id {
+			it.since = previous[0].since
 		}
 	}
-	return report, b
 }
 
 // Replace makes b the newer backlog, which continues at the chunks where b stopped: otherwise
@@ -128,8 +134,8 @@ func (q *queue) reopen(id dfs.ChunkID) {
 	}
 }
 
-// step visits the open items once, from where the last step stopped, until full says so or
-// too many were skipped.
+// step visits the open items once, from where the last step stopped. It ends early when full returns true, or when
+// maxSkipped visits have planned nothing. visit may close its item; step then updates q.open.
 func (q *queue) step(full func() bool, visit func(*item) (planned bool)) {
 	first, found := q.find(q.after)
 	if found {
@@ -162,8 +168,9 @@ func (q *queue) step(full func() bool, visit func(*item) (planned bool)) {
 
 // current returns how the chunk of an item stands now, and whether a file still uses it.
 func (f *fleet) current(it *item, view *View) (p Problem, used bool) {
-	p.Wanted = int(it.wanted)
-	if p.Chunk, used = view.Chunk(it.id); !used || p.Chunk.Refs == 0 {
+	chunk, known := view.Chunk(it.id)
+	p = Problem{Chunk: chunk, Wanted: int(it.wanted)}
+	if !known || chunk.Refs == 0 {
 		return p, false
 	}
 	f.evaluate(&p)
@@ -193,8 +200,8 @@ func (b *Backlog) PlanCopies(view View, limits Limits, random *rand.Rand) (plan 
 		p.account(&c)
 		p.reserve(&c)
 		plan = append(plan, c)
-		_, more := urgencyOf(&problem, len(next.ongoing)+1)
-		it.closed = !more
+		_, needsAnother := urgencyOf(&problem, len(next.ongoing)+1)
+		it.closed = !needsAnother
 		return true
 	}
 	for _, u := range slices.SortedFunc(maps.Keys(b.copies), urgency.compare) {
@@ -219,7 +226,8 @@ func (b *Backlog) PlanTrims(v *TrimView) (plan []Trim) {
 		}
 		problem, used := p.fleet.current(it, &v.View)
 		if !used || !problem.trimmable() {
-			it.closed = !used || len(problem.Doomed) == 0 // a pending trim may come to nothing
+			beingTrimmed := used && len(problem.Doomed) > 0 // the item stays open, because that trim may fail
+			it.closed = !beingTrimmed
 			return false
 		}
 		if obstacle, _ := p.obstacle(&problem); obstacle != NoObstacle {
@@ -227,7 +235,8 @@ func (b *Backlog) PlanTrims(v *TrimView) (plan []Trim) {
 		}
 		trim, ok := p.choose(&problem)
 		if ok {
-			plan, it.closed = append(plan, trim), true
+			plan = append(plan, trim)
+			it.closed = true
 		}
 		return ok
 	})

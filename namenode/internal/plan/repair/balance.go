@@ -15,8 +15,7 @@ const (
 	// when none differs by more than stopTolerance. At a mean of 50%, it starts outside 45% to 55%.
 	startTolerance = 0.10
 	stopTolerance  = 0.05
-	// The moves whose surplus replica has not been trimmed yet are bounded in batches, as in
-	// Limits, and in number.
+	// These bound the moves whose surplus replica has not been trimmed yet: in batches (see Limits), and in chunks.
 	maxMoveBatches = 256
 	maxMovedChunks = 1 << 15
 )
@@ -71,15 +70,11 @@ func (b *Balancer) Look(view View) *Imbalance {
 	}
 	imbalance := &Imbalance{make(map[fsm.NodeNum]bool), make(map[fsm.NodeNum]bool)}
 	for _, num := range s.nodes {
-		imbalance.full[num] = s.deviation(num) > 0
-		imbalance.empty[num] = s.deviation(num) < 0
-	}
-	maps := []map[fsm.NodeNum]bool{imbalance.full, imbalance.empty}
-	for _, m := range maps { // so that its length counts
-		for num, is := range m {
-			if !is {
-				delete(m, num)
-			}
+		switch deviation := s.deviation(num); {
+		case deviation > 0:
+			imbalance.full[num] = true
+		case deviation < 0:
+			imbalance.empty[num] = true
 		}
 	}
 	return imbalance
@@ -90,9 +85,12 @@ func (b *Balancer) Look(view View) *Imbalance {
 func (b *Balancer) PlanMoves(v *TrimView, limits Limits, random *rand.Rand) []Copy {
 	report := v.Report
 	s := b.refresh(v.View)
-	// Surplus that others have left is trimmed first, where it is fullest: a
-	// new leader does not know which of it are its predecessor's moves.
-	if s == nil || !b.active || report.Missing > 0 || report.MassLoss() || report.Over > int64(len(b.moves)) {
+	if s == nil || !b.active {
+		return nil
+	}
+	// Excess replicas that no known move explains are trimmed first: they may be the moves of an earlier leader.
+	otherSurplus := report.Over > int64(len(b.moves))
+	if report.Missing > 0 || report.MassLoss() || otherSurplus {
 		return nil
 	}
 	if report.Under+report.Draining > 0 && !waitsForSpace(report, v.Nodes, random) {
@@ -107,7 +105,8 @@ func (b *Balancer) PlanMoves(v *TrimView, limits Limits, random *rand.Rand) []Co
 	for _, c := range b.moves {
 		cost += dfs.CostOf(c.Chunk.Size)
 	}
-	for !p.full() && p.wanting() && cost/dfs.BatchCost < maxMoveBatches && len(b.moves) < maxMovedChunks {
+	belowMoveLimits := func() bool { return cost/dfs.BatchCost < maxMoveBatches && len(b.moves) < maxMovedChunks }
+	for !p.full() && p.hasTarget() && belowMoveLimits() {
 		c, ok := p.next()
 		if !ok {
 			break
@@ -119,8 +118,8 @@ func (b *Balancer) PlanMoves(v *TrimView, limits Limits, random *rand.Rand) []Co
 	return plan
 }
 
-// waitsForSpace tells whether all listed chunks that lack a replica wait for a full node. Moves may free
-// space there.
+// waitsForSpace tells whether the report lists chunks that lack a replica, and all of them wait for a full node.
+// Moves may free space there.
 func waitsForSpace(report *Report, nodes []plan.Node, random *rand.Rand) (waits bool) {
 	for i := range report.Problems {
 		if p := &report.Problems[i]; p.Kind == Under || p.Kind == Draining {
@@ -165,7 +164,7 @@ func (b *Balancer) refresh(view View) *fills {
 	if b.active {
 		tolerance = stopTolerance
 	}
-	b.active = slices.ContainsFunc(s.nodes, func(num fsm.NodeNum) bool { return s.off(num, tolerance) })
+	b.active = slices.ContainsFunc(s.nodes, func(num fsm.NodeNum) bool { return s.outOfBalance(num, tolerance) })
 	b.excess = 0
 	for _, num := range s.nodes {
 		b.excess += int64(max(0, s.deviation(num)))
@@ -185,14 +184,16 @@ func (b *Balancer) settle(f *fleet, view *View) {
 		f.evaluate(&p)
 		arrived := slices.Contains(p.Live, move.Target)
 		coming := slices.Contains(copying[id].ongoing, move.Target)
-		// The chunk was deleted, or the copy has arrived and the surplus is trimmed, or the copy has failed.
-		if !known || chunk.Refs == 0 || arrived && len(p.Live) <= p.Wanted || !arrived && !coming {
+		deleted := !known || chunk.Refs == 0
+		finished := arrived && len(p.Live) <= p.Wanted // the surplus is trimmed
+		failed := !arrived && !coming
+		if deleted || finished || failed {
 			delete(b.moves, id)
 		}
 	}
 }
 
-// fills is how full the nodes are in comparison.
+// fills compares how full the nodes are with their mean.
 type fills struct {
 	nodes []fsm.NodeNum
 	loads loads
@@ -205,24 +206,25 @@ func (s *fills) deviation(num fsm.NodeNum) float64 {
 	return float64(s.loads[num].used) - s.mean*float64(s.loads[num].total)
 }
 
-// off tells whether a node's deviation, up or down, exceeds both the slack and the fraction tolerance of the bytes
-// that the node would have at the mean fill.
-func (s *fills) off(num fsm.NodeNum, tolerance float64) bool {
+// outOfBalance tells whether a node's deviation, up or down, exceeds both the slack and the fraction tolerance of
+// the bytes that the node would have at the mean fill.
+func (s *fills) outOfBalance(num fsm.NodeNum, tolerance float64) bool {
 	d := max(s.deviation(num), -s.deviation(num))
 	return d > float64(s.slack) && d > tolerance*s.mean*float64(s.loads[num].total)
 }
 
+// movePlanner chooses the moves of one call of PlanMoves.
 type movePlanner struct {
 	*planner
 	fills *fills
 	view  *TrimView
 	fleet *fleet
 	moves map[dfs.ChunkID]*Copy
-	tried map[fsm.NodeNum]int // of each node's movable chunks, from the first on
+	tried map[fsm.NodeNum]int // for each node, the index of the next chunk to try in Report.Movable
 }
 
-// wanting tells whether one of the emptier nodes can take another chunk now.
-func (p *movePlanner) wanting() bool {
+// hasTarget tells whether one of the emptier nodes can take another chunk now.
+func (p *movePlanner) hasTarget() bool {
 	return slices.ContainsFunc(p.fills.nodes, func(num fsm.NodeNum) bool {
 		return p.fills.deviation(num) < 0 && p.nodes[p.at[num]].Takes(1)
 	})
@@ -253,7 +255,7 @@ func (p *movePlanner) next() (Copy, bool) {
 	return Copy{}, false
 }
 
-// move finds the emptiest node for a chunk of the node from.
+// move plans to move a chunk off the node from, to the emptiest node that suits. ranked has the fullest node first.
 func (p *movePlanner) move(problem *Problem, from fsm.NodeNum, ranked []fsm.NodeNum) (Copy, bool) {
 	if !p.untouched(problem) {
 		return Copy{}, false
@@ -275,7 +277,7 @@ func (p *movePlanner) move(problem *Problem, from fsm.NodeNum, ranked []fsm.Node
 }
 
 // untouched tells whether the chunk is still as the survey found it, and
-// nothing is being done with it.
+// nothing is being done with it. It evaluates the problem anew.
 func (p *movePlanner) untouched(problem *Problem) bool {
 	if p.moves[problem.Chunk.ID] != nil {
 		return false
@@ -288,14 +290,14 @@ func (p *movePlanner) untouched(problem *Problem) bool {
 		return false
 	}
 	p.fleet.evaluate(problem)
-	return problem.Kind == 0 && problem.Stripe == nil // Kind 0: nothing is wrong with it
+	return problem.Kind == noProblem && problem.Stripe == nil
 }
 
 // helps tells whether a move makes the nodes more equally full, and whether the trim afterwards will remove the
 // replica on from. The trim keeps the chunk on as many racks as it can, so an accepted move does too.
 func (p *movePlanner) helps(problem *Problem, from, to fsm.NodeNum) bool {
 	size := problem.Chunk.Size
-	if !p.fills.off(from, stopTolerance) && !p.fills.off(to, stopTolerance) { // both are close enough to the mean
+	if !p.fills.outOfBalance(from, stopTolerance) && !p.fills.outOfBalance(to, stopTolerance) {
 		return false
 	}
 	if p.fills.deviation(from)-float64(size) < p.fills.deviation(to)+float64(size) { // the move would overshoot
@@ -304,7 +306,7 @@ func (p *movePlanner) helps(problem *Problem, from, to fsm.NodeNum) bool {
 	// Simulate the copy, and see which replica the trim would choose.
 	holders := append(slices.Clone(problem.Live), to)
 	p.fills.loads.add(to, size)
-	victim := p.fleet.least(holders, p.fills.loads)
+	victim := p.fleet.leastNeeded(holders, p.fills.loads)
 	p.fills.loads.add(to, -size)
 	return victim == from
 }

@@ -39,9 +39,11 @@ func CheckCopies(view View) commands.Check[*Copy] {
 	}
 }
 
+// needsCopy tells whether a planned copy is still needed; see CheckCopies.
 func (f *fleet) needsCopy(c *Copy) bool {
 	chunk, known := f.view.Chunk(c.Chunk.ID)
-	if !known || chunk.Refs == 0 || !f.node(c.Target).Serving() || slices.Contains(chunk.Replicas, c.Target) {
+	deleted := !known || chunk.Refs == 0
+	if deleted || !f.node(c.Target).Serving() || slices.Contains(chunk.Replicas, c.Target) {
 		return false
 	}
 	p := Problem{Chunk: chunk, Wanted: c.Wanted}
@@ -51,8 +53,8 @@ func (f *fleet) needsCopy(c *Copy) bool {
 		return false
 	case len(p.Serving) < c.Wanted:
 		return true
-	case c.From != 0:
-		return p.Kind == 0 && slices.Contains(p.Serving, c.From)
+	case c.From != 0: // a move for balancing
+		return p.Kind == noProblem && slices.Contains(p.Serving, c.From)
 	}
 	return c.Kind == Misplaced && !f.onRackOf(p.Serving, c.Target)
 }

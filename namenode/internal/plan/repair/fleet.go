@@ -9,15 +9,15 @@ import (
 
 // fleet is the DataNodes of a view, against which the replicas of chunks are evaluated. doc.go has the terms.
 type fleet struct {
-	nodes     map[fsm.NodeNum]*plan.Node
-	expected  bool // some node is in maintenance
-	racks     int  // that replicas could be spread over
-	inService int  // without those that are gone
-	down      int  // of those
+	nodes       map[fsm.NodeNum]*plan.Node
+	maintenance bool // some node is in maintenance
+	racks       int  // how many racks have a live node in service, and so could hold replicas
+	inService   int  // how many nodes are in service, without those that are gone
+	down        int  // how many of inService are down, and not in maintenance
 
 	view  *View
-	spans map[uint8]bool // results of spansRacks
-	last  *standing      // of the stripe that was evaluated last
+	spans map[uint8]bool // caches spansRacks
+	last  *stripeHealth  // caches healthOf
 }
 
 func newFleet(view *View) *fleet {
@@ -27,7 +27,9 @@ func newFleet(view *View) *fleet {
 	for i := range view.Nodes {
 		n := &view.Nodes[i]
 		f.nodes[n.Num] = n
-		f.expected = f.expected || n.Expected
+		if n.Expected {
+			f.maintenance = true
+		}
 		if !n.InService() || n.Gone(view.Now) {
 			continue
 		}
@@ -44,12 +46,13 @@ func newFleet(view *View) *fleet {
 	}
 	f.racks = len(racks)
 	if replaced == f.down { // all down nodes were replaced, so nobody expects them back
-		f.inService, f.down = f.inService-replaced, 0
+		f.inService -= replaced
+		f.down = 0
 	}
 	return f
 }
 
-// node returns a DataNode without an address for a number that is not known.
+// node returns the DataNode with a number. For an unknown number it returns a zero node, which is not live.
 func (f *fleet) node(num fsm.NodeNum) *plan.Node {
 	if n := f.nodes[num]; n != nil {
 		return n
@@ -57,7 +60,7 @@ func (f *fleet) node(num fsm.NodeNum) *plan.Node {
 	return new(plan.Node)
 }
 
-// awaited returns those of some nodes that are down, and in maintenance.
+// awaited returns the nodes of nums that are down for maintenance.
 func (f *fleet) awaited(nums []fsm.NodeNum) (awaited []fsm.NodeNum) {
 	for _, num := range nums {
 		if f.node(num).State() == plan.Maintenance {
@@ -72,8 +75,8 @@ func massLoss(down, inService int) bool { return down >= 2 && 3*down > inService
 
 func (f *fleet) massLoss() bool { return massLoss(f.down, f.inService) }
 
-// evaluate finds out how the replicas of p's chunk stand and what is wrong with
-// them, given how many are wanted.
+// evaluate fills in a Problem from its Chunk and Wanted: where the replicas are, the margins, and what is wrong.
+// It overwrites the results of an earlier evaluation.
 func (f *fleet) evaluate(p *Problem) {
 	p.Live, p.Lost, p.Serving, p.Doomed = nil, nil, nil, nil
 	doomed := f.view.doomed(p.Chunk.ID)
@@ -83,18 +86,20 @@ func (f *fleet) evaluate(p *Problem) {
 		f.split(p, doomed)
 	}
 	// First evaluate the chunk by its replicas alone, as a stripe of one shard without parity.
-	p.Kind, p.Margin, p.Stripe, p.siblings = f.kind(p), Margin([][]fsm.NodeNum{p.Live}, 0, 0), nil, nil
-	if len(p.Doomed) > 0 { // they can still be read, but survive nothing
-		p.Margin = max(0, p.standing()-1)
+	p.Kind = f.kind(p)
+	p.Margin = Margin([][]fsm.NodeNum{p.Live}, 0, 0)
+	if len(p.Doomed) > 0 { // doomed replicas keep the chunk readable, but add nothing to its margin
+		p.Margin = max(0, p.lasting()-1)
 	}
 	p.DiskMargin = p.Margin
-	p.OnOneDisk, p.Overloaded, p.paired = nil, nil, false
 	p.expected = len(f.awaited(p.Lost))
 	p.Delayed = p.Kind == Under && p.canWait(0) // 0: with no further copies
-	if f.view.Stripe == nil {                   // the cluster has no stripes
-		return
+
+	p.Stripe, p.siblings, p.OnOneDisk, p.Overloaded, p.paired = nil, nil, nil, nil, false
+	if f.view.Stripe != nil { // the cluster has stripes
+		p.Stripe = f.view.Stripe(p.Chunk.ID)
 	}
-	if p.Stripe = f.view.Stripe(p.Chunk.ID); p.Coded() {
+	if p.Coded() {
 		f.evaluateCoded(p)
 	}
 }
@@ -116,7 +121,7 @@ func (f *fleet) split(p *Problem, doomed []fsm.NodeNum) {
 		switch n := f.node(num); {
 		case n.Live():
 			p.Live = append(p.Live, num)
-		case n.URL != "": // or nobody could ever read from it
+		case n.URL != "": // a replica on a node without an address was never readable, and is ignored
 			p.Lost = append(p.Lost, num)
 		}
 	}
@@ -130,25 +135,25 @@ func (f *fleet) split(p *Problem, doomed []fsm.NodeNum) {
 	}
 }
 
-// kind returns the worst problem of a chunk by its replicas alone, or 0 if it has none.
+// kind returns the worst problem of a chunk by its replicas alone, or noProblem.
 func (f *fleet) kind(p *Problem) Kind {
 	switch {
 	case len(p.Live) == 0 && p.Wanted > 0:
 		return Missing
-	case p.standing() < p.Wanted:
+	case p.lasting() < p.Wanted:
 		return Under
 	case len(p.Serving) < p.Wanted:
 		return Draining
-	case f.spread(p.Serving) < min(p.Wanted, f.racks):
+	case f.countRacks(p.Serving) < min(p.Wanted, f.racks):
 		return Misplaced
 	case len(p.Live) > p.Wanted:
 		return Over
 	}
-	return 0
+	return noProblem
 }
 
-// spread counts the racks of the nodes.
-func (f *fleet) spread(nums []fsm.NodeNum) int {
+// countRacks counts the racks of the nodes.
+func (f *fleet) countRacks(nums []fsm.NodeNum) int {
 	count := 0
 	for i, num := range nums {
 		if !f.onRackOf(nums[:i], num) {

@@ -6,15 +6,13 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
 )
 
-// loads is how full DataNodes are, as far as is known, and will be when what is
-// under way is done.
+// loads is how full the DataNodes will be when the commands under way are done.
 type loads map[fsm.NodeNum]*load
 
 // load is the bytes of a DataNode: used by chunks, and used plus free.
 type load struct{ used, total int64 }
 
-// newLoads takes the copies under way for done, and the doomed replicas for
-// gone.
+// newLoads returns the reported loads, plus the pending copies, less the pending trims.
 func newLoads(nodes []plan.Node, pending *commands.Pending) loads {
 	l := make(loads, len(nodes))
 	for i := range nodes {

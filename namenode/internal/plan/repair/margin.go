@@ -11,8 +11,8 @@ import (
 )
 
 // Margin returns how many more DataNodes may be lost, in the worst case, before a chunk is
-// unreadable; -1 when it is already. Holders are the live nodes of each shard of its stripe, of
-// which parity are parity chunks, and index is the chunk's own. A chunk that has only replicas is
+// unreadable; -1 when it is already. holders lists the live nodes of each shard of the chunk's stripe, index is the
+// chunk's position in holders, and parity is the number of parity shards. A chunk that has only replicas is
 // a stripe of one shard.
 //
 // The chunk is unreadable when it is lost together with parity other shards. So a 4+2 stripe on six DataNodes
@@ -21,33 +21,33 @@ func Margin(holders [][]fsm.NodeNum, index, parity int) int {
 	if parity == 0 {
 		return len(holders[index]) - 1
 	}
-	lost := append(make([]fsm.NodeNum, 0, 32), holders[index]...)
+	lost := append(make([]fsm.NodeNum, 0, 32), holders[index]...) // with room for the search to append
 	return fewestLosses(holders, index, 0, parity, lost, math.MaxInt) - 1
 }
 
-// fewestLosses searches for the smallest set of nodes that includes lost and all holders of a further `more`
-// shards. It chooses those shards from the index from on, and skips own. It returns the size of that set, or best
-// if it finds no smaller one.
-func fewestLosses(holders [][]fsm.NodeNum, own, from, more int, lost []fsm.NodeNum, best int) int {
-	if more == 0 || len(lost) >= best {
+// fewestLosses returns the size of the smallest set of nodes that includes lost and all holders of shardsToLose
+// further shards, or best if no set is smaller than that. It tries every choice of shards from holders[first:],
+// except ownShard.
+func fewestLosses(holders [][]fsm.NodeNum, ownShard, first, shardsToLose int, lost []fsm.NodeNum, best int) int {
+	if shardsToLose == 0 || len(lost) >= best {
 		return min(best, len(lost))
 	}
-	for i := from; i < len(holders); i++ {
-		if i == own {
+	for i := first; i < len(holders); i++ {
+		if i == ownShard {
 			continue
 		}
-		also := lost
+		union := lost // of lost and holders[i]
 		for _, num := range holders[i] {
-			if !slices.Contains(also, num) {
-				also = append(also, num)
+			if !slices.Contains(union, num) {
+				union = append(union, num)
 			}
 		}
-		best = fewestLosses(holders, own, i+1, more-1, also, best)
+		best = fewestLosses(holders, ownShard, i+1, shardsToLose-1, union, best)
 	}
 	return best
 }
 
-// RacksNamed tells whether these nodes are on several named racks.
+// RacksNamed tells whether the nodes that are in service lie on at least two named racks.
 func RacksNamed(nodes []fsm.Node) bool {
 	first := ""
 	return slices.ContainsFunc(nodes, func(n fsm.Node) bool {
@@ -67,7 +67,8 @@ func (f *fleet) spansRacks(parity uint8) bool {
 	if known {
 		return spans
 	}
-	nodes := plan.NodeRows(slices.DeleteFunc(slices.Clone(f.view.Nodes), func(n plan.Node) bool { return !n.InService() || n.Absent() }))
+	unavailable := func(n plan.Node) bool { return !n.InService() || n.Absent() }
+	nodes := plan.NodeRows(slices.DeleteFunc(slices.Clone(f.view.Nodes), unavailable))
 	if f.spans == nil {
 		f.spans = make(map[uint8]bool)
 	}
@@ -82,13 +83,13 @@ func (f *fleet) spansRacks(parity uint8) bool {
 // MassLossIn is Report.MassLoss without a survey.
 func MassLossIn(view View) bool { return newFleet(&view).massLoss() }
 
-// standing is the health of a stripe: which nodes hold each shard, and whether they are badly placed.
-type standing struct {
+// stripeHealth says which nodes hold each shard of a stripe, and whether the shards are badly placed.
+type stripeHealth struct {
 	stripe        *fsm.Stripe // that this describes
 	shards        []fsm.Chunk
-	live, serving [][]fsm.NodeNum // of each shard
-	expected      [][]fsm.NodeNum // serving, and those that are down for maintenance; nil if no node is in maintenance
-	lost          []fsm.NodeNum   // that are down, and hold a shard that has no live replica
+	live, serving [][]fsm.NodeNum // by shard: its live holders, and those of them that are in service
+	expected      [][]fsm.NodeNum // serving, plus the holders that are down for maintenance; nil without maintenance
+	lost          []fsm.NodeNum   // the nodes that are down, and hold a shard that has no live replica
 	crowded       bool            // to lose one rack would lose more shards than the parity makes up for
 
 	// These are set only if the stripe may have pairs; see evaluatePairs.
@@ -97,33 +98,38 @@ type standing struct {
 	onOneDisk, overloaded []fsm.NodeNum
 }
 
-// standingOf computes the health of a stripe. It caches the last result, because the chunks of a stripe mostly
+// healthOf computes the health of a stripe. It caches the last result, because the chunks of a stripe mostly
 // follow each other in a scan.
-func (f *fleet) standingOf(stripe *fsm.Stripe) *standing {
+func (f *fleet) healthOf(stripe *fsm.Stripe) *stripeHealth {
 	if f.last != nil && f.last.stripe == stripe {
 		return f.last
 	}
-	s := &standing{stripe: stripe, shards: f.view.Shards(stripe)}
+	s := &stripeHealth{stripe: stripe, shards: f.view.Shards(stripe)}
 	var confined []fsm.NodeNum // a holder of each shard that is on one rack only
 	for i := range s.shards {
 		p := Problem{Chunk: s.shards[i]}
-		if p.Live, p.Serving = p.Chunk.Replicas, p.Chunk.Replicas; !f.allServing(p.Live) {
-			p.Serving = nil
-			f.split(&p, nil)
+		if f.allServing(p.Chunk.Replicas) {
+			p.Live, p.Serving = p.Chunk.Replicas, p.Chunk.Replicas
+		} else {
+			f.split(&p, nil) // nil: no replica counts as doomed
 		}
-		if s.live, s.serving = append(s.live, p.Live), append(s.serving, p.Serving); len(p.Live) == 0 {
+		s.live = append(s.live, p.Live)
+		s.serving = append(s.serving, p.Serving)
+		if len(p.Live) == 0 {
 			s.lost = append(s.lost, p.Lost...)
 		}
-		if f.expected {
+		if f.maintenance {
 			s.expected = append(s.expected, slices.Concat(p.Serving, f.awaited(p.Lost)))
 		}
-		if f.spansRacks(stripe.Parity) && f.spread(p.Live) == 1 {
+		if f.spansRacks(stripe.Parity) && f.countRacks(p.Live) == 1 {
 			confined = append(confined, p.Live[0])
 		}
 	}
 	for _, num := range confined {
-		others := slices.DeleteFunc(slices.Clone(confined), func(other fsm.NodeNum) bool { return f.node(other).Rack == f.node(num).Rack })
-		s.crowded = s.crowded || len(confined)-len(others) > int(stripe.Parity)
+		elsewhere := func(other fsm.NodeNum) bool { return f.node(other).Rack != f.node(num).Rack }
+		if onRack := slices.DeleteFunc(slices.Clone(confined), elsewhere); len(onRack) > int(stripe.Parity) {
+			s.crowded = true
+		}
 	}
 	if f.view.Pairs.Protect(stripe) {
 		f.evaluatePairs(s)
@@ -134,17 +140,20 @@ func (f *fleet) standingOf(stripe *fsm.Stripe) *standing {
 
 // evaluateCoded evaluates a chunk by the margin that its stripe gives it, not by its replicas alone.
 func (f *fleet) evaluateCoded(p *Problem) {
-	s := f.standingOf(p.Stripe)
+	s := f.healthOf(p.Stripe)
 	index, parity := slices.Index(p.Stripe.Data, p.Chunk.ID), int(p.Stripe.Parity)
 	if index < 0 { // parity, which no file has
 		return
 	}
-	goal, sealed := p.Wanted-1, p.Stripe.Phase == fsm.Sealed // goal is the margin that the chunk should have
+	sealed := p.Stripe.Phase == fsm.Sealed
+	goal := p.Wanted - 1 // the margin that the chunk should have
 	if sealed {
 		goal = max(goal, parity)
 	}
-	p.Margin, p.Kind = Margin(s.live, index, parity), 0 // Kind 0: no problem, unless found below
-	shardMargin := p.Margin                             // with pairs, it counts lost shards instead of lost nodes
+	// There are three margins, which differ only with pairs. Margin counts losses of nodes, shardMargin losses of
+	// shards, and DiskMargin losses of disks: it is shardMargin less the shards that may share a disk.
+	p.Margin = Margin(s.live, index, parity)
+	shardMargin := p.Margin
 	if f.view.Pairs.Protect(p.Stripe) {
 		shardMargin = max(p.Margin, plan.ShardMargin(s.live, p.Stripe.Parity))
 	}
@@ -165,27 +174,34 @@ func (f *fleet) evaluateCoded(p *Problem) {
 		p.Kind = Misplaced
 	case p.excess():
 		p.Kind = Over
+	default:
+		p.Kind = noProblem
 	}
-	p.Delayed = p.Kind == Under && shardMargin > 0 && s.expected != nil && f.shardMargin(s.expected, index, p.Stripe) >= goal
-	if p.Kind > Over { // any problem but a surplus
-		p.Lost = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Lost, s.lost))))
+	// The repair can wait if the chunk has a margin, and the nodes in maintenance will bring back the rest.
+	mayWait := p.Kind == Under && shardMargin > 0 && s.expected != nil
+	p.Delayed = mayWait && f.shardMargin(s.expected, index, p.Stripe) >= goal
+	if p.Kind <= Over { // nothing to repair
+		return
 	}
-	// The repair will place a shard, not a further replica, so note the nodes that cannot take one.
-	if p.Kind > Over && sealed && p.Wanted <= parity+1 {
+	p.Lost = slices.Concat(p.Lost, s.lost)
+	p.Lost = slices.Compact(slices.Sorted(slices.Values(p.Lost)))
+	// If the code protects the chunk enough, the repair places a shard and not a replica. Note who cannot take one.
+	if sealed && p.Wanted <= parity+1 {
 		p.siblings, p.paired = s.withoutFreeSlot(), s.paired
 	}
 }
 
-func (s *standing) allServing() bool {
+func (s *stripeHealth) allServing() bool {
 	return slices.EqualFunc(s.live, s.serving, func(live, serving []fsm.NodeNum) bool { return len(live) == len(serving) })
 }
 
 // saved returns how many bytes less a coded chunk takes than its replicas would. The shards that no
-// file uses are charged to the first that one does.
+// file uses, parity and deleted chunks, are charged to the stripe's first chunk in use.
 func (f *fleet) saved(p *Problem) int64 {
 	bytes := p.Chunk.Size * int64(p.Wanted-len(p.Chunk.Replicas))
-	shards := f.standingOf(p.Stripe).shards
-	if first := slices.IndexFunc(shards, func(c fsm.Chunk) bool { return c.Refs > 0 }); first < 0 || shards[first].ID != p.Chunk.ID {
+	shards := f.healthOf(p.Stripe).shards
+	first := slices.IndexFunc(shards, func(c fsm.Chunk) bool { return c.Refs > 0 })
+	if first < 0 || shards[first].ID != p.Chunk.ID {
 		return bytes
 	}
 	for _, c := range shards {

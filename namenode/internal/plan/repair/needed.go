@@ -22,24 +22,25 @@ func OnlyOn(view View, num fsm.NodeNum) int64 {
 	return int64(len(only))
 }
 
+// needs tells whether a chunk depends on the node num, as OnlyOn defines it.
 func (f *fleet) needs(c *fsm.Chunk, num fsm.NodeNum) bool {
 	p := Problem{Chunk: *c}
 	if f.view.Stripe != nil {
 		p.Stripe = f.view.Stripe(c.ID)
 	}
 	if !p.Coded() {
-		return slices.Contains(c.Replicas, num) && !f.respondsBut(num, c.Replicas)
+		return slices.Contains(c.Replicas, num) && !f.anyLiveExcept(num, c.Replicas)
 	}
-	s := f.standingOf(p.Stripe)
-	others := make([][]fsm.NodeNum, len(s.live))
+	s := f.healthOf(p.Stripe)
+	others := make([][]fsm.NodeNum, len(s.live)) // by shard: its live holders without num
 	for i, live := range s.live {
 		others[i] = slices.DeleteFunc(slices.Clone(live), func(other fsm.NodeNum) bool { return other == num })
 	}
-	return slices.ContainsFunc(s.shards, func(shard fsm.Chunk) bool { return slices.Contains(shard.Replicas, num) }) &&
-		Margin(others, slices.Index(p.Stripe.Data, c.ID), int(p.Stripe.Parity)) < 0
+	holdsShard := slices.ContainsFunc(s.shards, func(c fsm.Chunk) bool { return slices.Contains(c.Replicas, num) })
+	return holdsShard && Margin(others, slices.Index(p.Stripe.Data, c.ID), int(p.Stripe.Parity)) < 0
 }
 
-// respondsBut tells whether one of the nodes besides num is live.
-func (f *fleet) respondsBut(num fsm.NodeNum, nodes []fsm.NodeNum) bool {
+// anyLiveExcept tells whether one of the nodes besides num is live.
+func (f *fleet) anyLiveExcept(num fsm.NodeNum, nodes []fsm.NodeNum) bool {
 	return slices.ContainsFunc(nodes, func(other fsm.NodeNum) bool { return other != num && f.node(other).Live() })
 }

@@ -24,8 +24,7 @@ type Limits struct {
 	PerTarget int
 	PerSource int
 	InCluster int
-	// TargetBytes bounds what is on its way to one node: no further copy is
-	// sent to a node that waits for so much. 0 for no bound.
+	// TargetBytes bounds the bytes that are on their way to one node; 0 for no bound.
 	TargetBytes int64
 }
 
@@ -36,8 +35,8 @@ type candidate struct {
 	ongoing, failed []fsm.NodeNum // the targets of its copies that are under way, and of those that failed
 }
 
-// urgency is by kind, and for chunks that lack replicas by how many there will
-// be when the copies under way are done.
+// urgency orders the chunks that need a copy: the worse kind first, then the lower count. count is how many
+// replicas the chunk will have when the copies under way are done; it is 0 for the kind Misplaced.
 type urgency struct {
 	kind  Kind
 	count int
@@ -52,23 +51,25 @@ func (u urgency) compare(other urgency) int {
 
 // planner chooses sources and targets for the copies of one step, within the Limits.
 type planner struct {
-	nodes   []plan.Node
-	at      map[fsm.NodeNum]int // index into nodes
-	copies  map[dfs.ChunkID]targets
-	limits  Limits
-	random  *rand.Rand
-	targets map[fsm.NodeNum]int   // cost of the copies under way to each node
-	bytes   map[fsm.NodeNum]int64 // of those
-	sources map[fsm.NodeNum]int   // cost of the copies under way from each
-	total   int                   // cost of all copies under way
-	limited bool                  // some node is at its limit
+	nodes  []plan.Node
+	at     map[fsm.NodeNum]int // index into nodes
+	copies map[dfs.ChunkID]targets
+	limits Limits
+	random *rand.Rand
+
+	// The copies under way, including those planned in this step. A cost is in the units of dfs.CostOf.
+	costTo    map[fsm.NodeNum]int   // by target
+	bytesTo   map[fsm.NodeNum]int64 // by target
+	costFrom  map[fsm.NodeNum]int   // by first source
+	totalCost int
+	limited   bool // some node is at its limit
 }
 
 func newPlanner(nodes []plan.Node, pending *commands.Pending, limits Limits, random *rand.Rand) *planner {
 	p := &planner{
 		nodes: slices.Clone(nodes), at: make(map[fsm.NodeNum]int, len(nodes)),
 		copies: targetsOf(pending), limits: limits, random: random,
-		targets: make(map[fsm.NodeNum]int), bytes: make(map[fsm.NodeNum]int64), sources: make(map[fsm.NodeNum]int),
+		costTo: make(map[fsm.NodeNum]int), bytesTo: make(map[fsm.NodeNum]int64), costFrom: make(map[fsm.NodeNum]int),
 	}
 	disks := 0
 	for i := range p.nodes {
@@ -91,7 +92,7 @@ func (p *planner) disksOf(num fsm.NodeNum) int {
 	return 1
 }
 
-// scaled returns a limit of batches for a node with all its disks.
+// scaled multiplies a limit of batches by a node's disks. The disks do not raise it beyond maxNodeBatches.
 func (p *planner) scaled(limit int, num fsm.NodeNum) int {
 	return max(limit, min(limit*p.disksOf(num), maxNodeBatches))
 }
@@ -100,21 +101,25 @@ func (p *planner) scaled(limit int, num fsm.NodeNum) int {
 // writable in the planner's own copy of the nodes, so that placement skips it.
 func (p *planner) account(c *Copy) {
 	cost := dfs.CostOf(c.Chunk.Size)
-	p.total += cost
-	p.targets[c.Target] += cost
-	p.bytes[c.Target] += c.Chunk.Size
-	p.sources[c.Sources[0]] += cost
-	mostBytes := p.limits.TargetBytes * int64(p.disksOf(c.Target))
-	full := p.targets[c.Target]/dfs.BatchCost >= p.scaled(p.limits.PerTarget, c.Target) || mostBytes > 0 && p.bytes[c.Target] >= mostBytes
-	if i, known := p.at[c.Target]; known && full {
+	p.totalCost += cost
+	p.costTo[c.Target] += cost
+	p.bytesTo[c.Target] += c.Chunk.Size
+	p.costFrom[c.Sources[0]] += cost
+	maxBytes := p.limits.TargetBytes * int64(p.disksOf(c.Target))
+	atByteLimit := maxBytes > 0 && p.bytesTo[c.Target] >= maxBytes
+	atBatchLimit := p.costTo[c.Target]/dfs.BatchCost >= p.scaled(p.limits.PerTarget, c.Target)
+	targetFull := atByteLimit || atBatchLimit
+	if i, known := p.at[c.Target]; known && targetFull {
 		p.nodes[i].Writable = false
 	}
-	p.limited = p.limited || full || p.batchesOverLimit(c.Sources[0]) > 0
+	if targetFull || p.batchesOverLimit(c.Sources[0]) > 0 {
+		p.limited = true
+	}
 }
 
-// batchesOverLimit returns by how many batches another one would put a source over its limit.
+// batchesOverLimit returns by how many batches a source would exceed its limit with one more batch; 0 if it has room.
 func (p *planner) batchesOverLimit(source fsm.NodeNum) int {
-	return max(0, p.sources[source]/dfs.BatchCost+1-p.scaled(p.limits.PerSource, source))
+	return max(0, p.costFrom[source]/dfs.BatchCost+1-p.scaled(p.limits.PerSource, source))
 }
 
 // reserve takes the space for a new copy from its target.
@@ -122,7 +127,8 @@ func (p *planner) reserve(c *Copy) { p.nodes[p.at[c.Target]].InFlight += c.Chunk
 
 // full tells whether nothing more can be issued, whatever the chunk.
 func (p *planner) full() bool {
-	return p.total/dfs.BatchCost >= p.limits.InCluster || !slices.ContainsFunc(p.nodes, func(n plan.Node) bool { return n.Takes(1) })
+	takesAnything := func(n plan.Node) bool { return n.Takes(1) }
+	return p.totalCost/dfs.BatchCost >= p.limits.InCluster || !slices.ContainsFunc(p.nodes, takesAnything)
 }
 
 // candidate tells whether a chunk is to get another copy besides those under way. During a mass loss, only chunks
@@ -130,15 +136,17 @@ func (p *planner) full() bool {
 func (p *planner) candidate(problem *Problem, massLoss bool) (candidate, bool) {
 	t := p.copies[problem.Chunk.ID]
 	u, needed := urgencyOf(problem, len(t.ongoing))
-	return candidate{problem, u, t.ongoing, t.failed}, needed && problem.copyable() && (!massLoss || u.kind == Under && u.count <= 1)
+	critical := u.kind == Under && u.count <= 1
+	allowed := critical || !massLoss
+	return candidate{problem, u, t.ongoing, t.failed}, needed && allowed && problem.copyable()
 }
 
 // urgencyOf tells how urgent another copy is besides the ongoing ones, and
 // whether one is needed.
-func urgencyOf(p *Problem, ongoing int) (urgency, bool) {
+func urgencyOf(p *Problem, ongoing int) (u urgency, needed bool) {
 	switch {
-	case p.standing()+ongoing < p.Wanted:
-		return urgency{Under, p.standing() + ongoing}, !p.canWait(ongoing)
+	case p.lasting()+ongoing < p.Wanted:
+		return urgency{Under, p.lasting() + ongoing}, !p.canWait(ongoing)
 	case len(p.Serving)+ongoing < p.Wanted:
 		return urgency{Draining, len(p.Serving) + ongoing}, true
 	}
@@ -153,11 +161,11 @@ func (p *planner) choose(c candidate) (Copy, bool) {
 	}
 	holders := slices.Concat(c.Serving, c.ongoing)
 	target, ok := plan.PlaceAnother(p.nodes, c.Chunk.Size, holders, slices.Concat(c.Live, c.failed), p.random)
-	if !ok && len(c.failed) > 0 { // better once more there than not at all
+	if !ok && len(c.failed) > 0 { // a target that has failed is better than none
 		target, ok = plan.PlaceAnother(p.nodes, c.Chunk.Size, holders, c.Live, p.random)
 	}
 	if ok && c.urgency.kind == Misplaced && sharesRack(p.nodes, target, holders) {
-		return Copy{}, false // that would help nobody
+		return Copy{}, false // the copy would add no rack
 	}
 	return Copy{Chunk: c.Chunk, Kind: c.urgency.kind, Wanted: c.Wanted, Target: target, Sources: sources}, ok
 }
@@ -171,8 +179,9 @@ func sharesRack(nodes []plan.Node, target fsm.NodeNum, holders []fsm.NodeNum) bo
 }
 
 // rank orders the nodes to copy a chunk from, the best first: nodes that are up, then suspect nodes, then nodes
-// whose replica is being trimmed. Within each class, nodes at their limit come last. Among equals the first of
-// the pipeline leads, since it may have the chunk in its page cache. The list is cut to what a command may name.
+// whose replica is being trimmed. Within each class, nodes at their limit come last. Equals keep the order of the
+// chunk's write pipeline (plan.ByLot), whose first node may have the chunk in its page cache. The list is cut to
+// what a command may name.
 func (p *planner) rank(problem *Problem) []fsm.NodeNum {
 	ranked := plan.ByLot(problem.Live, uint64(problem.Chunk.ID))
 	penalty := func(num fsm.NodeNum) int {
@@ -200,12 +209,12 @@ type Outlook int
 const (
 	Possible Outlook = iota
 	NoNode           // every eligible DataNode holds the chunk
-	NoSpace          // those that do not hold it cannot take it
-	NoRack           // those that can take it are on no other rack
+	NoSpace          // the eligible DataNodes that do not hold the chunk have no space for it
+	NoRack           // the DataNodes that can take the chunk are all on racks that hold it already
 )
 
 // IsStuck tells whether a chunk waits for another DataNode, or for free space on one. A coded chunk
-// that only has to leave a node does not: its stripe is re-encoded for the nodes that stay.
+// that only has to leave a node is never stuck: its stripe is re-encoded for the nodes that stay.
 func IsStuck(p *Problem, nodes []plan.Node, random *rand.Rand) bool {
 	if p.Kind == Draining && p.Coded() {
 		return false
@@ -215,9 +224,10 @@ func IsStuck(p *Problem, nodes []plan.Node, random *rand.Rand) bool {
 
 // OutlookOf tells whether there is a node for another replica.
 func OutlookOf(p *Problem, nodes []plan.Node, random *rand.Rand) Outlook {
-	if len(p.OnOneDisk)+len(p.Overloaded) > 0 { // that takes no further node: shards move within one, or are re-encoded
-		return Possible
+	if len(p.OnOneDisk)+len(p.Overloaded) > 0 {
+		return Possible // without a further node: the shards move to another disk, or are re-encoded
 	}
+	// The new replica avoids the racks of holders if it can, and never goes to a node in taken.
 	holders, taken := p.Serving, slices.Concat(p.Live, p.siblings)
 	if p.paired && p.Kind != Misplaced { // a holder of one shard may take a second
 		holders, taken = nil, p.siblings

@@ -15,21 +15,23 @@ import (
 //   - reconcile_worst.go: the least protected file below a path
 
 const (
-	maxCommands = 1024    // of one plan
-	commandWork = 1 << 14 // chunks, after which a command takes no further file
+	maxCommands = 1024    // commands in one Reconciliation
+	commandWork = 1 << 14 // a command takes no further file once its files have this many chunks
 )
 
 // Reconciliation is the changes of replication that can be made now.
 type Reconciliation struct {
 	Commands  []*fsm.ApplyPolicy
-	More      bool  // there are too many for one plan
+	More      bool  // further files can be changed, but did not fit into maxCommands
 	Rejection error // why one of the other files cannot be changed
 
 	// Bytes of the files that differ from their policy.
-	ready, refused, own int64 // they can change now; are rejected, as by a quota; have a replication chosen by a user
-	NoSpace             int64 // their new replicas would not fit
+	ready   int64 // they can change now
+	refused int64 // their change is rejected, as by a quota
+	own     int64 // a user has chosen their replication
+	NoSpace int64 // their new replicas would not fit
 
-	work int // of the last command
+	work int // in the last command, as counted against commandWork
 }
 
 // ReconcileFor plans the changes for the files at and below a path of a frozen state. With fsm.RaiseToPolicies, a
@@ -63,12 +65,12 @@ func ReconcileFor(s *fsm.State, by fsm.RequestInfo, path dfs.Path, mode fsm.Poli
 func (p *Reconciliation) add(dir dfs.Path, mode fsm.PolicyMode, gap *fsm.PolicyGap) {
 	p.ready += gap.Bytes()
 	count := len(p.Commands)
-	full := count == 0 || p.work >= commandWork || len(p.Commands[count-1].Records) == fsm.MaxPolicyRecords
-	if full && count == maxCommands {
+	needsCommand := count == 0 || p.work >= commandWork || len(p.Commands[count-1].Records) == fsm.MaxPolicyRecords
+	if needsCommand && count == maxCommands {
 		p.More = true
 		return
 	}
-	if full {
+	if needsCommand {
 		p.Commands = append(p.Commands, &fsm.ApplyPolicy{Dir: dir, Mode: mode})
 		p.work = 0
 	}

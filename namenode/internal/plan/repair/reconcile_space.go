@@ -19,7 +19,7 @@ type spacePlanner struct {
 	placed map[dfs.ChunkID][]fsm.NodeNum // holders of the shared chunks that were given replicas
 }
 
-// measure starts from the free space, less what repair still has to copy.
+// measure sets spare to the free space of each node, less the reserve, and less what repair still has to copy.
 func (r *spacePlanner) measure() {
 	r.spare = make(map[fsm.NodeNum]int64)
 	r.placed = make(map[dfs.ChunkID][]fsm.NodeNum)
@@ -39,29 +39,34 @@ func (r *spacePlanner) measure() {
 	}
 }
 
-// admit takes the space for a higher replication of some chunks, or nothing if it is not there.
+// admit tells whether a higher replication of some chunks fits. If so, it charges the new replicas to spare.
 func (r *spacePlanner) admit(chunks []dfs.ChunkID, replication int) bool {
 	if r.spare == nil {
 		r.measure()
 	}
 	before := maps.Clone(r.spare)
-	placed := make(map[dfs.ChunkID][]fsm.NodeNum)
+	tentative := make(map[dfs.ChunkID][]fsm.NodeNum) // joins r.placed only if all chunks fit
 	for _, id := range chunks {
-		c, _ := r.state.Chunk(id) // its file holds it
-		if placed[id] == nil && !r.place(&c, replication, placed) {
+		if tentative[id] != nil { // the file uses this chunk more than once
+			continue
+		}
+		c, _ := r.state.Chunk(id) // it exists, since its file does
+		if !r.place(&c, replication, tentative) {
 			r.spare = before
 			return false
 		}
 	}
-	maps.Copy(r.placed, placed)
+	maps.Copy(r.placed, tentative)
 	return true
 }
 
 // place charges the missing replicas of a chunk to the DataNodes with the most space, and tells
-// whether they fit. Replicas for which there is no DataNode at all take no space.
-func (r *spacePlanner) place(c *fsm.Chunk, replication int, placed map[dfs.ChunkID][]fsm.NodeNum) (fits bool) {
-	// A chunk whose parity protects it well enough needs no replicas.
-	if stripe := r.state.StripeOf(c.ID); stripe != nil && stripe.Phase == fsm.Sealed && stripe.Code().Replication() >= replication {
+// whether they fit. Replicas for which there is no DataNode at all take no space. The holders of a shared chunk
+// are read from r.placed and, if there are new ones, written to record, so that its replicas are charged only once.
+func (r *spacePlanner) place(c *fsm.Chunk, replication int, record map[dfs.ChunkID][]fsm.NodeNum) (fits bool) {
+	stripe := r.state.StripeOf(c.ID)
+	coded := stripe != nil && stripe.Phase == fsm.Sealed
+	if coded && stripe.Code().Replication() >= replication { // its parity protects it well enough
 		return true
 	}
 	holders, seen := r.placed[c.ID]
@@ -78,11 +83,13 @@ func (r *spacePlanner) place(c *fsm.Chunk, replication int, placed map[dfs.Chunk
 	for range toPlace {
 		best := r.emptiestBut(holders)
 		r.spare[best] -= c.Size
-		fits = fits && r.spare[best] >= 0
+		if r.spare[best] < 0 {
+			fits = false
+		}
 		holders = append(slices.Clip(holders), best)
 	}
 	if toPlace > 0 && c.Refs > 1 {
-		placed[c.ID] = holders
+		record[c.ID] = holders
 	}
 	return fits
 }
@@ -90,7 +97,8 @@ func (r *spacePlanner) place(c *fsm.Chunk, replication int, placed map[dfs.Chunk
 // emptiestBut returns the node with the most spare space that is no holder, or 0. A tie goes to the lowest number.
 func (r *spacePlanner) emptiestBut(holders []fsm.NodeNum) (best fsm.NodeNum) {
 	for num, spare := range r.spare {
-		better := best == 0 || spare > r.spare[best] || spare == r.spare[best] && num < best
+		winsTie := spare == r.spare[best] && num < best
+		better := best == 0 || spare > r.spare[best] || winsTie
 		if better && !slices.Contains(holders, num) {
 			best = num
 		}

@@ -11,7 +11,7 @@ import (
 // WorstMargin returns how many more DataNodes the least protected file or version at and below a path can
 // lose: -1 if it is unreadable, and nil if there is no data. Excess replicas do not count.
 func WorstMargin(s *fsm.State, path dfs.Path) *int {
-	return WorstDiskMargin(s, path, new(plan.PairView))
+	return WorstDiskMargin(s, path, new(plan.PairView)) // without pairs, losses are counted in DataNodes
 }
 
 // WorstDiskMargin is WorstMargin counted in disks. The two differ only for stripes with pairs.
@@ -34,6 +34,7 @@ func WorstDiskMargin(s *fsm.State, path dfs.Path, known *plan.PairView) (lowest 
 	return lowest
 }
 
+// marginOf returns how many more disks a chunk can lose. It overwrites the elements of c.Replicas.
 func marginOf(s *fsm.State, c fsm.Chunk, live map[fsm.NodeNum]bool, known *plan.PairView) int {
 	holdersOf := func(c fsm.Chunk) []fsm.NodeNum {
 		return slices.DeleteFunc(c.Replicas, func(num fsm.NodeNum) bool { return !live[num] })

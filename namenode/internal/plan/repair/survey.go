@@ -2,6 +2,7 @@ package repair
 
 import (
 	"iter"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -17,7 +18,7 @@ import (
 
 const (
 	maxPaths   = 10  // files named for one chunk
-	maxMovable = 128 // chunks listed for balancing, of each node; more in a survey with a backlog
+	maxMovable = 128 // chunks listed for balancing on each node; a survey with a backlog may list more
 )
 
 // Kind is what is wrong with a chunk; 0 if nothing is. The higher, the worse.
@@ -32,6 +33,8 @@ const (
 	Missing                   // no live replica
 )
 
+const noProblem Kind = 0
+
 // View is the part of the state that is looked at, and what the leader knows
 // beyond it. The functions may be nil unless they are said to be needed.
 type View struct {
@@ -40,7 +43,7 @@ type View struct {
 	// Files yields every file that counts; Survey needs it. What it yields is
 	// used only until the next one.
 	Files iter.Seq[*fsm.File]
-	// Chunk returns a chunk as it is now; all but Survey need it.
+	// Chunk returns a chunk as it is now; everything except Survey needs it.
 	Chunk func(dfs.ChunkID) (fsm.Chunk, bool)
 	// Reported tells whether the node itself reported the replica; trims need it.
 	Reported func(fsm.NodeNum, dfs.ChunkID) bool
@@ -91,19 +94,19 @@ type Report struct {
 	Corrupt   int64 // too few replicas, and one of the lost was found damaged
 	Misplaced int64
 	Draining  int64
-	Delayed   int64 // of Under: see Problem.Delayed
+	Delayed   int64 // a part of Under: see Problem.Delayed
 
-	OnTooFewDisks, OnTooFewServers int64 // of Misplaced: see Problem.OnOneDisk and Problem.Overloaded
+	OnTooFewDisks, OnTooFewServers int64 // parts of Misplaced: see Problem.OnOneDisk and Problem.Overloaded
 
-	Margin       int   // the lowest of all chunks, if there are any
-	DiskMargin   int   // likewise
-	Coded, Saved int64 // bytes of the chunks that parity protects, and by which they take less than their replicas would
+	Margin     int   // the lowest of all chunks, if there are any
+	DiskMargin int   // likewise
+	Coded      int64 // bytes of the chunks that parity protects
+	Saved      int64 // how many bytes less those chunks take than their replicas would
 
 	Problems  []Problem // the worst first
 	Truncated bool      // there are more problems than are listed
 
-	// Movable is, for each node that is too full, chunks which are as they should
-	// be and which a node that is too empty lacks.
+	// Movable lists, for each node that is too full, healthy chunks that some too empty node does not hold.
 	Movable map[fsm.NodeNum][]Problem
 	// WantedOf is, for each chunk with doomed replicas, how many are wanted now.
 	WantedOf map[dfs.ChunkID]int
@@ -115,8 +118,8 @@ type Report struct {
 	// While there are any, the counts may be too low.
 	Unreported []fsm.NodeNum
 
-	InService int // DataNodes, without those that are gone
-	Down      int // of those
+	InService int // how many DataNodes are in service, without those that are gone
+	Down      int // how many of InService are down, and not in maintenance
 }
 
 // Problem is one chunk that is not as it should be.
@@ -132,18 +135,18 @@ type Problem struct {
 
 	// Delayed says that the chunk has a margin, and lacks only what nodes in maintenance hold.
 	Delayed  bool
-	expected int // of the lost replicas: those on such nodes
+	expected int // how many of the lost replicas are on nodes in maintenance
 
 	Margin     int // see the function Margin
 	DiskMargin int // Margin in disks, which is higher only for a stripe with pairs
 	// Of a misplaced chunk: the nodes that have a pair of its stripe on one disk, and those that have
 	// more shards of it than they may keep.
 	OnOneDisk, Overloaded []fsm.NodeNum
-	// Stripe is nil for a chunk in none. No replica of a chunk in one is trimmed or moved by this package,
-	// and once it is Coded none is made either: that is planned for the stripe as a whole.
+	// Stripe is the chunk's stripe, or nil. This package never trims or moves a chunk that is in a stripe, and does
+	// not copy a Coded chunk either: package striping plans that for the stripe as a whole.
 	Stripe   *fsm.Stripe
-	siblings []fsm.NodeNum // that hold a shard of its stripe, and so can take no other
-	paired   bool          // its own holders may take another shard
+	siblings []fsm.NodeNum // the nodes that hold shards of the stripe, and have no slot for another
+	paired   bool          // the stripe has or gets pairs, so the chunk's own holders may take another shard
 }
 
 // Coded tells whether parity protects the chunk.
@@ -158,13 +161,14 @@ func (p *Problem) excess() bool {
 	return len(p.Live) > p.Wanted
 }
 
-// standing returns the number of live replicas that have no pending trim.
-func (p *Problem) standing() int { return len(p.Live) - len(p.Doomed) }
+// lasting returns the number of live replicas that have no pending trim.
+func (p *Problem) lasting() int { return len(p.Live) - len(p.Doomed) }
 
-// canWait tells whether, with some more copies, the chunk would have a margin and lack only
-// replicas that are expected back.
+// canWait tells whether the repair may wait for nodes in maintenance, once the given number of copies has arrived.
+// It may if the chunk then has a margin, and lacks only the replicas on those nodes.
 func (p *Problem) canWait(copies int) bool {
-	return p.expected > 0 && p.standing()+copies > 1 && len(p.Serving)+copies+p.expected >= p.Wanted
+	hasMargin := p.lasting()+copies > 1
+	return p.expected > 0 && hasMargin && len(p.Serving)+copies+p.expected >= p.Wanted
 }
 
 // copyable tells whether another replica would help, and there is one to copy.
@@ -172,7 +176,7 @@ func (p *Problem) copyable() bool { return p.Kind >= Draining && p.Kind != Missi
 
 // trimmable tells whether there is a replica too many.
 func (p *Problem) trimmable() bool {
-	return len(p.Serving) >= p.Wanted && p.standing() > p.Wanted && p.Stripe == nil
+	return len(p.Serving) >= p.Wanted && p.lasting() > p.Wanted && p.Stripe == nil
 }
 
 // Healthy tells whether every file is known to have all its replicas where they should be.
@@ -184,13 +188,14 @@ func (r *Report) Healthy() bool {
 // partition: most of them are likely to come back with all that they hold.
 func (r *Report) MassLoss() bool { return massLoss(r.Down, r.InService) }
 
-// Survey is the replication scan. It looks at every chunk and lists at most limit problems, of all degrees
-// that there are. When there are more of one degree, random, if not nil, decides
-// which, so that none is passed over for ever.
+// Survey is the replication scan. It looks at every chunk, and lists at most limit problems, which include some of
+// each kind and margin that it finds. If it must leave problems out, random chooses among equally bad ones, so that
+// none is passed over for ever. With a nil random, the first ones are listed.
 func Survey(view View, limit int, random *rand.Rand) *Report {
 	return survey(view, limit, random, nil)
 }
 
+// survey is Survey that also adds all work to backlog, unless that is nil.
 func survey(view View, limit int, random *rand.Rand, backlog *Backlog) *Report {
 	s := &surveyor{
 		fleet: newFleet(&view), view: &view, limit: limit, random: random, backlog: backlog, maxMovable: maxMovable,
@@ -199,7 +204,7 @@ func survey(view View, limit int, random *rand.Rand, backlog *Backlog) *Report {
 	s.report.WantedOf, s.report.Needed = make(map[dfs.ChunkID]int), make(map[fsm.NodeNum]bool)
 	s.report.InService, s.report.Down = s.fleet.inService, s.fleet.down
 	s.report.Unreported = view.Unreported
-	if backlog != nil && view.Imbalance != nil {
+	if backlog != nil && view.Imbalance != nil { // list as many chunks as the balancer can move at once
 		s.maxMovable = max(maxMovable, maxMovedChunks/max(1, len(view.Imbalance.full)))
 	}
 	for file := range view.Files {
@@ -225,25 +230,19 @@ func Refresh(report *Report, view View) *Report {
 	f := newFleet(&view)
 	fresh := *report
 	fresh.InService, fresh.Down = f.inService, f.down
-	// A mere surplus counts as solved.
-	fresh.Problems = f.again(report.Problems, &view, func(p *Problem) bool { return p.Kind > Over })
-	return &fresh
-}
-
-// again evaluates problems anew, and returns those whose chunks are still in use and that keep accepts.
-func (f *fleet) again(problems []Problem, view *View, keep func(*Problem) bool) []Problem {
-	kept := make([]Problem, 0, len(problems))
-	for _, p := range problems {
+	fresh.Problems = make([]Problem, 0, len(report.Problems))
+	for _, p := range report.Problems {
 		chunk, known := view.Chunk(p.Chunk.ID)
 		if !known || chunk.Refs == 0 {
 			continue
 		}
 		p.Chunk = chunk
-		if f.evaluate(&p); keep(&p) {
-			kept = append(kept, p)
+		f.evaluate(&p)
+		if p.Kind > Over { // a mere surplus counts as solved
+			fresh.Problems = append(fresh.Problems, p)
 		}
 	}
-	return kept
+	return &fresh
 }
 
 // degree is how bad a problem is: by kind, then by margin.
@@ -265,8 +264,8 @@ type sample struct {
 	seen   int64
 }
 
-// add takes p in, or, when there are limit already, lets random decide which
-// one goes: each stays with the same chance (Vitter's algorithm R).
+// add offers p to the sample. Once limit problems are listed, p may replace one at random, so that every problem
+// seen is listed with the same chance (reservoir sampling, Vitter's algorithm R).
 func (s *sample) add(p Problem, limit int, random *rand.Rand) {
 	s.seen++
 	if len(s.listed) < limit {
@@ -287,7 +286,7 @@ type surveyor struct {
 	view       *View
 	limit      int
 	random     *rand.Rand
-	shared     map[dfs.ChunkID]uint8 // the replicas wanted; 0 once it was evaluated
+	shared     map[dfs.ChunkID]uint8 // by shared chunk: the replicas wanted; 0 once it was evaluated
 	backlog    *Backlog              // nil when only a report is wanted
 	maxMovable int
 	found      map[degree]*sample
@@ -321,8 +320,8 @@ func (s *surveyor) evaluateShared() {
 	}
 }
 
-// nameShared adds the other files that use them to the listed problems of shared chunks. Copies
-// share millions of chunks, so paths are looked for only when it is known which are listed.
+// nameShared adds further paths to the listed problems of shared chunks. Copied files may share millions of chunks,
+// so the paths are collected in a pass of their own, when it is known which chunks are listed.
 func (s *surveyor) nameShared() {
 	listed := make(map[dfs.ChunkID]*Problem)
 	for i := range s.report.Problems {
@@ -335,7 +334,8 @@ func (s *surveyor) nameShared() {
 	}
 	for file := range s.view.Files {
 		for i := range file.Contents {
-			if p := listed[file.Contents[i].ID]; p != nil && len(p.Files) < maxPaths && !slices.Contains(p.Files, file.Path) {
+			p := listed[file.Contents[i].ID]
+			if p != nil && len(p.Files) < maxPaths && !slices.Contains(p.Files, file.Path) {
 				p.Files = append(p.Files, file.Path)
 			}
 		}
@@ -344,12 +344,13 @@ func (s *surveyor) nameShared() {
 
 // evaluate decides what is wrong with the chunk of p, if anything. The file at path uses it.
 func (s *surveyor) evaluate(p Problem, path string) {
-	if s.fleet.evaluate(&p); p.Kind == Missing && !s.view.reportsLossOf(p.Chunk.ID) {
+	s.fleet.evaluate(&p)
+	if p.Kind == Missing && !s.view.reportsLossOf(p.Chunk.ID) {
 		return
 	}
 	s.count(&p)
-	if p.Kind == 0 { // nothing is wrong
-		s.offer(&p)
+	if p.Kind == noProblem {
+		s.listMovable(&p)
 		return
 	}
 	if s.backlog != nil {
@@ -369,7 +370,8 @@ func (s *surveyor) count(p *Problem) {
 		s.report.DiskMargin = p.DiskMargin
 	}
 	if p.Coded() {
-		s.report.Coded, s.report.Saved = s.report.Coded+p.Chunk.Size, s.report.Saved+s.fleet.saved(p)
+		s.report.Coded += p.Chunk.Size
+		s.report.Saved += s.fleet.saved(p)
 	}
 	if p.excess() {
 		s.report.Over++
@@ -404,8 +406,8 @@ func (s *surveyor) count(p *Problem) {
 	}
 }
 
-// offer lists a chunk that is as it should be among those that could be moved.
-func (s *surveyor) offer(p *Problem) {
+// listMovable offers a healthy chunk to the sample of movable chunks of each holder that is too full.
+func (s *surveyor) listMovable(p *Problem) {
 	if s.view.Imbalance == nil || p.Stripe != nil || !s.view.Imbalance.lackedByEmpty(p.Live) {
 		return
 	}
@@ -433,18 +435,16 @@ func (s *surveyor) list(p Problem) {
 
 // finish fills the report's lists from the samples.
 func (s *surveyor) finish() *Report {
-	degrees := make([]degree, 0, len(s.found))
-	for d := range s.found {
-		degrees = append(degrees, d)
-	}
-	slices.SortFunc(degrees, degree.compare)
+	degrees := slices.SortedFunc(maps.Keys(s.found), degree.compare)
 	groups := make([]*sample, len(degrees))
 	for i, d := range degrees {
 		groups[i] = s.found[d]
 		s.shuffle(groups[i].listed) // the end of a group may be cut off
 	}
 	for i, count := range shares(groups, s.limit) {
-		s.report.Truncated = s.report.Truncated || groups[i].seen > int64(count)
+		if groups[i].seen > int64(count) {
+			s.report.Truncated = true
+		}
 		s.report.Problems = append(s.report.Problems, groups[i].listed[:count]...)
 	}
 	s.report.Movable = make(map[fsm.NodeNum][]Problem, len(s.movable))

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -12,13 +13,13 @@ import (
 
 const (
 	maxTrims          = 32      // batches of trims, as in Limits, that one node has at a time
-	maxTrimsInCluster = 1 << 14 // trims: each is looked at several times a second
+	maxTrimsInCluster = 1 << 14 // pending trims; bounded because each is checked several times a second
 )
 
-// TrimView is what trims are planned by.
+// TrimView is a View with what the planning of trims and moves needs besides.
 type TrimView struct {
 	View
-	Report *Report       // a refreshed one
+	Report *Report       // the result of Refresh
 	Clock  time.Time     // of the leader, monotonic
 	Delay  time.Duration // how long a surplus must have lasted before it is trimmed
 }
@@ -39,8 +40,7 @@ const (
 	Unsteady              // a holder has just come, or was just started anew
 )
 
-// ObstacleTo tells why the surplus of a chunk is not being trimmed, and which
-// nodes it is waiting for.
+// ObstacleTo returns a function that tells why a chunk's surplus is not being trimmed, and which nodes it waits for.
 func ObstacleTo(v *TrimView) func(*Problem) (Obstacle, []fsm.NodeNum) {
 	return newTrimPlanner(v).obstacle
 }
@@ -50,8 +50,8 @@ type trimPlanner struct {
 	fleet   *fleet
 	loads   loads
 	copying map[dfs.ChunkID]targets
-	victims map[fsm.NodeNum]int // cost of the trims of each
-	count   int                 // of all trims
+	victims map[fsm.NodeNum]int // by node: the cost (dfs.CostOf) of its pending trims
+	count   int                 // how many trims are pending in all
 }
 
 func newTrimPlanner(v *TrimView) *trimPlanner {
@@ -73,7 +73,7 @@ func (p *trimPlanner) account(t *Trim) {
 
 func (p *trimPlanner) full() bool { return p.count >= maxTrimsInCluster }
 
-// obstacle returns any obstacle but the age of the surplus.
+// obstacle returns why a chunk cannot be trimmed now, and the nodes that cause it. It ignores the trim delay.
 func (p *trimPlanner) obstacle(problem *Problem) (Obstacle, []fsm.NodeNum) {
 	switch {
 	case len(problem.Doomed) > 0:
@@ -85,9 +85,9 @@ func (p *trimPlanner) obstacle(problem *Problem) (Obstacle, []fsm.NodeNum) {
 		return Copying, coming
 	}
 	// Every live holder must pass every test. The first test that some fail names the obstacle.
-	for _, hindered := range []struct {
+	for _, test := range []struct {
 		obstacle Obstacle
-		unless   func(*plan.Node) bool
+		passes   func(*plan.Node) bool
 	}{
 		{Unresponsive, (*plan.Node).Up},
 		{NoCommands, (*plan.Node).TakesCommands},
@@ -97,18 +97,18 @@ func (p *trimPlanner) obstacle(problem *Problem) (Obstacle, []fsm.NodeNum) {
 	} {
 		var nodes []fsm.NodeNum
 		for _, num := range problem.Live {
-			if !hindered.unless(p.fleet.node(num)) {
+			if !test.passes(p.fleet.node(num)) {
 				nodes = append(nodes, num)
 			}
 		}
 		if len(nodes) > 0 {
-			return hindered.obstacle, nodes
+			return test.obstacle, nodes
 		}
 	}
 	return NoObstacle, nil
 }
 
-// coming is where copies of a chunk may still arrive, failed ones too.
+// coming returns the nodes on which a copy of a chunk may still arrive. A copy that has failed may, too.
 func (p *trimPlanner) coming(problem *Problem) []fsm.NodeNum {
 	t := p.copying[problem.Chunk.ID]
 	return slices.DeleteFunc(slices.Concat(t.ongoing, t.failed), func(num fsm.NodeNum) bool {
@@ -119,7 +119,7 @@ func (p *trimPlanner) coming(problem *Problem) []fsm.NodeNum {
 // choose plans a trim of the replica that is needed least. If that replica's node is at maxTrims, the trim waits,
 // because any other victim would be a worse choice.
 func (p *trimPlanner) choose(problem *Problem) (Trim, bool) {
-	victim := p.fleet.least(problem.Live, p.loads)
+	victim := p.fleet.leastNeeded(problem.Live, p.loads)
 	if p.victims[victim]/dfs.BatchCost >= maxTrims {
 		return Trim{}, false
 	}
@@ -129,39 +129,30 @@ func (p *trimPlanner) choose(problem *Problem) (Trim, bool) {
 	return trim, true
 }
 
-// least returns the holder whose replica is needed least. It prefers, in this order: a draining node, a node
+// leastNeeded returns the holder whose replica is needed least. It prefers, in this order: a draining node, a node
 // whose removal leaves the chunk on the most racks, a flapping node, the fullest node.
-func (f *fleet) least(holders []fsm.NodeNum, loads loads) fsm.NodeNum {
+func (f *fleet) leastNeeded(holders []fsm.NodeNum, loads loads) fsm.NodeNum {
 	serving := make([]fsm.NodeNum, 0, len(holders))
 	for _, num := range holders {
 		if f.node(num).InService() {
 			serving = append(serving, num)
 		}
 	}
-	spread := func(without fsm.NodeNum) int {
-		return f.spread(slices.DeleteFunc(slices.Clone(serving), func(num fsm.NodeNum) bool { return num == without }))
+	racksWithout := func(victim fsm.NodeNum) int {
+		left := slices.DeleteFunc(slices.Clone(serving), func(num fsm.NodeNum) bool { return num == victim })
+		return f.countRacks(left)
 	}
 	return slices.MaxFunc(holders, func(a, b fsm.NodeNum) int {
-		for _, difference := range []int{
-			yes(!f.node(a).InService()) - yes(!f.node(b).InService()),
-			spread(a) - spread(b),
-			yes(f.node(a).Flapping) - yes(f.node(b).Flapping),
-		} {
-			if difference != 0 {
-				return difference
-			}
-		}
-		switch fillA, fillB := loads.fill(a), loads.fill(b); {
-		case fillA < fillB:
-			return -1
-		case fillA > fillB:
-			return 1
-		}
-		return 0
+		return cmp.Or(
+			oneIf(!f.node(a).InService())-oneIf(!f.node(b).InService()),
+			racksWithout(a)-racksWithout(b),
+			oneIf(f.node(a).Flapping)-oneIf(f.node(b).Flapping),
+			cmp.Compare(loads.fill(a), loads.fill(b)),
+		)
 	})
 }
 
-func yes(b bool) int {
+func oneIf(b bool) int {
 	if b {
 		return 1
 	}

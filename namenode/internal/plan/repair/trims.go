@@ -31,20 +31,24 @@ func TrimCommands(plan []Trim) (list []commands.Command) {
 // victim cannot take that copy.
 func CheckTrims(view View, report *Report) commands.Check[*Trim] {
 	f := newFleet(&view)
-	return func(t *Trim, _ *protocol.CommandResult) (bool, string) {
-		p, ok := f.victim(t)
-		missed := f.node(t.Victim).InService() && len(p.Serving) < t.Wanted
-		return ok && len(p.Live) > t.Wanted && !missed && report.WantedOf[t.Chunk.ID] <= t.Wanted, ""
+	return func(t *Trim, _ *protocol.CommandResult) (needed bool, obstacle string) {
+		p, ok := f.evaluateTrim(t)
+		if !ok {
+			return false, ""
+		}
+		hasExcess := len(p.Live) > t.Wanted && report.WantedOf[t.Chunk.ID] <= t.Wanted
+		victimNeeded := f.node(t.Victim).InService() && len(p.Serving) < t.Wanted
+		return hasExcess && !victimNeeded, ""
 	}
 }
 
-// RetainedIn returns, for a trim, the nodes that are to keep their replicas: all
-// others that are in service, up, and known to have it for certain. There are
-// none when nothing is to be trimmed at all, and no more than a command may name.
+// RetainedIn returns a function that lists the nodes that are to keep their replicas in a trim: the other holders
+// that are in service and up, and have reported the replica. The list is cut to what a command may name. It is nil
+// if the trim must not go ahead: it is obsolete, there is a mass loss, or too few such holders remain.
 func RetainedIn(view View) func(*Trim) []fsm.NodeNum {
 	f := newFleet(&view)
 	return func(t *Trim) (retained []fsm.NodeNum) {
-		p, ok := f.victim(t)
+		p, ok := f.evaluateTrim(t)
 		if !ok || f.massLoss() || !slices.Contains(p.Doomed, t.Victim) {
 			return nil
 		}
@@ -60,11 +64,13 @@ func RetainedIn(view View) func(*Trim) []fsm.NodeNum {
 	}
 }
 
-// victim evaluates the chunk of a trim as it is now. It returns false if the trim is obsolete: the chunk is
+// evaluateTrim evaluates the chunk of a trim as it is now. It returns false if the trim is obsolete: the chunk is
 // unused or in a stripe, the replica is gone, or the victim has restarted.
-func (f *fleet) victim(t *Trim) (Problem, bool) {
+func (f *fleet) evaluateTrim(t *Trim) (Problem, bool) {
 	chunk, known := f.view.Chunk(t.Chunk.ID)
-	if !known || chunk.Refs == 0 || !slices.Contains(chunk.Replicas, t.Victim) || f.node(t.Victim).Incarnation != t.Incarnation {
+	deleted := !known || chunk.Refs == 0
+	restarted := f.node(t.Victim).Incarnation != t.Incarnation
+	if deleted || restarted || !slices.Contains(chunk.Replicas, t.Victim) {
 		return Problem{}, false
 	}
 	p := Problem{Chunk: chunk, Wanted: t.Wanted}
