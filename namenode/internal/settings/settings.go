@@ -39,11 +39,11 @@ type Config struct {
 // Snapshot is the settings at one moment, with their sources. It does not change.
 type Snapshot struct {
 	protocol.ConfigReply
-	// CaughtUp says that the state has been up to date since the start, and Complete that the other
-	// NameNodes have reported, too. Until then a value that deletes less may be unknown.
+	// CaughtUp says that this NameNode's state has been up to date at some time since the start. Complete says that
+	// the other NameNodes have reported, too. Until then, a value that keeps data longer may be unknown.
 	CaughtUp, Complete bool
 
-	// InForce is what this NameNode works by.
+	// InForce is the values that this NameNode uses.
 	InForce *clusterconfig.Values
 }
 
@@ -52,15 +52,15 @@ func (v *Snapshot) Setting(key *clusterconfig.Key) *health.Setting {
 	return &v.Settings[slices.Index(clusterconfig.Keys, key)]
 }
 
-// Settings is safe for concurrent use.
+// Settings keeps the cluster's settings in force on this NameNode. It is safe for concurrent use.
 type Settings struct {
 	config  Config
 	current atomic.Pointer[Snapshot]
 	writing iolock.Mutex // held while a change is proposed
 
-	mu       sync.Mutex                                   // guards what follows
-	reports  map[clusterconfig.Node]*health.LocalSettings // in the latest status; nil while there is none that counts
-	upToDate int                                          // refreshes in a row, up to catchUpRounds
+	mu             sync.Mutex                                   // guards what follows
+	reports        map[clusterconfig.Node]*health.LocalSettings // from the latest status; nil while none is usable
+	upToDateRounds int                                          // see recordProgress
 }
 
 // New applies the settings as far as they are known. Run keeps them up to date.
@@ -86,7 +86,8 @@ func (s *Settings) Run(ctx context.Context) {
 
 // StoreReports has the leader store what the nodes have reported, itself included. Run repeats what fails.
 func (s *Settings) StoreReports(ctx context.Context) {
-	if err := s.store(ctx, func(t clusterconfig.Table) clusterconfig.Table { return t }); err != nil {
+	noChange := func(t clusterconfig.Table) clusterconfig.Table { return t }
+	if err := s.store(ctx, noChange); err != nil {
 		s.config.Logger.Debug("the settings of the nodes are stored later", "error", err)
 	}
 }
@@ -97,18 +98,19 @@ func (s *Settings) recordProgress(upToDate bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.upToDate == catchUpRounds: // caught up for good
+	case s.upToDateRounds == catchUpRounds: // caught up for good
 	case upToDate:
-		s.upToDate++
+		s.upToDateRounds++
 	default:
-		s.upToDate = 0
+		s.upToDateRounds = 0
 	}
 }
 
-// Lead is called by a new leader, whose state is up to date, before it begins its tasks.
+// Lead marks the state as caught up, forgets the nodes' reports, and applies the settings anew. A new leader calls
+// it once its state is up to date, before it begins its tasks.
 func (s *Settings) Lead() {
 	s.mu.Lock()
-	s.upToDate = catchUpRounds
+	s.upToDateRounds = catchUpRounds
 	s.reports = nil // they may be older than the stored table
 	s.mu.Unlock()
 	s.refresh()
@@ -131,7 +133,9 @@ func (s *Settings) Observe(status *health.Status) {
 	}
 	s.mu.Lock()
 	s.reports = reports
-	if status.Leader == "" { // the table is newer: a follower asks less often than its leader
+	// Only the leader's own status names a leader. A follower asks the nodes less often, so its reports may be older
+	// than the stored table.
+	if status.Leader == "" {
 		s.reports = nil
 	}
 	s.mu.Unlock()
@@ -150,8 +154,8 @@ func (s *Settings) Observe(status *health.Status) {
 	}
 }
 
-// settingsOf adds --voters to the local settings of a server. A server always has that flag, so
-// its default counts as no value; and 0 says only that this server takes no vote.
+// settingsOf returns the local settings of a server, with its flag --voters among them. The flag is left out if it
+// has its default, since every server reports a value, and if it is 0, which says only that this server does not vote.
 func settingsOf(server *health.Server) *health.LocalSettings {
 	local := &health.LocalSettings{Values: slices.Clone(server.Settings.Values)}
 	if voters := strconv.Itoa(server.Voters); server.Voters > 0 && voters != clusterconfig.Voters.Default {
@@ -160,17 +164,20 @@ func settingsOf(server *health.Server) *health.LocalSettings {
 	return local
 }
 
-// view is the stored table, and what it should be by the latest reports.
+// view is the table of settings at one moment.
 type view struct {
-	stored, table clusterconfig.Table
-	revision      uint64   // of stored
-	unheard       []string // members without a row in the table
-	encrypts      bool     // chunk traffic
+	stored   clusterconfig.Table // as the replicated state has it
+	updated  clusterconfig.Table // stored, with the latest reports merged in
+	revision uint64              // of stored
+	unheard  []string            // members without a row in updated
+	encrypts bool                // the state says that chunk traffic is encrypted
 }
 
-// look returns the view. The caller holds mu.
-func (s *Settings) look() (v view) {
+// readView reads the stored table and merges the reports into it: those of all nodes on the leader, and only this
+// NameNode's own on a follower. The caller holds mu.
+func (s *Settings) readView() (v view) {
 	members, err := s.config.MemberTargets()
+	membersUnknown := err != nil || len(members) == 0 // then no NameNode's row is dropped
 	reports := map[clusterconfig.Node]*health.LocalSettings{}
 	if s.config.Leads() {
 		maps.Copy(reports, s.reports)
@@ -180,20 +187,21 @@ func (s *Settings) look() (v view) {
 	s.config.State.Read(func(state *fsm.State) {
 		v.stored, v.revision = state.Config()
 		v.encrypts = state.EncryptsTraffic()
-		// The function tells which nodes still exist. While the members are unknown, all NameNodes are taken to.
-		v.table = v.stored.Update(reports, func(node clusterconfig.Node) bool {
+		exists := func(node clusterconfig.Node) bool {
 			if node.Role == clusterconfig.Server {
-				_, exists := state.Node(dfs.NodeID(node.ID))
-				return exists
+				_, known := state.Node(dfs.NodeID(node.ID))
+				return known
 			}
-			unknown := err != nil || len(members) == 0
-			return node == own || unknown || slices.ContainsFunc(members, func(m protocol.Target) bool { return string(m.ID) == node.ID })
-		})
+			isMember := slices.ContainsFunc(members, func(m protocol.Target) bool { return string(m.ID) == node.ID })
+			return node == own || isMember || membersUnknown
+		}
+		v.updated = v.stored.Update(reports, exists)
 	})
-	// EndSparing drops the earlier values that no longer apply to older data; see Observe.
-	v.table = v.table.Inherit(v.stored).EndSparing(s.config.ClusterTime())
+	// Inherit keeps a value that deletes less after the node that reported it has dropped it. EndSparing drops the
+	// earlier values that no longer apply to older data; see Observe.
+	v.updated = v.updated.Inherit(v.stored).EndSparing(s.config.ClusterTime())
 	for _, m := range members {
-		if !v.table.Reported(string(m.ID)) {
+		if !v.updated.Reported(string(m.ID)) {
 			v.unheard = append(v.unheard, string(m.ID))
 		}
 	}
@@ -204,21 +212,23 @@ func (s *Settings) look() (v view) {
 func (s *Settings) refresh() *Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	v := s.look()
+	v := s.readView()
 	values := &Snapshot{
-		Settings: v.table.ResolveAll(), Unheard: v.unheard,
-		CaughtUp: s.upToDate == catchUpRounds,
+		Settings: v.updated.ResolveAll(), Unheard: v.unheard,
+		CaughtUp: s.upToDateRounds == catchUpRounds,
 	}
-	// The setting does not count for separate daemons, nor before an upgrade is finalized.
+	// Show whether traffic is really encrypted. The configured value has no effect for separate daemons, nor before an
+	// upgrade is finalized.
 	values.Setting(clusterconfig.EncryptTraffic).Value = strconv.FormatBool(v.encrypts)
 	values.InForce = clusterconfig.ValuesOn(string(s.config.ID), s.config.Local(), values.Settings)
 	values.Complete = values.CaughtUp && s.reports != nil && len(v.unheard) == 0
 	s.config.Apply(values)
 	before := s.current.Swap(values)
 	s.config.SetSettingsComplete(values.Complete)
-	for i, now := range values.Settings {
-		if before != nil && before.Settings[i].Value != now.Value {
-			s.config.Logger.Info("a setting of the cluster has changed", "key", now.Key, "value", now.Value, "source", now.Source)
+	for i, after := range values.Settings {
+		if before != nil && before.Settings[i].Value != after.Value {
+			s.config.Logger.Info("a setting of the cluster has changed",
+				"key", after.Key, "value", after.Value, "source", after.Source)
 		}
 	}
 	return values
@@ -229,9 +239,9 @@ func (s *Settings) store(ctx context.Context, change func(clusterconfig.Table) c
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	s.mu.Lock()
-	v := s.look()
+	v := s.readView()
 	s.mu.Unlock()
-	next := change(v.table)
+	next := change(v.updated)
 	if slices.Equal(next, v.stored) {
 		return nil
 	}
@@ -264,7 +274,8 @@ func (s *Settings) set(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	c.Subject = key.Name + "=" + value
-	if err := s.config.State.ReadIndex(c.Context()); err != nil { // it may find nothing to propose
+	// store proposes nothing if the state has the value already, so make sure that the state is not stale.
+	if err := s.config.State.ReadIndex(c.Context()); err != nil {
 		return api.Reply{}, err
 	}
 	err = s.store(c.Context(), func(t clusterconfig.Table) clusterconfig.Table {
@@ -277,7 +288,7 @@ func (s *Settings) set(c *api.Request) (api.Reply, error) {
 	return api.OK(s.refresh().ConfigReply), nil
 }
 
-// parse returns the canonical value of a request, "" to unset the key.
+// parse checks a request, and returns its key and its canonical value. The value is "" to unset the key.
 func (s *Settings) parse(ctx context.Context, request protocol.ConfigRequest) (*clusterconfig.Key, string, error) {
 	key, err := clusterconfig.Lookup(request.Key)
 	if err != nil {
@@ -287,7 +298,7 @@ func (s *Settings) parse(ctx context.Context, request protocol.ConfigRequest) (*
 		if request.Value != "" || request.OverrideFiles {
 			return nil, "", dfs.Errorf(dfs.Invalid, "unset takes neither a value nor override_files")
 		}
-		if key == clusterconfig.ShardsPerServer { // its default may not fit either
+		if key == clusterconfig.ShardsPerServer { // unsetting returns to the default, which may not fit the cluster
 			return key, "", s.config.Check(ctx, key, key.Default)
 		}
 		return key, "", nil
