@@ -14,9 +14,9 @@ import (
 // historyFile holds events and samples. Nothing depends on it: it may be deleted.
 const historyFile = "history.json"
 
-// History returns what SetHistory has kept, at most so many bytes; nil when there is nothing.
-func (d *Dir) History(most int64) ([]byte, error) {
-	content, err := owner.ReadFile(filepath.Join(d.path, historyFile), most)
+// History returns what SetHistory has stored, or nil if there is nothing. It fails if the file exceeds maxBytes.
+func (d *Dir) History(maxBytes int64) ([]byte, error) {
+	content, err := owner.ReadFile(filepath.Join(d.path, historyFile), maxBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -40,7 +40,7 @@ func (d *Dir) SnapshotTime() time.Time {
 
 // RecordSnapshot updates SnapshotTime from the disk. Call it at the start, and after each snapshot.
 func (d *Dir) RecordSnapshot() {
-	if info, err := os.Stat(filepath.Join(d.path, "nodes.json")); err == nil {
+	if info, err := os.Stat(filepath.Join(d.path, "nodes.json")); err == nil { // a document of every snapshot
 		d.snapshotAt.Store(info.ModTime().UTC())
 	}
 }

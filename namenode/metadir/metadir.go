@@ -19,13 +19,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
 
-// Format is raised when an older version could not read the meta-dir.
+// Format is the version of the meta-dir's layout. It is raised when an older release could not read the directory.
 const Format = 1
 
-// LockName is the file that whoever uses a meta-dir has locked.
+// LockName is the name of the lock file. The process that uses a meta-dir holds a lock on it.
 const LockName = "lock"
 
-// MaxNote is far more than any of the small files in a meta-dir needs, in bytes.
+// MaxNote bounds the size of the small files in a meta-dir, in bytes. It is far more than any of them needs.
 const MaxNote = 1 << 20
 
 // Identity is meta-dir/identity.json: whose directory this is. Earlier versions
@@ -41,8 +41,8 @@ type Identity struct {
 	Removed     bool          `json:"removed,omitempty"`
 	Trust       *dfs.Trust    `json:"trust,omitempty"` // nil until it is started with a secret
 
-	// ClockJumpedFrom is set while nothing may expire, because the clock of this NameNode has jumped
-	// ahead from that time when no other could confirm it.
+	// ClockJumpedFrom is the time from which this NameNode's clock has jumped ahead, while no other NameNode could
+	// confirm the new time. Nothing may expire while it is set.
 	ClockJumpedFrom time.Time `json:"clock_jumped_from,omitzero"`
 }
 
@@ -59,9 +59,8 @@ type Dir struct {
 	identity Identity
 }
 
-// Open makes, locks and identifies the directory, and begins a new
-// incarnation in it. A directory that is somebody else's, or holds a copy of a
-// namespace, is left exactly as it is.
+// Open creates the directory if need be, locks it, checks that it belongs to the NameNode id, and increments the
+// incarnation. It rejects, and does not change, a directory that is another node's or holds a copy of a namespace.
 func Open(path string, id dfs.NodeID) (*Dir, error) {
 	if err := mayUse(path); err != nil {
 		return nil, err
@@ -137,7 +136,7 @@ func (m *Dir) begin(id dfs.NodeID) error {
 	if err := m.held.AddFile(m.lock); err != nil {
 		return dfs.Errorf(dfs.Invalid, "the meta-dir cannot be used: %w", err)
 	}
-	if err := mayUse(m.path); err != nil { // somebody may have been quicker to lock it
+	if err := mayUse(m.path); err != nil { // again: another process may have used it before the lock was taken
 		return err
 	}
 	if err := m.identify(id); err != nil {
@@ -178,34 +177,35 @@ func RemovedAdvice(id dfs.NodeID, metaDir string) string {
 	return fmt.Sprintf("NameNode %s was removed from the Raft group; to let it join again, move %s away, with the Raft log and the copies of the namespace in it, and start it: a server joins by itself, a separate NameNode with -join", id, metaDir)
 }
 
-// ReadIdentity fails with Corrupt when the file makes no sense, and else as
-// the operating system says.
+// ReadIdentity reads identity.json in dir. It fails with Corrupt if the file is malformed, and otherwise with the
+// error of the operating system.
 func ReadIdentity(dir string) (Identity, error) {
 	data, err := owner.ReadIdentity(dir)
 	if err != nil {
 		return Identity{}, err
 	}
 	var read Identity
-	if err := json.Unmarshal(data, &read); err != nil || !read.whole() {
+	if err := json.Unmarshal(data, &read); err != nil || !read.wellFormed() {
 		return Identity{}, dfs.Errorf(dfs.Corrupt, "%s is damaged", filepath.Join(dir, owner.IdentityFile))
 	}
 	return read, nil
 }
 
-// whole tells whether the fields that identify the NameNode are well-formed.
-func (i *Identity) whole() bool {
-	return dfs.IsRandomHex(i.Instance) && (i.ClusterID == "" || dfs.IsRandomHex(string(i.ClusterID))) && i.Incarnation < math.MaxUint64
+// wellFormed tells whether the fields that identify the NameNode are valid.
+func (i *Identity) wellFormed() bool {
+	validCluster := i.ClusterID == "" || dfs.IsRandomHex(string(i.ClusterID))
+	canIncrement := i.Incarnation < math.MaxUint64
+	return dfs.IsRandomHex(i.Instance) && validCluster && canIncrement
 }
 
-// Current returns whose directory it is, as it was last written.
+// Current returns the identity as it was last written.
 func (m *Dir) Current() Identity {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.identity
 }
 
-// SetClusterID takes note of the cluster's ID; a directory never changes
-// clusters.
+// SetClusterID stores the cluster's ID durably, and ignores "". It fails with WrongCluster if another ID is stored.
 func (m *Dir) SetClusterID(id dfs.ClusterID) error {
 	switch known := m.Current().ClusterID; {
 	case id == "" || id == known:
@@ -218,15 +218,16 @@ func (m *Dir) SetClusterID(id dfs.ClusterID) error {
 
 // Learn records the cluster ID and the generation of a state. It ignores a generation that is not newer.
 func (m *Dir) Learn(id dfs.ClusterID, generation uint64) error {
-	err := m.SetClusterID(id)
-	if err == nil && generation > m.Current().Generation {
-		err = m.RaiseGeneration(generation)
+	if err := m.SetClusterID(id); err != nil {
+		return err
 	}
-	return err
+	if generation <= m.Current().Generation {
+		return nil
+	}
+	return m.RaiseGeneration(generation)
 }
 
-// RaiseGeneration notes, durably, which generation of the cluster the directory
-// is of. It never falls: a lower one is a Conflict.
+// RaiseGeneration stores Identity.Generation durably. It fails with Conflict for a lower one than is stored.
 func (m *Dir) RaiseGeneration(generation uint64) error {
 	switch known := m.Current().Generation; {
 	case generation == known:
@@ -234,6 +235,7 @@ func (m *Dir) RaiseGeneration(generation uint64) error {
 	case generation < known:
 		return dfs.Errorf(dfs.Conflict, "the meta-dir %s is of generation %d of the cluster, which has replaced generation %d", m.path, known, generation)
 	}
+	// max, because a concurrent call may have stored a higher generation since the check above.
 	return m.update(func(i *Identity) { i.Generation = max(i.Generation, generation) })
 }
 
@@ -253,8 +255,7 @@ func (m *Dir) SetClockJump(from time.Time) error {
 	return m.update(func(i *Identity) { i.ClockJumpedFrom = from.UTC() })
 }
 
-// update changes the identity, if the directory is still the one that was
-// opened: one made anew in its place must not get it.
+// update is write after a Check, so that a directory which has replaced the opened one does not get this identity.
 func (m *Dir) update(change func(*Identity)) error {
 	if err := m.Check(); err != nil {
 		return err
@@ -285,7 +286,7 @@ func (m *Dir) write(change func(*Identity)) error {
 // cannot be told. Writes into another directory, or into unlinked files, would be lost at the next start.
 func (m *Dir) Check() error {
 	err := m.checkSame()
-	if err == nil || owner.Untold(err) { // Untold: the error does not show whether it was replaced
+	if err == nil || owner.Untold(err) { // Untold: the error leaves open whether the directory was replaced
 		return nil
 	}
 	mine := m.Current()
@@ -301,12 +302,12 @@ func (m *Dir) checkSame() error {
 	if err != nil {
 		return err
 	}
-	mine := m.Current() // these never change while it runs
+	mine := m.Current() // the fields compared below never change while the NameNode runs
 	if read.NodeID != mine.NodeID || read.Instance != mine.Instance || read.Incarnation != mine.Incarnation {
 		return fmt.Errorf("%s belongs to another NameNode or another process", owner.IdentityFile)
 	}
 	return nil
 }
 
-// Close lets go of the directory.
+// Close releases the lock on the directory.
 func (m *Dir) Close() error { return owner.UnlockAndClose(m.lock) }

@@ -9,8 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// headBytes is how much of a snapshot tells it from others. That covers the header of files.json,
-// which names the cluster, its generation and the log index.
+// headBytes is how many leading bytes are enough to tell one snapshot from another. They cover the header of
+// files.json, which names the cluster, its generation and the log index.
 const headBytes = 4096
 
 // received is the state of a leader's snapshot, from its verification until Raft has stored the
@@ -18,8 +18,8 @@ const headBytes = 4096
 // next snapshot or log entry.
 type received struct {
 	state *fsm.State
-	head  []byte
-	sum   uint32 // of the whole snapshot
+	head  []byte // the first headBytes of the snapshot
+	sum   uint32 // the checksum of the whole snapshot
 }
 
 // Verify tells whether a snapshot of another NameNode can be restored, and is of that cluster ("" for any).
@@ -29,7 +29,7 @@ func (s *StateMachine) Verify(r io.Reader, cluster dfs.ClusterID, progress func(
 	s.received.Store(nil)
 	sum := dfs.NewHash()
 	stream := bufio.NewReaderSize(io.TeeReader(r, sum), headBytes)
-	head, _ := stream.Peek(headBytes) // the parser meets the same end
+	head, _ := stream.Peek(headBytes) // a short snapshot is no error here; the parser reports a truncated one
 	head = bytes.Clone(head)
 	state, err := fsm.ReadSnapshotWithProgress(stream, progress)
 	if err != nil {
@@ -38,18 +38,19 @@ func (s *StateMachine) Verify(r io.Reader, cluster dfs.ClusterID, progress func(
 	if cluster != "" && state.ClusterID() != cluster {
 		return dfs.Errorf(dfs.WrongCluster, "it is of cluster %q, this NameNode of %s", state.ClusterID(), cluster)
 	}
-	if _, err := io.Copy(io.Discard, stream); err != nil {
+	if _, err := io.Copy(io.Discard, stream); err != nil { // so that sum covers what the parser has left unread
 		return err
 	}
 	s.received.Store(&received{state: state, head: head, sum: sum.Sum32()})
 	return nil
 }
 
-// read returns the state of a stored snapshot. It parses all but the one that Verify has read last.
+// read returns the state of a stored snapshot. If that is the snapshot which Verify has read last, read only
+// compares the checksum, and reuses the state from Verify. It parses any other snapshot.
 func (s *StateMachine) read(r io.Reader) (*fsm.State, error) {
 	verified := s.received.Swap(nil)
 	stream := bufio.NewReaderSize(r, headBytes)
-	head, _ := stream.Peek(headBytes) // the parser meets the same end
+	head, _ := stream.Peek(headBytes) // the error is ignored as in Verify
 	if verified == nil || !bytes.Equal(head, verified.head) {
 		return fsm.ReadSnapshotWithProgress(stream, s.Steps.Moved)
 	}

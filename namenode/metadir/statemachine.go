@@ -21,11 +21,11 @@ import (
 type StateMachine struct {
 	Machine *fsm.Machine
 	Dir     string
-	Check   func() error                              // whether dir is still the directory that was opened
-	OnState func(id dfs.ClusterID, generation uint64) // told when the cluster's ID is first seen, and of each restored state
-	Saved   func()                                    // told of each snapshot that was written; may be nil
+	Check   func() error                              // fails if Dir is no longer the directory that was opened
+	OnState func(id dfs.ClusterID, generation uint64) // called when the cluster's ID is first seen, and after a Restore
+	Saved   func()                                    // called after each snapshot that was written; may be nil
 	Steps   *watchdog.Steps                           // lets the watchdog see whether the calls of Raft make progress
-	cluster dfs.ClusterID                             // as told to OnState; "" until then
+	cluster dfs.ClusterID                             // the ID that OnState was given; "" until then
 
 	// received is the state that was decoded when a leader's snapshot was verified, for Restore to reuse.
 	received atomic.Pointer[received] // nil for none
@@ -33,15 +33,15 @@ type StateMachine struct {
 
 var _ raft.BatchingFSM = (*StateMachine)(nil)
 
-// Apply returns the result of each command of the entry, or an error
-// when the entry as a whole was refused.
+// Apply carries out a log entry. It returns the result of each command of the entry, or an error if the entry as a
+// whole was refused, or nil for an entry without commands.
 func (s *StateMachine) Apply(l *raft.Log) any {
 	if l.Type != raft.LogCommand {
 		return nil
 	}
 	s.Steps.Begin()
 	defer s.Steps.End()
-	s.received.Store(nil)
+	s.received.Store(nil) // free the state of a verified snapshot that Raft has not restored
 	results, err := s.Machine.ApplyGroup(l.Index, l.Data)
 	s.recordCluster()
 	if err != nil {
@@ -50,7 +50,7 @@ func (s *StateMachine) Apply(l *raft.Log) any {
 	return results
 }
 
-// ApplyBatch applies entries in order. Barriers and configurations are mixed in.
+// ApplyBatch applies entries in order. Raft also passes barriers and configurations, which Apply skips.
 func (s *StateMachine) ApplyBatch(logs []*raft.Log) []any {
 	responses := make([]any, len(logs))
 	for i, l := range logs {
@@ -59,7 +59,7 @@ func (s *StateMachine) ApplyBatch(logs []*raft.Log) []any {
 	return responses
 }
 
-// Halted returns why no entry is carried out any more, nil while they are.
+// Halted returns why the machine has stopped applying entries, or nil if it has not.
 func (s *StateMachine) Halted() error { return s.Machine.Halted() }
 
 // recordCluster calls OnState once the state has a cluster ID.
@@ -80,13 +80,14 @@ func (s *StateMachine) Restore(r io.ReadCloser) error {
 	defer s.Steps.End()
 	state, err := s.read(countedReader{r, s.Steps})
 	if err := errors.Join(err, r.Close()); err != nil {
-		if fsm.Newer(err) { // Raft would go on from an older snapshot
+		// Halt if a newer release has written the snapshot. Otherwise Raft would go on from an older snapshot.
+		if fsm.Newer(err) {
 			s.Machine.Refuse(err)
 		}
 		return err
 	}
 	s.Machine.Replace(state)
-	s.cluster = "" // it may be of a later generation
+	s.cluster = "" // so that OnState is called again: the snapshot may be of a later generation
 	s.recordCluster()
 	return nil
 }
@@ -106,8 +107,8 @@ func (s *StateMachine) Snapshot() (raft.FSMSnapshot, error) {
 type frozenState struct {
 	state *fsm.State
 	dir   string
-	check func() error // whether dir is still the directory that was opened
-	saved func()       // may be nil
+	check func() error // StateMachine.Check
+	saved func()       // StateMachine.Saved
 }
 
 // Release has nothing to do: the copy is garbage collected.
@@ -120,14 +121,13 @@ func (f *frozenState) Persist(sink raft.SnapshotSink) error {
 	if err := f.check(); err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
-	err := f.persist(sink)
-	if err != nil {
+	if err := f.persist(sink); err != nil {
 		return errors.Join(err, sink.Cancel(), f.discard())
 	}
-	if err = sink.Close(); err == nil {
-		err = f.publish()
+	if err := sink.Close(); err != nil {
+		return errors.Join(err, f.discard())
 	}
-	if err != nil {
+	if err := f.publish(); err != nil {
 		return errors.Join(err, f.discard())
 	}
 	if f.saved != nil {
@@ -136,15 +136,15 @@ func (f *frozenState) Persist(sink raft.SnapshotSink) error {
 	return nil
 }
 
-// spool returns the path of the temporary file of a document.
-func (f *frozenState) spool(name string) string { return filepath.Join(f.dir, name+".tmp") }
+// tempPath returns the path of the temporary file of a document.
+func (f *frozenState) tempPath(name string) string { return filepath.Join(f.dir, name+".tmp") }
 
 // persist writes each document to its temporary file, and then all of those to sink as a tar.
 func (f *frozenState) persist(sink io.Writer) error {
 	documents := f.state.Documents()
 	for i := range documents {
 		d := &documents[i]
-		path := f.spool(d.Name)
+		path := f.tempPath(d.Name)
 		if err := durable.Write(path, d.Write); err != nil {
 			return err
 		}
@@ -152,6 +152,7 @@ func (f *frozenState) persist(sink io.Writer) error {
 		if err != nil {
 			return err
 		}
+		// From here on the document is read from its file, whose size the tar needs.
 		d.Size = info.Size()
 		d.Write = func(w io.Writer) error { return copyFile(w, path) }
 	}
@@ -167,10 +168,10 @@ func copyFile(w io.Writer, path string) error {
 	return errors.Join(err, file.Close())
 }
 
-// discard removes what was spooled, if anything.
+// discard removes the temporary files, if there are any.
 func (f *frozenState) discard() (err error) {
 	for _, document := range f.state.Documents() {
-		err = errors.Join(err, durable.Remove(f.spool(document.Name)))
+		err = errors.Join(err, durable.Remove(f.tempPath(document.Name)))
 	}
 	return err
 }
@@ -178,7 +179,7 @@ func (f *frozenState) discard() (err error) {
 // publish renames the temporary documents to their final names.
 func (f *frozenState) publish() error {
 	for _, document := range f.state.Documents() {
-		if err := os.Rename(f.spool(document.Name), filepath.Join(f.dir, document.Name)); err != nil {
+		if err := os.Rename(f.tempPath(document.Name), filepath.Join(f.dir, document.Name)); err != nil {
 			return err
 		}
 	}
