@@ -14,6 +14,7 @@ import (
 )
 
 // exportAccess returns all keys, imported credentials, webhooks and identity providers with their secrets.
+// A cluster without a secret can be exported too, so the checks of secured apply only if there is a secret.
 func (s *Security) exportAccess(c *api.Request) (api.Reply, error) {
 	if c.Mode.HasSecret() {
 		return s.secured(s.unsealAll)(c)
@@ -40,10 +41,12 @@ func (s *Security) unsealAll(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	k := s.Guard.Keyring()
-	all := dfs.ArchivedAccess{Keys: []dfs.ArchivedKey{}, Private: level >= dfs.Level012}
+	enforcesPrivateFiles := level >= dfs.Level012
+	all := dfs.ArchivedAccess{Keys: []dfs.ArchivedKey{}, Private: enforcesPrivateFiles}
 	for _, key := range keys {
 		texts := textsOf(k, key)
-		if texts == nil && key.ID != dfs.Anonymous && key.User == nil {
+		needsText := key.ID != dfs.Anonymous && key.User == nil
+		if needsText && texts == nil {
 			all.Lost = append(all.Lost, "key "+string(key.ID))
 			continue
 		}
@@ -52,14 +55,15 @@ func (s *Security) unsealAll(c *api.Request) (api.Reply, error) {
 			Policy: key.Policy.Policy.String(), Buckets: key.Policy.Root.String(), Disabled: key.Disabled, User: key.User, Unix: key.Unix,
 		})
 	}
-	for _, pair := range credentials {
-		secret, err := k.OpenText(credentialLabel(pair.ID), pair.Secret)
+	for _, imported := range credentials {
+		secret, err := k.OpenText(credentialLabel(imported.ID), imported.Secret)
 		if err != nil {
-			all.Lost = append(all.Lost, credentialLabel(pair.ID))
+			all.Lost = append(all.Lost, credentialLabel(imported.ID))
 			continue
 		}
 		all.Credentials = append(all.Credentials, dfs.ArchivedCredential{
-			ID: pair.ID, Key: pair.Key, Secret: secret, Session: pair.Session.Policy.String(), Buckets: pair.Session.Root.String(), Expires: pair.Expires,
+			ID: imported.ID, Key: imported.Key, Secret: secret, Expires: imported.Expires,
+			Session: imported.Session.Policy.String(), Buckets: imported.Session.Root.String(),
 		})
 	}
 	for _, w := range webhooks {
@@ -72,7 +76,7 @@ func (s *Security) unsealAll(c *api.Request) (api.Reply, error) {
 	}
 	for _, p := range providers {
 		secret, err := k.OpenText(providerLabel(p.Name), p.ClientSecret)
-		if err != nil { // its rules are worth keeping
+		if err != nil { // export the provider even without its client secret, because its rules are worth keeping
 			all.Lost = append(all.Lost, providerLabel(p.Name))
 		}
 		all.Providers = append(all.Providers, dfs.ArchivedProvider{ProviderSettings: p.ProviderSettings, ClientSecret: secret, Rules: shownRules(p)})
@@ -110,7 +114,10 @@ func formsOf(k *api.Keyring, key credential.Key) (texts []string) {
 // store.
 func adaptDetails(details *dfs.UserDetails) error {
 	for _, text := range []string{details.Name, details.Email} {
-		if err := dfs.CheckClaimValue("the name or address of a user", text); text != "" && err != nil {
+		if text == "" {
+			continue
+		}
+		if err := dfs.CheckClaimValue("the name or address of a user", text); err != nil {
 			return err
 		}
 	}
@@ -120,25 +127,37 @@ func adaptDetails(details *dfs.UserDetails) error {
 	return nil
 }
 
+// parseKeyTexts returns the secret that all strings of an archived key share, and what sets each string apart. A
+// federated user has no strings, and gets a new secret.
+func parseKeyTexts(id dfs.KeyID, texts []string) (credential.KeySecret, []access.KeyForm, error) {
+	secret := credential.NewKeySecret()
+	var forms []access.KeyForm
+	for i, text := range texts {
+		key, err := credential.ParseKey(text)
+		if i == 0 {
+			secret = key.Secret
+		}
+		if err != nil || key.ID != id || !key.Secret.Equal(secret) {
+			return secret, nil, dfs.Errorf(dfs.Invalid, "the texts are not all forms of key %s", id)
+		}
+		forms = append(forms, access.KeyForm{CA: key.CA, Generation: key.Generation})
+	}
+	return secret, forms, nil
+}
+
 // restoreKey recreates an archived key with its secret, so that the strings which its holder has work again.
 func (s *Security) restoreKey(c *api.Request) (api.Reply, error) {
 	var request dfs.ArchivedKey
 	if err := decodeAbout(c, &request, &request.ID); err != nil {
 		return api.Reply{}, err
 	}
-	// A key has texts or is a federated user, never both.
-	if (len(request.Texts) == 0) == (request.User == nil) || len(request.Maker) > dfs.MaxNameLength {
+	hasTexts, federated := len(request.Texts) > 0, request.User != nil // exactly one of the two must hold
+	if hasTexts == federated || len(request.Maker) > dfs.MaxNameLength {
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "key %s has no text, or a maker that is no key", request.ID)
 	}
-	secret := credential.NewKeySecret() // stays only for a federated user, who has no Texts
-	var forms []access.KeyForm
-	for _, text := range request.Texts {
-		key, err := credential.ParseKey(text)
-		if err != nil || key.ID != request.ID || forms != nil && !key.Secret.Equal(secret) {
-			return api.Reply{}, dfs.Errorf(dfs.Invalid, "the texts are not all forms of key %s", request.ID)
-		}
-		secret = key.Secret
-		forms = append(forms, access.KeyForm{CA: key.CA, Generation: key.Generation})
+	secret, forms, err := parseKeyTexts(request.ID, request.Texts)
+	if err != nil {
+		return api.Reply{}, err
 	}
 	root, badRoot := dfs.ParsePath(request.Root)
 	buckets, badBuckets := dfs.ParsePath(cmp.Or(request.Buckets, dfs.BucketsDir))
@@ -147,13 +166,13 @@ func (s *Security) restoreKey(c *api.Request) (api.Reply, error) {
 	if err := cmp.Or(badRoot, badBuckets, badGrant, err, checkKeyPolicy(&request.Policy)); err != nil {
 		return api.Reply{}, err
 	}
-	if request.User != nil {
+	if federated {
 		if err := adaptDetails(&request.User.UserDetails); err != nil {
 			return api.Reply{}, err
 		}
 	}
 	var status *fsm.KeyStatus
-	if request.Disabled || request.User != nil {
+	if request.Disabled || federated {
 		status = &fsm.KeyStatus{Disabled: request.Disabled, User: request.User}
 	}
 	_, err = s.State.Propose(c.Context(), &fsm.RestoreKey{

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/hmac"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -61,7 +60,7 @@ func (s *Security) importKey(c *api.Request) (api.Reply, error) {
 	}
 	var unchanged bool
 	s.State.Read(func(state *fsm.State) { unchanged = isImported(state, command) })
-	_, response, err := s.change(c, command, false)
+	_, response, err := s.change(c, command, endTokensIfNeeded)
 	response.Unchanged = unchanged
 	return api.OK(response), err
 }
@@ -72,16 +71,27 @@ func isImported(state *fsm.State, command *fsm.ImportKey) bool {
 		return policy.Policy.String() == text && (text == "" || policy.Root == command.Buckets)
 	}
 	key := state.Key(command.ID)
-	if key == nil || command.Policy != nil && !isPolicy(key.Policy, *command.Policy) {
+	if key == nil {
 		return false
 	}
-	return !slices.ContainsFunc(command.Add, func(added fsm.ImportedCredential) bool {
+	if command.Policy != nil && !isPolicy(key.Policy, *command.Policy) {
+		return false
+	}
+	for _, added := range command.Add {
 		old := state.Credential(added.ID)
-		return old == nil || !hmac.Equal([]byte(old.Secret.Text), []byte(added.Secret.Text)) || old.Expires != added.Expires || !isPolicy(old.Session, added.Session)
-	})
+		if old == nil {
+			return false
+		}
+		// The sealed texts can be compared, because sealCredential keeps the text of an unchanged secret.
+		sameSecret := hmac.Equal([]byte(old.Secret.Text), []byte(added.Secret.Text))
+		if !sameSecret || old.Expires != added.Expires || !isPolicy(old.Session, added.Session) {
+			return false
+		}
+	}
+	return true
 }
 
-// checkNewKeyPolicy validates a policy that is being set, more strictly than checkKeyPolicy. No policy is valid.
+// checkNewKeyPolicy validates a new policy, more strictly than checkKeyPolicy. A nil or empty text passes.
 func checkNewKeyPolicy(text *string) error {
 	if text == nil || *text == "" {
 		return nil
@@ -102,15 +112,17 @@ func checkKeyPolicy(text *string) (err error) {
 // sealed text, so that the credential keeps its generation and requests under way go on.
 func (s *Security) sealCredential(k *api.Keyring, id, secret string) (access.Sealed, error) {
 	var old *access.Credential
-	if s.State.Read(func(state *fsm.State) { old = state.Credential(id) }); old != nil && old.Secret.By == k.Policy.InUse() {
-		if known, err := k.OpenText(credentialLabel(id), old.Secret); err == nil && hmac.Equal([]byte(known), []byte(secret)) {
+	s.State.Read(func(state *fsm.State) { old = state.Credential(id) })
+	if old != nil && old.Secret.By == k.Policy.InUse() {
+		known, err := k.OpenText(credentialLabel(id), old.Secret)
+		if err == nil && hmac.Equal([]byte(known), []byte(secret)) {
 			return old.Secret, nil
 		}
 	}
 	return k.SealText(credentialLabel(id), secret)
 }
 
-// credentialLabel is the label under which a credential's secret is sealed. It also names it in messages.
+// credentialLabel is the label under which a credential's secret is sealed. Messages name the credential by it.
 func credentialLabel(id string) string { return "credential " + id }
 
 func (s *Security) getKeyPolicy(c *api.Request) (api.Reply, error) {
@@ -119,7 +131,8 @@ func (s *Security) getKeyPolicy(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	var key *access.Key
-	if s.State.Read(func(state *fsm.State) { key = state.Key(id) }); key == nil {
+	s.State.Read(func(state *fsm.State) { key = state.Key(id) })
+	if key == nil {
 		return api.Reply{}, dfs.Errorf(dfs.NotFound, "there is no key %s; 'dfs admin key ls' lists them", id)
 	}
 	return api.OK(protocol.KeyPolicyReply{Policy: key.Policy.Policy.String(), Buckets: key.Policy.Root.String()}), nil
@@ -150,11 +163,12 @@ func (s *Security) removeCredential(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	c.Subject = request.Name
-	_, response, err := s.change(c, &fsm.RemoveCredential{ID: request.Name}, false)
+	_, response, err := s.change(c, &fsm.RemoveCredential{ID: request.Name}, endTokensIfNeeded)
 	return api.OK(response), err
 }
 
-// resealTexts is reseal for credentials, the tokens of webhooks, and the client secrets of providers.
+// resealTexts starts tasks that encrypt the secrets of imported credentials, the tokens of webhooks, and the client
+// secrets of providers again, under the cluster's secret in use. The caller waits for the tasks.
 func (s *Security) resealTexts(ctx context.Context, k *api.Keyring, tasks *errgroup.Group) {
 	var credentials []*access.Credential
 	var webhooks []fsm.Webhook
@@ -164,8 +178,11 @@ func (s *Security) resealTexts(ctx context.Context, k *api.Keyring, tasks *errgr
 	})
 	reseal := func(label string, old access.Sealed, command func(access.Sealed) fsm.Command) {
 		text, err := k.OpenText(label, old)
-		if err != nil || text == "" || old.By == k.Policy.InUse() {
+		if err != nil {
 			return // what cannot be opened is lost, with or without this rotation
+		}
+		if text == "" || old.By == k.Policy.InUse() {
+			return
 		}
 		tasks.Go(func() error {
 			sealed, err := k.SealText(label, text)

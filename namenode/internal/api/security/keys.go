@@ -14,8 +14,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// shown returns a key as clients see it, without its secret.
-func shown(key *access.Key) protocol.Key {
+// shownKey returns a key as clients see it, without its secret.
+func shownKey(key *access.Key) protocol.Key {
 	return protocol.Key{ID: key.ID, Grants: dfs.FormatGrants(key.Grants), Root: key.Root.String(), Unix: key.Unix}
 }
 
@@ -25,8 +25,9 @@ func (s *Security) whoami(c *api.Request) (api.Reply, error) {
 		response.Fingerprints = append(response.Fingerprints, secret.Fingerprint)
 	}
 	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
-		if key := cmp.Or(v.Own(), state.Key(c.By.Key)); key != nil { // the latter for dfs.Anonymous
-			response.Key = new(shown(key))
+		// Own is nil for an anonymous caller, who is shown the stored key dfs.Anonymous, if there is one.
+		if key := cmp.Or(v.Own(), state.Key(c.By.Key)); key != nil {
+			response.Key = new(shownKey(key))
 			response.User = key.User
 		}
 		if t := state.Temporary(c.By.Credential); t != nil {
@@ -41,15 +42,16 @@ func (s *Security) whoami(c *api.Request) (api.Reply, error) {
 const maxCredentialGrantBytes = 8 << 10
 
 // addCredentialGrants lists the grants that the temporary credentials of a key have beyond the key's own.
-// credentials is in the form that fsm.State.KeysOf returns.
-func addCredentialGrants(listed *protocol.ListedKey, credentials []*access.Key) {
+// Each of variants is a copy of the key with the grants of a credential, as fsm.State.KeysOf returns it.
+func addCredentialGrants(listed *protocol.ListedKey, variants []*access.Key) {
 	bytes := 0
-	for _, key := range credentials {
+	for _, key := range variants {
 		for _, grant := range dfs.FormatGrants(key.Grants) {
 			if slices.Contains(listed.Grants, grant) || slices.Contains(listed.CredentialGrants, grant) {
 				continue
 			}
-			if bytes += len(grant); bytes > maxCredentialGrantBytes {
+			bytes += len(grant)
+			if bytes > maxCredentialGrantBytes {
 				listed.MoreCredentialGrants = true
 				return
 			}
@@ -60,15 +62,15 @@ func addCredentialGrants(listed *protocol.ListedKey, credentials []*access.Key) 
 
 func (s *Security) listKeys(c *api.Request) (api.Reply, error) {
 	var keys []*access.Key
-	credentials := make(map[dfs.KeyID][]*access.Key)
+	variants := make(map[dfs.KeyID][]*access.Key) // each key as its credentials have it; see addCredentialGrants
 	now := s.Guard.Time().UnixMilli()
 	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
 		keys = slices.DeleteFunc(state.Keys(), func(key *access.Key) bool { return !v.Manages(key) })
 		// The unexpired credentials of federated users, whose grants may differ from those of their keys.
-		running := v.Temporary(func(t *access.Temporary) bool { return t.Expires > now && state.Key(t.Key).User != nil })
-		for _, key := range state.KeysOf(running) {
-			if !slices.Contains(credentials[key.ID], key) {
-				credentials[key.ID] = append(credentials[key.ID], key)
+		live := v.Temporary(func(t *access.Temporary) bool { return t.Expires > now && state.Key(t.Key).User != nil })
+		for _, key := range state.KeysOf(live) {
+			if !slices.Contains(variants[key.ID], key) { // credentials with the same groups share one pointer
+				variants[key.ID] = append(variants[key.ID], key)
 			}
 		}
 		return nil
@@ -76,12 +78,13 @@ func (s *Security) listKeys(c *api.Request) (api.Reply, error) {
 	k := s.Guard.Keyring()
 	return api.OK(&api.Stream{Write: func(e *api.Encoder) error {
 		return e.Object(protocol.KeysReply{Keys: []protocol.ListedKey{}}, "keys", len(keys), func(i int) any {
-			_, usable := k.Secret(keys[i].Secret.By)
+			key := keys[i]
+			_, usable := k.Secret(key.Secret.By)
 			listed := protocol.ListedKey{
-				Key: shown(keys[i]), Maker: keys[i].Maker, Lost: !usable && keys[i].ID != dfs.Anonymous, Policy: keys[i].Policy.Policy != nil,
-				Disabled: keys[i].Disabled, User: keys[i].User,
+				Key: shownKey(key), Maker: key.Maker, Lost: !usable && key.ID != dfs.Anonymous,
+				Policy: key.Policy.Policy != nil, Disabled: key.Disabled, User: key.User,
 			}
-			addCredentialGrants(&listed, credentials[listed.ID])
+			addCredentialGrants(&listed, variants[listed.ID])
 			slices.Sort(listed.CredentialGrants)
 			return listed
 		})
@@ -98,7 +101,8 @@ func (s *Security) revealKey(c *api.Request) (api.Reply, error) {
 	c.Subject = string(id)
 	var known *access.Key
 	err = s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
-		if known = state.Key(id); known == nil || id == dfs.Anonymous || !v.Manages(known) {
+		known = state.Key(id)
+		if known == nil || id == dfs.Anonymous || !v.Manages(known) {
 			return dfs.Errorf(dfs.NotFound, "there is no key %s; 'dfs admin key ls' lists them", id)
 		}
 		return nil
@@ -137,7 +141,7 @@ func (s *Security) addKey(c *api.Request) (api.Reply, error) {
 	}
 	key := &fsm.AddKey{ID: request.ID, Secret: sealed, Root: root, Grants: grants}
 	var command fsm.Command = key
-	if request.Unix != nil {
+	if request.Unix != nil { // SetUnixUser with New creates the key too, so that both happen in one command
 		command = &fsm.SetUnixUser{ID: request.ID, User: withPrimaryGroup(request.Unix), New: key}
 	}
 	result, err := s.State.Propose(c.Context(), command, c.RequestInfo())
@@ -197,7 +201,7 @@ func (s *Security) endCredentials(c *api.Request, renewal *fsm.RenewKey) (ids []
 	k := s.Guard.Keyring()
 	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
 		if v.Permit(renewal) != nil {
-			return nil // the renewal is refused
+			return nil // remove nothing: the renewal will be refused when it is proposed
 		}
 		for _, attached := range state.Credentials() {
 			if _, usable := k.Secret(attached.Secret.By); usable && attached.Key == renewal.ID {
@@ -210,7 +214,8 @@ func (s *Security) endCredentials(c *api.Request, renewal *fsm.RenewKey) (ids []
 		return nil, err
 	}
 	for _, id := range ids {
-		if _, err := s.State.Propose(c.Context(), &fsm.RemoveCredential{ID: id}, fsm.RequestInfo{}); err != nil && dfs.CodeOf(err) != dfs.NotFound {
+		_, err := s.State.Propose(c.Context(), &fsm.RemoveCredential{ID: id}, fsm.RequestInfo{})
+		if err != nil && dfs.CodeOf(err) != dfs.NotFound {
 			return nil, err
 		}
 	}
@@ -238,11 +243,13 @@ func (s *Security) checkNotLastAdmin(c *api.Request, command fsm.Command) error 
 		return nil
 	}
 	k := s.Guard.Keyring()
+	isOtherWorkingAdmin := func(key *access.Key) bool {
+		_, usable := k.Secret(key.Secret.By)
+		working := usable && !key.Disabled
+		return key.ID != loser && working && slices.ContainsFunc(key.Grants, isAdmin)
+	}
 	return s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
-		if !v.Admin() || slices.ContainsFunc(state.Keys(), func(key *access.Key) bool {
-			_, usable := k.Secret(key.Secret.By)
-			return key.ID != loser && usable && !key.Disabled && slices.ContainsFunc(key.Grants, isAdmin)
-		}) {
+		if !v.Admin() || slices.ContainsFunc(state.Keys(), isOtherWorkingAdmin) {
 			return nil
 		}
 		return dfs.Errorf(dfs.Conflict, "%s is the last working key with the grant admin; create or enable another one first", loser)
@@ -258,6 +265,7 @@ func (s *Security) removeKey(c *api.Request) (api.Reply, error) {
 	return api.OK(response), err
 }
 
+// disableKey returns the handler that disables a key or, if disabled is false, enables it again.
 func (s *Security) disableKey(disabled bool) api.Handler {
 	return func(c *api.Request) (api.Reply, error) {
 		var request protocol.KeyRequest

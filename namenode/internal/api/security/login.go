@@ -30,10 +30,12 @@ func (s *Security) loginOptions(c *api.Request) (api.Reply, error) {
 	return api.OK(reply), nil
 }
 
-// loginStep serves callers who have no credentials yet, and gives the audit log the reason of a rejection.
+// loginStep wraps a handler for callers who have no credentials yet. It counts failed logins, and gives the audit
+// log the reason of a rejection.
 func (s *Security) loginStep(serve api.Handler) api.Handler {
 	return func(c *api.Request) (reply api.Reply, err error) {
-		if err = s.admitLogin(c); err == nil {
+		err = s.admitLogin(c)
+		if err == nil {
 			reply, err = serve(c)
 		}
 		if err != nil {
@@ -46,6 +48,8 @@ func (s *Security) loginStep(serve api.Handler) api.Handler {
 	}
 }
 
+// admitLogin refuses a login in a cluster that is not secured, and a login without TLS unless the request is local.
+// It then waits until the state is current.
 func (s *Security) admitLogin(c *api.Request) error {
 	switch {
 	case c.Mode != dfs.ModeSecured:
@@ -56,7 +60,8 @@ func (s *Security) admitLogin(c *api.Request) error {
 	return s.State.ReadIndex(c.Context()) // a new leader may not have applied the latest provider or rule
 }
 
-// loginProvider returns a provider at which people sign in, and the redirect URI.
+// loginProvider returns the named provider, which must be one at which people sign in, and the redirect URI. It also
+// validates ttlSeconds, so that a bad lifetime is refused before the provider is contacted.
 func (s *Security) loginProvider(name, dashboardURL string, ttlSeconds int64) (*access.Provider, string, error) {
 	p, err := s.provider(name)
 	if err != nil || p.ClientID == "" {
@@ -76,7 +81,8 @@ func (s *Security) beginLogin(c *api.Request) (api.Reply, error) {
 	p, redirect, err := s.loginProvider(request.Provider, request.DashboardURL, request.TTLSeconds)
 	badState := dfs.CheckClaimValue("the state", request.State)
 	badNonce := dfs.CheckClaimValue("the nonce", request.Nonce)
-	if err := cmp.Or(err, badState, badNonce, dfs.CheckClaimValue("the challenge", request.Challenge)); err != nil {
+	badChallenge := dfs.CheckClaimValue("the challenge", request.Challenge)
+	if err := cmp.Or(err, badState, badNonce, badChallenge); err != nil {
 		return api.Reply{}, err
 	}
 	url, err := s.providers.Of(p).AuthorizationURL(c.Context(), redirect, request.State, request.Nonce, request.Challenge)
@@ -90,7 +96,9 @@ func (s *Security) loginWithCode(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	p, redirect, err := s.loginProvider(request.Provider, request.DashboardURL, request.TTLSeconds)
-	if err := cmp.Or(err, dfs.CheckClaimValue("the nonce", request.Nonce), dfs.CheckClaimValue("the verifier", request.Verifier)); err != nil {
+	badNonce := dfs.CheckClaimValue("the nonce", request.Nonce)
+	badVerifier := dfs.CheckClaimValue("the verifier", request.Verifier)
+	if err := cmp.Or(err, badNonce, badVerifier); err != nil {
 		return api.Reply{}, err
 	}
 	c.Person.Issuer = p.Issuer
@@ -105,14 +113,15 @@ func (s *Security) loginWithCode(c *api.Request) (api.Reply, error) {
 		Code: request.Code, Verifier: request.Verifier, Nonce: request.Nonce, RedirectURI: redirect, ClientSecret: secret,
 		GroupsUnused: !namesGroups(p),
 		HasKey: func(subject string) bool {
-			_, old, _ := s.userFor(p, federation.Verified{Subject: subject}) // the login meets the error itself
+			_, old, _ := s.userFor(p, federation.Verified{Subject: subject}) // logIn calls it again, and reports errors
 			return old != nil
 		},
 	})
 	if err != nil {
 		return api.Reply{}, err
 	}
-	return s.logIn(c, p, verified, protocol.Session{TTLSeconds: request.TTLSeconds}, true)
+	const fullLogin = true
+	return s.logIn(c, p, verified, protocol.Session{TTLSeconds: request.TTLSeconds}, fullLogin)
 }
 
 // loginWithToken verifies a provider's token, and issues a credential: a full one with Login, else one for S3 only.
@@ -124,8 +133,9 @@ func (s *Security) loginWithToken(c *api.Request) (api.Reply, error) {
 	if request.Login && request.Policy != "" {
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "a session policy is for credentials that open S3 only")
 	}
-	// An S3 gateway is asking on behalf of its client.
-	if !request.Login && c.By.Key != dfs.Anonymous {
+	// A caller that has credentials of its own and asks for S3 only is a gateway, which acts for its client.
+	fromGateway := !request.Login && c.By.Key != dfs.Anonymous
+	if fromGateway {
 		err := s.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 			if v.Admin() {
 				return nil
@@ -160,7 +170,9 @@ func (s *Security) userFor(p *access.Provider, claims federation.Verified) (next
 		next, err = state.UserFor(p, claims.Claims)
 		old = state.Key(next.ID)
 	})
-	if dfs.CodeOf(err) == dfs.Forbidden && !next.Disabled && claims.Caveat != "" { // it explains why the groups are unknown
+	// UserFor forbids a user who is not disabled only if the groups are unknown. The caveat explains why they are.
+	refusedForGroups := dfs.CodeOf(err) == dfs.Forbidden && !next.Disabled
+	if refusedForGroups && claims.Caveat != "" {
 		err = dfs.Errorf(dfs.Forbidden, "%s", claims.Caveat)
 	}
 	return next, old, err
@@ -179,30 +191,31 @@ func (s *Security) noRule(p *access.Provider, claims federation.Verified) error 
 			p.Name, claims.Subject, p.GroupsClaim)
 	}
 	_, old, err := s.userFor(p, claims)
-	if err == nil && old != nil && !claims.Live && claims.Issued < old.GroupsAt {
+	staleToken := old != nil && !claims.Live && claims.Issued < old.GroupsAt
+	if err == nil && staleToken {
 		return dfs.Errorf(dfs.Forbidden, "the token is older than the last login of %s, whose groups no rule of provider %s matches; get a new token", old.ID, p.Name)
 	}
 	return dfs.Errorf(dfs.Forbidden, "no rule of provider %s matches subject %.100q or its groups %.60q; an operator adds one with 'dfs admin oidc grant %[1]s'",
 		p.Name, claims.Subject, claims.Groups[:min(len(claims.Groups), 8)])
 }
 
-// logIn issues a temporary credential for verified claims. With login it is a full sign-in; without, the credential
-// opens S3 only.
-func (s *Security) logIn(c *api.Request, p *access.Provider, claims federation.Verified, session protocol.Session, login bool) (api.Reply, error) {
+// logIn issues a temporary credential for verified claims. Unless fullLogin is set, the credential opens S3 only.
+func (s *Security) logIn(c *api.Request, p *access.Provider, claims federation.Verified, session protocol.Session, fullLogin bool) (api.Reply, error) {
 	c.Person.Sub = claims.Subject
-	usual := defaultS3TTL
-	if login {
-		usual = defaultLoginTTL
+	defaultTTL := defaultS3TTL
+	if fullLogin {
+		defaultTTL = defaultLoginTTL
 	}
-	wanted, err := s.newTemporary(session, usual, p.MaxTTL())
+	wanted, err := s.newTemporary(session, defaultTTL, p.MaxTTL())
 	if err != nil {
 		return api.Reply{}, err
 	}
-	command := &fsm.LogIn{Provider: p.Name, Generation: p.Generation, Claims: claims.Claims, Credential: wanted, Login: login}
+	command := &fsm.LogIn{Provider: p.Name, Generation: p.Generation, Claims: claims.Claims, Credential: wanted, Login: fullLogin}
 	command.Claims.Groups = p.NamedGroups(claims.Groups)
 	var made fsm.Result
 	for range loginTries {
-		if made, err = s.proposeLogin(c, p, claims, command); dfs.CodeOf(err) != dfs.Conflict {
+		made, err = s.proposeLogin(c, p, claims, command)
+		if dfs.CodeOf(err) != dfs.Conflict {
 			break
 		}
 	}
@@ -223,17 +236,31 @@ func (s *Security) logIn(c *api.Request, p *access.Provider, claims federation.V
 // would change nothing, and is kept out of the log.
 func (s *Security) proposeLogin(c *api.Request, p *access.Provider, claims federation.Verified, command *fsm.LogIn) (fsm.Result, error) {
 	key, old, err := s.userFor(p, claims)
-	if old != nil || len(key.Grants) > 0 {
+	hasGrants := len(key.Grants) > 0
+	if old != nil || hasGrants { // the key exists, or is about to be created
 		c.Subject = string(key.ID)
 	}
-	if err != nil || len(key.Grants) == 0 && (old == nil || old.GroupsAt == key.GroupsAt && slices.Equal(old.User.Groups, key.User.Groups)) {
+	if err != nil {
 		return fsm.Result{}, err
+	}
+	if !hasGrants && !changesGroups(old, &key) {
+		return fsm.Result{}, nil
 	}
 	k := s.Guard.Keyring()
 	_, usable := k.Secret(key.Secret.By)
-	command.Key, command.Lost = key.ID, !usable
+	command.Key = key.ID
+	command.Lost = !usable // a new key counts as lost; the command uses Secret only for a lost key
 	if command.Secret, err = k.Seal(key.ID, credential.NewKeySecret()); err != nil {
 		return fsm.Result{}, err
 	}
 	return s.State.Propose(c.Context(), command, fsm.RequestInfo{}) // a retry issues another credential, which does no harm
+}
+
+// changesGroups tells whether a login changes the groups of an existing user, or the time at which they were stated.
+// old is nil for a new user.
+func changesGroups(old, next *access.Key) bool {
+	if old == nil {
+		return false
+	}
+	return old.GroupsAt != next.GroupsAt || !slices.Equal(old.User.Groups, next.User.Groups)
 }

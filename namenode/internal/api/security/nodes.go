@@ -12,8 +12,9 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// enroll gives a DataNode its certificate and its keys for access tokens. The handshake has proved that it has its
-// private key. The join string, the credential with which DataNodes enrol, is needed only the first time.
+// enroll gives a DataNode its certificate and its keys for access tokens. The TLS handshake has proved that the
+// DataNode holds the private key of the certificate that it has presented. The first time, the DataNode must also
+// prove that it has a join string, the credential with which DataNodes enrol.
 func (s *Security) enroll(c *api.Request) (api.Reply, error) {
 	var request protocol.EnrollRequest
 	if err := c.Decode(&request); err != nil {
@@ -32,9 +33,9 @@ func (s *Security) enroll(c *api.Request) (api.Reply, error) {
 	if !k.Enrolled(who.ID, key) {
 		return api.Reply{}, dfs.Errorf(dfs.Unauthenticated, "DataNode %s was locked out, or the cluster knows it by another key, as after a restart with an empty directory; a server that replaces a lost one at the same address is accepted by itself, once that one counts as down; otherwise give a new machine an ID of its own, or approve this key with 'dfs admin node allow %s --key %s'", who.ID, who.ID, key.Short())
 	}
-	// The certificate names no host: curl would take the DataNode for a NameNode there.
 	issuer := k.Issuer
 	issuer.Now = s.Guard.Time()
+	// The certificate names no host. Otherwise a client such as curl would accept the DataNode as a NameNode there.
 	certificates, err := issuer.Certify(who, chain[0].PublicKey)
 	return api.OK(protocol.EnrollReply{
 		Stamp: k.Stamp, Chain: inBase64(certificates), Keys: inBase64(k.Mint.Keys(who.ID)), Epoch: k.Policy.Epoch,
@@ -53,11 +54,14 @@ func inBase64(all [][]byte) (texts []string) {
 // that the DataNode has a valid join string.
 func (s *Security) pin(c *api.Request, node dfs.NodeID, key dfs.Fingerprint, proofs []string) error {
 	k := s.Guard.Keyring()
-	if known, _ := k.Policy.Node(node); known.Key == key || slices.Contains(known.Waiting, key) {
+	enrolment, _ := k.Policy.Node(node)
+	if enrolment.Key == key || slices.Contains(enrolment.Waiting, key) {
 		return nil
 	}
 	for _, join := range k.File.Joins {
-		if _, believed := k.Secret(join.CA); believed && slices.ContainsFunc(proofs, func(proof string) bool { return join.Proves(proof, node, key) }) {
+		_, believed := k.Secret(join.CA)
+		provesJoin := func(proof string) bool { return join.Proves(proof, node, key) }
+		if believed && slices.ContainsFunc(proofs, provesJoin) {
 			s.Logger.Info("a DataNode enrols", "id", node, "key", key.Short(), "from", c.RemoteAddr)
 			_, err := s.State.Propose(c.Context(), &fsm.EnrollNode{ID: node, Key: key}, fsm.RequestInfo{})
 			return err
@@ -66,6 +70,7 @@ func (s *Security) pin(c *api.Request, node dfs.NodeID, key dfs.Fingerprint, pro
 	return s.Guard.RefuseJoin(c.Request)
 }
 
+// decodeNode decodes and validates a request about the key of a DataNode, and makes the DataNode its subject.
 func decodeNode(c *api.Request) (request protocol.NodeKeyRequest, err error) {
 	if err := c.Decode(&request); err != nil {
 		return request, err
@@ -84,7 +89,7 @@ func (s *Security) allowNode(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	_, response, err := s.change(c, &fsm.AllowNode{ID: request.ID, Key: request.Key}, false)
+	_, response, err := s.change(c, &fsm.AllowNode{ID: request.ID, Key: request.Key}, endTokensIfNeeded)
 	return api.OK(response), err
 }
 
@@ -95,6 +100,6 @@ func (s *Security) revokeNode(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
-	_, response, err := s.change(c, &fsm.RevokeNode{ID: request.ID}, true) // true: end the access tokens now
+	_, response, err := s.change(c, &fsm.RevokeNode{ID: request.ID}, endTokensNow)
 	return api.OK(response), err
 }

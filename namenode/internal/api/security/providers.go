@@ -22,8 +22,10 @@ import (
 
 // This file serves 'dfs admin oidc': the OpenID Connect providers, and their rules, which give grants to users.
 
-const probeRound = time.Second // federation decides which provider is due
+// probeRound is how often the leader asks package federation which providers are due for a probe.
+const probeRound = time.Second
 
+// providerLabel is the label under which a provider's client secret is sealed. Messages name the secret by it.
 func providerLabel(name string) string { return "the client secret of provider " + name }
 
 func (s *Security) allProviders() (all []*access.Provider) {
@@ -51,7 +53,8 @@ func (s *Security) listProviders(*api.Request) (api.Reply, error) {
 	return api.OK(reply), nil
 }
 
-// setProvider does not need the provider to be up: a restore must work without it.
+// setProvider adds a provider, or replaces its settings. A provider that cannot be reached causes only a warning,
+// because a restore must work without it. Only a change of the issuer is checked with the provider beforehand.
 func (s *Security) setProvider(c *api.Request) (api.Reply, error) {
 	var request protocol.ProviderRequest
 	if err := c.Decode(&request); err != nil {
@@ -73,21 +76,22 @@ func (s *Security) setProvider(c *api.Request) (api.Reply, error) {
 		}
 		command.ClientSecret = sealed
 	}
-	old, missing := s.provider(request.Name) // missing is nil if the provider exists
-	otherIssuer := missing == nil && old.Issuer != request.Issuer
+	old, err := s.provider(request.Name)
+	existed := err == nil
+	otherIssuer := existed && old.Issuer != request.Issuer
 	if otherIssuer {
 		if err := s.providers.CheckIssuer(c.Context(), request.ProviderSettings); err != nil {
 			return api.Reply{}, err
 		}
 	}
-	ended, response, err := s.change(c, command, false)
+	result, response, err := s.change(c, command, endTokensIfNeeded)
 	if err != nil {
 		return api.Reply{}, err
 	}
-	response.Unchanged = missing == nil && s.hasSettings(old, &request)
+	response.Unchanged = existed && s.hasSettings(old, &request)
 	if otherIssuer {
 		response.Warnings = append(response.Warnings, fmt.Sprintf("the issuer was %q: the change has ended all credentials of its users (%d), and their keys have no grants until it is set again",
-			old.Issuer, ended.Count))
+			old.Issuer, result.Count))
 	}
 	if p, err := s.provider(request.Name); err == nil { // else it was removed meanwhile
 		if err := s.providers.Of(p).Probe(c.Context()); err != nil {
@@ -106,7 +110,7 @@ func (s *Security) hasSettings(p *access.Provider, request *protocol.ProviderReq
 	if !slices.Equal(old.Scopes, request.Scopes) {
 		return false
 	}
-	old.Scopes = request.Scopes // an empty list equals none
+	old.Scopes = request.Scopes // DeepEqual would tell an empty list from nil
 	if !reflect.DeepEqual(old, request.ProviderSettings) {
 		return false
 	}
@@ -126,7 +130,7 @@ func (s *Security) removeProvider(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	c.Subject = request.Name
-	_, response, err := s.change(c, &fsm.RemoveProvider{Name: request.Name}, false)
+	_, response, err := s.change(c, &fsm.RemoveProvider{Name: request.Name}, endTokensIfNeeded)
 	return api.OK(response), err
 }
 
@@ -136,13 +140,15 @@ func (s *Security) changeRule(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	grants, badGrant := dfs.ParseGrants(request.Grants)
+	// A valid rule has either a group or a subject, so the concatenation is whichever of the two is set.
 	badMatch := dfs.CheckClaimValue("the group or the subject of a rule", request.Group+request.Subject)
 	if err := cmp.Or(dfs.CheckProviderName(request.Provider), badGrant, badMatch); err != nil {
 		return api.Reply{}, err
 	}
 	c.Subject = request.Provider
 	rule := access.Rule{Group: request.Group, Subject: request.Subject, Grants: grants}
-	_, response, err := s.change(c, &fsm.ChangeRule{Provider: request.Provider, Rule: rule, Revoke: request.Revoke}, false)
+	command := &fsm.ChangeRule{Provider: request.Provider, Rule: rule, Revoke: request.Revoke}
+	_, response, err := s.change(c, command, endTokensIfNeeded)
 	return api.OK(response), err
 }
 
@@ -164,10 +170,10 @@ func (s *Security) checkToken(c *api.Request) (api.Reply, error) {
 	key, _, err := s.userFor(p, verified)
 	reply := protocol.CheckReply{Claims: string(verified.Raw), Key: key.ID, Groups: p.NamedGroups(verified.Groups), Grants: dfs.FormatGrants(key.Grants)}
 	if err == nil {
-		reply.Groups = key.User.Groups // those of a later login, if the token is older
-	}
-	if err == nil && len(key.Grants) == 0 {
-		err = s.noRule(p, verified)
+		reply.Groups = key.User.Groups // if the token is older than the last login, the groups of that login count
+		if len(key.Grants) == 0 {
+			err = s.noRule(p, verified)
+		}
 	}
 	if err != nil {
 		reply.Problem = dfs.MessageOf(err)
@@ -175,7 +181,7 @@ func (s *Security) checkToken(c *api.Request) (api.Reply, error) {
 	return api.OK(reply), nil
 }
 
-// ProviderHealth returns what this NameNode has seen of the identity providers.
+// ProviderHealth returns the identity providers with their problems, or nil unless this NameNode leads.
 func (s *Security) ProviderHealth() (all []health.Provider) {
 	if !s.Leads() {
 		return nil
@@ -197,10 +203,10 @@ func (s *Security) probeProviders(ctx context.Context) {
 		}
 		for _, p := range all {
 			if remote := s.providers.Of(p); remote.StartProbe() {
-				probes.Go(func() { _ = remote.Probe(ctx) }) // Problem has the error
+				probes.Go(func() { _ = remote.Probe(ctx) }) // remote.Problem reports the error later
 			}
 		}
 	})
 	probes.Wait()
-	s.providers.Retain(nil)
+	s.providers.Retain(nil) // release all providers
 }

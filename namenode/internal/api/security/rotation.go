@@ -15,11 +15,13 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
-// This file rotates the secret of a cluster of servers. The command repeats its request, and each request advances
-// as far as it can through these steps. Check: all servers report, and can follow. Distribute: a new secret is
-// offered until every server has it, and is then put into use. Switch: once every gateway has a certificate from the
-// new secret, the old secret is dropped. Retire: the servers remove the old secret from their files. servers.go has
-// the reports and the offer.
+// This file rotates the secret of a cluster of servers. 'dfs admin secret rotate' repeats its request, and each
+// request advances as far as it can through these steps. servers.go has the reports and the offer.
+//
+//  1. Check: all servers report on their secret files, and can follow a rotation.
+//  2. Distribute: a new secret is offered until every server has it, and is then put into use.
+//  3. Switch: once every gateway has a certificate from the new secret, the old secret is dropped.
+//  4. Retire: the servers remove the old secret from their files.
 
 const (
 	// reportTimeout is how long a DataNode that is up may go without a server's report.
@@ -31,28 +33,32 @@ const (
 // servers' reports alone, so any leader can go on from wherever a rotation was interrupted.
 type rotation struct {
 	*Security
-	known   *servers // their reports, and the secret on offer
+	shared  *servers // the reports and the secret on offer, which all requests of the term share
 	request protocol.RotateRequest
-	nodes   []protocol.NodeInfo   // the DataNodes of the servers that take part
-	reports map[dfs.NodeID]report // as of the last look
-	began   time.Time             // the first request of the command
-	next    dfs.Fingerprint       // on offer; "" for none
+
+	// The copies that refresh makes.
+	nodes   []protocol.NodeInfo // the DataNodes of the servers that take part
+	reports map[dfs.NodeID]report
+	began   time.Time       // when the first request of this rotation arrived
+	offered dfs.Fingerprint // the secret on offer; "" for none
 }
 
+// rotateSecret advances a rotation, and tells the caller the step that it has reached.
 func (s *Security) rotateSecret(c *api.Request) (api.Reply, error) {
 	r := &rotation{Security: s}
 	err := c.Decode(&r.request)
 	if err != nil {
 		return api.Reply{}, err
 	}
-	if r.known, err = s.serversOfTerm(c.Context()); err != nil {
+	if r.shared, err = s.serversOfTerm(c.Context()); err != nil {
 		return api.Reply{}, err
 	}
+	// Determine Old, the secret to replace. It is empty in the first request, and later requests repeat the response.
 	policy := s.Guard.Keyring().Policy
 	switch previous := undropped(policy); {
 	case r.request.Old != "" && policy.NeverUsed(r.request.Old):
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "this cluster has never used the secret that the request calls old")
-	case r.request.Old != "": // the command has named the secret to replace
+	case r.request.Old != "": // keep it
 	case previous != "" && !r.request.NewCA: // an interrupted rotation is completed
 		r.request.Old = previous
 	default:
@@ -61,12 +67,15 @@ func (s *Security) rotateSecret(c *api.Request) (api.Reply, error) {
 	c.Subject = r.request.Old.Short()
 	step, waiting, err := r.advance(c.Context())
 	if step == protocol.RotationDone || dfs.CodeOf(err) == dfs.Conflict {
-		r.known.mu.Lock()
-		r.known.requestedAt = time.Time{} // which withdraws the offer
-		r.known.mu.Unlock()
+		// The rotation has finished or was refused, so withdraw the offer; see currentOffer.
+		r.shared.mu.Lock()
+		r.shared.requestedAt = time.Time{}
+		r.shared.mu.Unlock()
 	}
 	policy = s.Guard.Keyring().Policy
-	return api.OK(protocol.RotateReply{Old: r.request.Old, InUse: policy.InUse(), NewCA: len(chainOf(policy)) == 0, Step: step, Waiting: waiting}), err
+	newCA := len(chainOf(policy)) == 0 // no earlier CA has signed the CA in use
+	reply := protocol.RotateReply{Old: r.request.Old, InUse: policy.InUse(), NewCA: newCA, Step: step, Waiting: waiting}
+	return api.OK(reply), err
 }
 
 // undropped returns the previous secret if it has not been dropped yet, and else "".
@@ -81,12 +90,13 @@ func undropped(policy *access.Policy) dfs.Fingerprint {
 // that it waits for. The end of a rotation comes first in the code, so that an unfinished rotation is completed
 // before a new secret is offered.
 func (r *rotation) advance(ctx context.Context) (step string, waiting []dfs.NodeID, err error) {
-	policy := r.look()
+	policy := r.refresh()
 	inUse := policy.InUse()
 	if err := r.checkCluster(policy); err != nil {
 		return "", nil, err
 	}
-	if waiting, err = r.checkServers(inUse); err != nil || len(waiting) > 0 {
+	waiting, err = r.checkServers(inUse)
+	if err != nil || len(waiting) > 0 {
 		return protocol.RotationCheck, waiting, err
 	}
 	if previous := undropped(policy); previous != "" {
@@ -101,11 +111,12 @@ func (r *rotation) advance(ctx context.Context) (step string, waiting []dfs.Node
 	if waiting = r.awaitRetired(ctx, inUse); len(waiting) > 0 {
 		return protocol.RotationRetire, waiting, nil
 	}
-	if inUse != r.request.Old { // it has been replaced
+	if inUse != r.request.Old { // the old secret has been replaced
 		return protocol.RotationDone, nil, nil
 	}
 	o := r.makeOffer(inUse)
-	if waiting = r.waitingFor(func(report report) bool { return slices.Contains(report.Held, o.name) }); len(waiting) == 0 {
+	waiting = r.waitingFor(func(report report) bool { return slices.Contains(report.Held, o.name) })
+	if len(waiting) == 0 {
 		waiting, err = r.use(ctx, o)
 	}
 	if err != nil || len(waiting) > 0 {
@@ -114,22 +125,22 @@ func (r *rotation) advance(ctx context.Context) (step string, waiting []dfs.Node
 	return protocol.RotationSwitch, nil, nil
 }
 
-// look refreshes r's copy of the servers' reports, keeps the rotation from timing out, and returns the current
-// policy.
-func (r *rotation) look() *access.Policy {
+// refresh updates r's copies of what is known about the servers, keeps the rotation from timing out, and returns the
+// current policy.
+func (r *rotation) refresh() *access.Policy {
 	r.nodes = r.takingPart(r.Guard.Keyring().Policy)
-	v := r.known
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	policy := r.Guard.Keyring().Policy
-	if o := v.currentOffer(policy); o != nil {
-		r.next = o.name
+	r.shared.mu.Lock()
+	defer r.shared.mu.Unlock()
+	policy := r.Guard.Keyring().Policy // read again, because currentOffer needs a policy that was read under mu
+	if o := r.shared.currentOffer(policy); o != nil {
+		r.offered = o.name
 	}
-	if !v.rotating() {
-		v.began = time.Now()
+	if !r.shared.rotating() {
+		r.shared.began = time.Now()
 	}
-	v.requestedAt = time.Now()
-	r.began, r.reports = v.began, maps.Clone(v.reports)
+	r.shared.requestedAt = time.Now()
+	r.began = r.shared.began
+	r.reports = maps.Clone(r.shared.reports)
 	return policy
 }
 
@@ -149,8 +160,10 @@ func (r *rotation) checkCluster(policy *access.Policy) error {
 	if !r.InServer {
 		return dfs.Errorf(dfs.Conflict, "this cluster runs separate daemons, which do not write their secret files; %s", byHand)
 	}
-	expires := r.request.Old == policy.InUse() && len(chainOf(policy)) == credential.MaxLineage-1
-	if expires && !r.request.NewCA && !r.request.ExpireOldest {
+	notYetReplaced := r.request.Old == policy.InUse()
+	chainFull := len(chainOf(policy)) == credential.MaxLineage-1
+	expiryAccepted := r.request.NewCA || r.request.ExpireOldest
+	if notYetReplaced && chainFull && !expiryAccepted {
 		oldest := policy.Secrets[max(0, len(policy.Secrets)-credential.MaxLineage)].Fingerprint
 		return dfs.Errorf(dfs.Conflict, "a ca.pem or a key lasts %d rotations, and this one would end those handed out under secret %s; give their holders the current ca.pem and what 'dfs admin key show' prints, and repeat with --expire-oldest", credential.MaxLineage-1, oldest.Short())
 	}
@@ -163,17 +176,19 @@ func (r *rotation) checkServers(inUse dfs.Fingerprint) (waiting []dfs.NodeID, er
 	var nameNodes []dfs.NodeID
 	for _, node := range r.nodes {
 		report, name := r.reports[node.ID], nameOf(node)
+		otherVersion := node.Version != "" && node.Version != dfs.Version
+		silence := min(time.Since(report.at), time.Since(r.began)) // counted from the start of the rotation at most
 		switch {
 		case node.State == protocol.StateDown:
 			return nil, dfs.Errorf(dfs.Conflict, "server %s is down, and would be locked out; start it, or remove it with 'dfs admin server remove %s', and repeat this", name, node.ID)
 		// A server of another version that has never reported gets only half the time.
-		case report.at.IsZero() && node.Version != "" && node.Version != dfs.Version && time.Since(r.began) > reportTimeout/2:
+		case report.at.IsZero() && otherVersion && time.Since(r.began) > reportTimeout/2:
 			return nil, dfs.Errorf(dfs.Conflict, "%s runs version %s, which cannot fetch a new secret; upgrade it, or %s", name, node.Version, byHand)
-		case min(time.Since(report.at), time.Since(r.began)) > reportTimeout:
+		case silence > reportTimeout:
 			return nil, dfs.Errorf(dfs.Conflict, "%s does not report its secret file. If it is a server, see 'dfs status' and its log, and repeat this; if it is a separate DataNode or of an earlier build, make it a current server, or %s", name, byHand)
 		case report.at.Before(r.began): // its report is older than the rotation
 			waiting = append(waiting, node.ID)
-		case report.Problem != "" && report.Next == r.next: // it has failed to follow the present offer
+		case report.Problem != "" && report.Next == r.offered: // it has failed to follow the present offer
 			return nil, dfs.Errorf(dfs.Conflict, "server %s cannot follow the rotation: %s; correct that and repeat this, or %s", name, report.Problem, byHand)
 		case !slices.Contains(report.Held, inUse):
 			return nil, dfs.Errorf(dfs.Conflict, "server %s does not have secret %s, which is in use; copy the secret file of another server to it, and repeat this", name, inUse.Short())
@@ -192,16 +207,16 @@ func (r *rotation) checkServers(inUse dfs.Fingerprint) (waiting []dfs.NodeID, er
 	return nil, nil
 }
 
-// makeOffer returns the secret that is to replace the one in use.
+// makeOffer returns the offer of the secret that is to replace the one in use. If there is no offer yet, it
+// generates a new secret.
 func (r *rotation) makeOffer(inUse dfs.Fingerprint) *offer {
-	v := r.known
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if v.currentOffer(r.Guard.Keyring().Policy) == nil {
+	r.shared.mu.Lock()
+	defer r.shared.mu.Unlock()
+	if r.shared.currentOffer(r.Guard.Keyring().Policy) == nil {
 		next := credential.NewSecret()
-		v.offer = &offer{next: next, name: next.Fingerprint(), replaces: inUse}
+		r.shared.offer = &offer{next: next, name: next.Fingerprint(), replaces: inUse}
 	}
-	return v.offer
+	return r.shared.offer
 }
 
 // use puts the offered secret into use. If some DataNodes do not know it yet, it returns those instead.
@@ -212,7 +227,7 @@ func (r *rotation) use(ctx context.Context, o *offer) (waiting []dfs.NodeID, err
 	if waiting = r.awaitNodes(ctx); len(waiting) > 0 {
 		return waiting, nil
 	}
-	signer, has := r.Guard.Keyring().Secret(o.replaces)
+	signer, hasOldSecret := r.Guard.Keyring().Secret(o.replaces)
 	if r.request.NewCA {
 		signer = o.next // the new CA signs itself, so no chain leads back to the old one
 	}
@@ -220,22 +235,29 @@ func (r *rotation) use(ctx context.Context, o *offer) (waiting []dfs.NodeID, err
 	if err != nil {
 		return nil, err
 	}
-	v, err := r.serversOfTerm(ctx)
+	// The term may have changed during the waits above, and an offer is valid only in its own term.
+	current, err := r.serversOfTerm(ctx)
 	if err != nil {
 		return nil, err
 	}
-	v.mu.Lock()
-	offered := has && v.currentOffer(r.Guard.Keyring().Policy) == o
-	if offered {
-		o.proposed = true
-	}
-	v.mu.Unlock()
-	if !offered {
+	if !hasOldSecret || !r.markProposed(current, o) {
 		return r.waitingFor(func(report) bool { return false }), nil // all servers: the next request starts anew
 	}
 	r.Logger.Info("the secret is rotated", "old", o.replaces.Short(), "new", o.name.Short(), "new_ca", r.request.NewCA)
 	_, err = r.State.Propose(ctx, command, fsm.RequestInfo{})
 	return nil, err
+}
+
+// markProposed keeps o on offer from now on, because its use is about to be proposed. It returns false if o is no
+// longer the current offer.
+func (r *rotation) markProposed(current *servers, o *offer) bool {
+	current.mu.Lock()
+	defer current.mu.Unlock()
+	if current.currentOffer(r.Guard.Keyring().Policy) != o {
+		return false
+	}
+	o.proposed = true
+	return true
 }
 
 // drop drops the previous secret. If some DataNodes still depend on it, it returns those instead.
@@ -249,7 +271,8 @@ func (r *rotation) drop(ctx context.Context, previous, inUse dfs.Fingerprint) (w
 	if _, err := r.State.Propose(ctx, &fsm.DropSecret{Fingerprint: previous}, fsm.RequestInfo{}); err != nil {
 		return nil, err
 	}
-	_, err = r.askMembers(ctx) // so that none accepts it any more
+	// Wait until the other daemons that can be reached have stopped accepting the dropped secret.
+	_, err = r.askMembers(ctx)
 	r.awaitNodes(ctx)
 	return nil, err
 }
@@ -260,6 +283,7 @@ func (r *rotation) awaitRetired(ctx context.Context, inUse dfs.Fingerprint) (wai
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	for {
+		// A server reports the new secret as Added until it has removed the earlier secrets.
 		waiting = r.waitingFor(func(report report) bool { return report.Added != inUse })
 		if len(waiting) == 0 {
 			return nil
@@ -268,7 +292,7 @@ func (r *rotation) awaitRetired(ctx context.Context, inUse dfs.Fingerprint) (wai
 		case <-ctx.Done():
 			return waiting
 		case <-time.After(nodePoll):
-			r.look()
+			r.refresh()
 		}
 	}
 }

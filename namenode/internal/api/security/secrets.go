@@ -22,7 +22,7 @@ import (
 // This file serves a manual rotation of the cluster's secret (useSecret, then dropSecret), and the switch from an
 // open cluster to one that requires credentials.
 
-const shortestFingerprint = 8 // digits that name a secret
+const shortestFingerprint = 8 // the fewest digits of its fingerprint by which a request can name a secret
 
 func (s *Security) getSecurity(c *api.Request) (api.Reply, error) {
 	members, err := s.askMembers(c.Context())
@@ -72,7 +72,7 @@ func (s *Security) allHave(ctx context.Context, wanted dfs.Fingerprint) error {
 
 // require makes the cluster require credentials, unless that would lock out one of its own daemons.
 func (s *Security) require(c *api.Request) (api.Reply, error) {
-	if c.ContentLength != 0 {
+	if c.ContentLength != 0 { // the body is optional, but must have no fields
 		if err := c.Decode(&protocol.Empty{}); err != nil {
 			return api.Reply{}, err
 		}
@@ -89,9 +89,9 @@ func (s *Security) require(c *api.Request) (api.Reply, error) {
 	return s.changeEverywhere(c, new(fsm.RequireCredentials))
 }
 
-// named returns the secret that a request names, either by its number in the secret file (from 1) or by a prefix of
-// its fingerprint.
-func (s *Security) named(c *api.Request, k *api.Keyring) (dfs.Fingerprint, error) {
+// requestedSecret decodes a request, and returns the secret that it names, either by its number in the secret file
+// (from 1) or by a prefix of its fingerprint.
+func (s *Security) requestedSecret(c *api.Request, k *api.Keyring) (dfs.Fingerprint, error) {
 	var request protocol.SecretRequest
 	if err := c.Decode(&request); err != nil {
 		return "", err
@@ -102,12 +102,14 @@ func (s *Security) named(c *api.Request, k *api.Keyring) (dfs.Fingerprint, error
 		known = append(known, used.Fingerprint)
 	}
 	for i, f := range known {
-		if name := request.Secret; i < lines && name == strconv.Itoa(i+1) || len(name) >= shortestFingerprint && strings.HasPrefix(string(f), name) {
+		byNumber := i < lines && request.Secret == strconv.Itoa(i+1)
+		byPrefix := len(request.Secret) >= shortestFingerprint && strings.HasPrefix(string(f), request.Secret)
+		if byNumber || byPrefix {
 			c.Subject = f.Short()
 			return f, nil
 		}
 	}
-	// What was given is not repeated: it may be the secret itself.
+	// The error does not quote request.Secret, which may be the secret itself.
 	return "", dfs.Errorf(dfs.NotFound, "NameNode %s, the leader, does not have that secret: its file had %d when it was read; add the line on every NameNode, send each SIGHUP, and name the secret by its number or its fingerprint", s.Guard.ID, lines)
 }
 
@@ -120,7 +122,7 @@ func useCommand(signer, next credential.Secret, previous dfs.Fingerprint) (*fsm.
 // useSecret puts a secret into use once all NameNodes and servers have it, and seals all keys under it.
 func (s *Security) useSecret(c *api.Request) (api.Reply, error) {
 	k := s.Guard.Keyring()
-	name, err := s.named(c, k)
+	name, err := s.requestedSecret(c, k)
 	if err != nil {
 		return api.Reply{}, err
 	}
@@ -132,7 +134,8 @@ func (s *Security) useSecret(c *api.Request) (api.Reply, error) {
 	if err := cmp.Or(err, s.allHave(c.Context(), name), s.serversHave(c.Context(), name)); err != nil {
 		return api.Reply{}, err
 	}
-	s.awaitNodes(c.Context()) // they are to have its keys before the first access token comes
+	// The DataNodes need the new secret's keys for access tokens before the first such token reaches them.
+	s.awaitNodes(c.Context())
 	response, err := s.changeEverywhere(c, command)
 	if err != nil {
 		return api.Reply{}, err
@@ -142,31 +145,33 @@ func (s *Security) useSecret(c *api.Request) (api.Reply, error) {
 
 // dropSecret ends the trust in an earlier secret for good.
 func (s *Security) dropSecret(c *api.Request) (api.Reply, error) {
-	name, err := s.named(c, s.Guard.Keyring())
+	name, err := s.requestedSecret(c, s.Guard.Keyring())
 	if err != nil {
 		return api.Reply{}, err
 	}
-	// A NameNode may have joined since, with an older secret file.
+	// Check again that all have the secret in use: a NameNode with an older file may have joined since useSecret.
 	inUse := s.Guard.Keyring().Policy.InUse()
 	if err := cmp.Or(s.allHave(c.Context(), inUse), s.serversHave(c.Context(), inUse)); err != nil {
 		return api.Reply{}, err
 	}
-	// The leader that began the rotation may have died in the middle of it.
+	// Nothing may stay sealed under the dropped secret, and the leader that ran useSecret may have died midway.
 	if err := s.reseal(c.Context()); err != nil {
 		return api.Reply{}, err
 	}
 	return s.changeEverywhere(c, &fsm.DropSecret{Fingerprint: name})
 }
 
-// reseal encrypts the secrets of all keys again, under the cluster secret in use. It skips lost keys (see doc.go).
+// reseal encrypts all stored secrets again, under the cluster's secret in use: those of keys, and those that
+// resealTexts lists. It skips lost keys (see doc.go).
 func (s *Security) reseal(ctx context.Context) error {
 	k := s.Guard.Keyring()
 	var keys []*access.Key
 	s.State.Read(func(state *fsm.State) { keys = state.Keys() })
 	var tasks errgroup.Group
-	tasks.SetLimit(fsm.MaxGroup) // so many share a log entry
+	tasks.SetLimit(fsm.MaxGroup) // this many commands can share one log entry
 	for _, key := range keys {
-		if _, usable := k.Secret(key.Secret.By); !usable || key.Secret.By == k.Policy.InUse() {
+		_, usable := k.Secret(key.Secret.By)
+		if !usable || key.Secret.By == k.Policy.InUse() {
 			continue
 		}
 		tasks.Go(func() error {

@@ -34,15 +34,15 @@ type Config struct {
 // Security serves the requests about keys, enrolments and secrets.
 type Security struct {
 	Config
-	stamps    sync.Map // by dfs.NodeID, the string that an enrolled DataNode has reported last
+	stamps    sync.Map // by dfs.NodeID, the stamp that an enrolled DataNode has reported last; see Stamp
 	providers *federation.Providers
 
-	changingTerm sync.Mutex // guards term and servers
-	term         uint64
-	servers      *servers
+	termMu  sync.Mutex // guards term and servers
+	term    uint64     // the Raft term to which servers belongs
+	servers *servers   // what this leader knows of the servers' secret files; see serversOfTerm
 }
 
-// New returns a Security; Run does its task.
+// New returns a Security. The caller starts its background work with Run.
 func New(config Config) *Security {
 	return &Security{Config: config, providers: federation.New(config.Network, config.AllowLinkLocal, config.Guard.Time)}
 }
@@ -122,15 +122,19 @@ func (s *Security) Establish(ctx context.Context) error {
 		return nil
 	}
 	var commands []fsm.Command
-	// A cluster that got its secret while it was open is closed by its operator, not by
-	// one NameNode whose -insecure was forgotten.
-	if k.TLSIdentity.Mode == dfs.ModeSecured && k.Policy.InUse() == "" {
+	inUse := k.Policy.InUse()
+	// Require credentials only together with the cluster's first secret. A cluster that got its secret while it was
+	// open must be closed by its operator, and not by one NameNode that was started without -insecure by mistake.
+	if k.TLSIdentity.Mode == dfs.ModeSecured && inUse == "" {
 		commands = append(commands, new(fsm.RequireCredentials))
 	}
-	// Believed begins with the secret in use, if this NameNode has it. So there is none yet, or it is missing here.
-	if inUse := k.Policy.InUse(); inUse != k.TLSIdentity.Believed[0] {
+	// Believed begins with the secret in use, if this NameNode has that secret. So a mismatch means that the cluster
+	// has no secret yet, or that the secret in use is missing here.
+	if inUse != k.TLSIdentity.Believed[0] {
+		missing := inUse != ""
+		mayAdopt := !missing || s.Guard.AdoptSecret
 		unused := slices.IndexFunc(k.TLSIdentity.Believed, k.Policy.NeverUsed)
-		if unused < 0 || inUse != "" && !s.Guard.AdoptSecret {
+		if unused < 0 || !mayAdopt {
 			err := s.Guard.Lacks(inUse)
 			s.Guard.Fatal(err)
 			return err
@@ -139,7 +143,8 @@ func (s *Security) Establish(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if use.Lost = inUse != ""; use.Lost {
+		use.Lost = missing
+		if missing {
 			s.Logger.Warn("the cluster adopts a new secret; 'dfs admin key renew --all' makes the keys of users work again", "lost", inUse.Short(), "new", use.Fingerprint.Short())
 		}
 		commands = append(commands, use)
@@ -160,7 +165,8 @@ func (s *Security) Run(ctx context.Context) {
 	defer tasks.Wait()
 	tasks.Go(func() { s.deleteExpired(ctx) })
 	tasks.Go(func() { s.probeProviders(ctx) })
-	epoch, since, failing := uint64(0), time.Now(), false
+	epoch, epochBegan := uint64(0), time.Now()
+	failing := false                              // Settle has failed in the previous round, and that was logged
 	_ = leader.Every(ctx, roundInterval, func() { // ends only with ctx
 		err := s.Guard.Settle()
 		if err != nil && !failing {
@@ -169,9 +175,10 @@ func (s *Security) Run(ctx context.Context) {
 		failing = err != nil
 		policy := s.Guard.Keyring().Policy
 		if policy.Epoch != epoch {
-			epoch, since = policy.Epoch, time.Now()
+			epoch, epochBegan = policy.Epoch, time.Now()
 		}
-		if policy.InUse() == "" || time.Since(since) < s.Epoch || !s.Leads() {
+		due := policy.InUse() != "" && time.Since(epochBegan) >= s.Epoch
+		if !due || !s.Leads() {
 			return
 		}
 		if _, err := s.State.Propose(ctx, &fsm.AdvanceEpoch{Epoch: epoch + 1}, fsm.RequestInfo{}); err != nil {

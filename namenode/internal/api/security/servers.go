@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// commandTimeout is how long a rotation stays open after the last request of its command. It
-	// outlasts the waits within one request.
+	// commandTimeout is how long a rotation stays open after the last request of 'dfs admin secret rotate'. It
+	// is longer than the waits within one request.
 	commandTimeout = 30 * time.Second
 	maxProblem     = 500 // bytes of a server's problem that are kept
 )
@@ -28,10 +28,11 @@ const (
 type servers struct {
 	mu                 sync.Mutex
 	reports            map[dfs.NodeID]report
-	began, requestedAt time.Time // the first and the last request of the rotation's command
+	began, requestedAt time.Time // the first and the last request of 'dfs admin secret rotate'
 	offer              *offer    // nil for none
 }
 
+// report is what a server has last said about its secret file, and when.
 type report struct {
 	protocol.SyncSecretRequest
 	at time.Time
@@ -41,9 +42,10 @@ type report struct {
 // leader no longer offers it. So once its use has been proposed, it stays on offer until another secret is in use or
 // the term ends.
 type offer struct {
-	next           credential.Secret
-	name, replaces dfs.Fingerprint // of next, and of the secret in use
-	proposed       bool            // the command to use it may be in the log
+	next     credential.Secret
+	name     dfs.Fingerprint // of next
+	replaces dfs.Fingerprint // the secret that was in use when the offer was made
+	proposed bool            // the command that puts next into use may be in the log
 }
 
 // serversOfTerm returns the servers' reports of the current term. It first waits until the state has everything that
@@ -53,13 +55,14 @@ func (s *Security) serversOfTerm(ctx context.Context) (*servers, error) {
 	if err := s.State.ReadIndex(ctx); err != nil {
 		return nil, err
 	}
-	s.changingTerm.Lock()
-	defer s.changingTerm.Unlock()
+	s.termMu.Lock()
+	defer s.termMu.Unlock()
 	if term == 0 || term != s.Raft.LeaderTerm() {
 		return nil, api.NotLeader()
 	}
 	if term != s.term {
-		s.term, s.servers = term, &servers{reports: make(map[dfs.NodeID]report)}
+		s.term = term
+		s.servers = &servers{reports: make(map[dfs.NodeID]report)}
 	}
 	return s.servers, nil
 }
@@ -67,10 +70,15 @@ func (s *Security) serversOfTerm(ctx context.Context) (*servers, error) {
 // rotating tells whether 'dfs admin secret rotate' has sent a request recently. The caller holds mu.
 func (v *servers) rotating() bool { return time.Since(v.requestedAt) < commandTimeout }
 
-// currentOffer returns the offer, or nil. It first forgets an offer that is in use by now, or was abandoned. The
-// caller holds mu, and has read the policy while holding it.
+// currentOffer returns the offer, or nil. It first forgets an offer that is outdated or abandoned. The caller holds
+// mu, and has read the policy while holding it.
 func (v *servers) currentOffer(policy *access.Policy) *offer {
-	if o := v.offer; o != nil && (o.replaces != policy.InUse() || !o.proposed && !v.rotating()) {
+	if v.offer == nil {
+		return nil
+	}
+	outdated := v.offer.replaces != policy.InUse() // the offered secret, or another one, has come into use
+	abandoned := !v.offer.proposed && !v.rotating()
+	if outdated || abandoned {
 		v.offer = nil
 	}
 	return v.offer
@@ -85,17 +93,18 @@ func (s *Security) syncSecret(c *api.Request) (api.Reply, error) {
 	if c.Peer.Role == "" || c.By.Key != "" {
 		return api.Reply{}, dfs.Errorf(dfs.Forbidden, "this is for servers, which have the secret of the cluster; no key can do it")
 	}
-	v, err := s.serversOfTerm(c.Context())
+	servers, err := s.serversOfTerm(c.Context())
 	if err != nil {
 		return api.Reply{}, err
 	}
 	now := s.Guard.Time().UTC()
-	v.mu.Lock()
-	defer v.mu.Unlock()
+	servers.mu.Lock()
+	defer servers.mu.Unlock()
 	policy := s.Guard.Keyring().Policy
-	reply := protocol.SyncSecretReply{Chain: chainOf(policy), Rotating: v.rotating(), Time: now}
-	// The chain ends at the CA that has signed its last certificate.
-	if end := len(policy.Secrets) - len(reply.Chain) - 1; len(reply.Chain) > 0 && end >= 0 {
+	reply := protocol.SyncSecretReply{Chain: chainOf(policy), Rotating: servers.rotating(), Time: now}
+	// The chain has the certificates of the newest secrets. The secret before those has signed the oldest of them.
+	end := len(policy.Secrets) - len(reply.Chain) - 1
+	if len(reply.Chain) > 0 && end >= 0 {
 		reply.ChainEnd = policy.Secrets[end].Certificate
 	}
 	for _, used := range slices.Backward(policy.Secrets) {
@@ -105,24 +114,27 @@ func (s *Security) syncSecret(c *api.Request) (api.Reply, error) {
 			reply.Dropped = append(reply.Dropped, used.Fingerprint)
 		}
 	}
-	o := v.currentOffer(policy)
+	o := servers.currentOffer(policy)
 	if o != nil {
 		reply.Next = o.name
 	}
 	if enrolment, _ := policy.Node(request.ID); enrolment.Key == "" {
-		return api.OK(reply), nil // it is still joining, or locked out
+		return api.OK(reply), nil // the server is still joining, or is locked out
 	}
-	request.Problem = strings.Clone(dfs.Printable(request.Problem[:min(len(request.Problem), maxProblem)]))
-	v.reports[request.ID] = report{request, time.Now()}
-	if o != nil && v.rotating() && !slices.Contains(request.Held, o.name) {
+	problem := dfs.Printable(request.Problem[:min(len(request.Problem), maxProblem)])
+	request.Problem = strings.Clone(problem) // a substring would keep the whole text in memory
+	servers.reports[request.ID] = report{request, time.Now()}
+	lacksOffer := o != nil && !slices.Contains(request.Held, o.name)
+	if lacksOffer && servers.rotating() {
 		s.Logger.Info("the new secret is sent to a server", "server", request.ID, "address", c.RemoteAddr, "fingerprint", o.name.Short())
-		c.Subject, reply.NextText = string(request.ID), o.next.Text()
+		c.Subject = string(request.ID)
+		reply.NextText = o.next.Text()
 	}
 	return api.OK(reply), nil
 }
 
-// chainOf returns the certificates that lead from the CA in use back to the last CA that no other has signed. The
-// chain is limited by credential.MaxLineage, like the one by which keys recognize their cluster.
+// chainOf returns the certificates of the latest CAs, the newest first, each signed by the CA before it. The chain
+// stops before a self-signed CA. Together with the CA that it leads to, it has at most credential.MaxLineage members.
 func chainOf(policy *access.Policy) (chain []string) {
 	for _, used := range slices.Backward(policy.Secrets) {
 		if len(chain) == credential.MaxLineage-1 || !isEndorsed(used) {
@@ -133,7 +145,7 @@ func chainOf(policy *access.Policy) (chain []string) {
 	return chain
 }
 
-// isEndorsed tells whether the CA of another secret has signed that of this one.
+// isEndorsed tells whether a secret's CA certificate was signed by another CA, and not by itself.
 func isEndorsed(used access.Secret) bool {
 	der, err := base64.StdEncoding.DecodeString(used.Certificate)
 	if err != nil {
@@ -152,22 +164,24 @@ func (s *Security) takingPart(policy *access.Policy) []protocol.NodeInfo {
 }
 
 // serversHave refuses a step of a manual rotation if a server lacks the wanted secret, because its gateway would
-// stop. A server that has not reported to this leader passes: it cannot be told from a separate DataNode, which
-// needs no new secret. The status reports its gateway afterwards.
+// stop. A server that has not reported to this leader passes, because it looks like a separate DataNode, which needs
+// no new secret. If the gateway of such a server then stops, the cluster's status shows that.
 func (s *Security) serversHave(ctx context.Context, wanted dfs.Fingerprint) error {
-	v, err := s.serversOfTerm(ctx)
+	servers, err := s.serversOfTerm(ctx)
 	if err != nil {
 		return err
 	}
 	policy := s.Guard.Keyring().Policy
 	nodes := s.takingPart(policy)
-	v.mu.Lock()
-	defer v.mu.Unlock()
+	servers.mu.Lock()
+	defer servers.mu.Unlock()
 	for _, node := range nodes {
-		switch r, known := v.reports[node.ID]; {
-		case known && !slices.Contains(r.Held, wanted):
+		report, reported := servers.reports[node.ID]
+		switch {
+		case !reported: // it passes, as said above
+		case !slices.Contains(report.Held, wanted):
 			return dfs.Errorf(dfs.Conflict, "server %s does not have secret %s, and its gateway would stop: add the line to its secret file, or let 'dfs admin secret rotate' do the whole rotation", nameOf(node), wanted.Short())
-		case known && r.Added == wanted && policy.NeverUsed(wanted): // the servers may be removing it
+		case report.Added == wanted && policy.NeverUsed(wanted): // an offer, which the servers may be removing again
 			return dfs.Errorf(dfs.Conflict, "secret %s was added by 'dfs admin secret rotate'; repeat that command", wanted.Short())
 		}
 	}

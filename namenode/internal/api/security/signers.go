@@ -10,6 +10,12 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
+// A key that signs by itself has no credential, and does not expire.
+const (
+	noCredential = ""
+	noExpiry     = 0
+)
+
 // getSigners gives a gateway the secrets with which a request under an access key ID may be signed. The ID can name
 // a temporary credential, an imported credential, or a key. A key has several valid strings; see textsOf.
 func (s *Security) getSigners(c *api.Request) (api.Reply, error) {
@@ -20,38 +26,41 @@ func (s *Security) getSigners(c *api.Request) (api.Reply, error) {
 	c.Subject = id
 	var temporary *access.Temporary
 	var imported *access.Credential
-	var named, ofTemporary, ofImported *access.Key // each nil unless the gateway may serve it
+	// The key that has this ID, and the keys that own a credential with it. Each is nil unless the gateway may serve it.
+	var named, ofTemporary, ofImported *access.Key
 	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
-		served := func(name dfs.KeyID, credential string) *access.Key {
+		// servedKey returns nil for dfs.Anonymous, and for a key that the gateway can neither act as nor manage.
+		servedKey := func(name dfs.KeyID, credential string) *access.Key {
 			key := state.Key(name)
 			if name == dfs.Anonymous || !c.By.Covers(name, credential) && !v.Manages(key) {
 				return nil
 			}
 			return key
 		}
-		named = served(dfs.KeyID(id), "")
+		named = servedKey(dfs.KeyID(id), noCredential)
 		if temporary = state.Temporary(id); temporary != nil {
-			ofTemporary = served(temporary.Key, id)
+			ofTemporary = servedKey(temporary.Key, id)
 		}
 		if imported = state.Credential(id); imported != nil {
-			ofImported = served(imported.Key, id)
+			ofImported = servedKey(imported.Key, id)
 		}
 		return nil
 	})
-	k, reply := s.Guard.Keyring(), protocol.SignersReply{}
+	k := s.Guard.Keyring()
+	var reply protocol.SignersReply
 	if ofTemporary != nil {
 		reply.Signers = temporarySigners(k, ofTemporary, temporary)
 	}
 	if ofImported != nil {
-		if secret, err := k.OpenText(credentialLabel(id), imported.Secret); err == nil { // else it is listed as lost
+		if secret, err := k.OpenText(credentialLabel(id), imported.Secret); err == nil { // a lost secret signs nothing
 			signer := signerOf(ofImported, imported.Generation, id, imported.Expires)
 			signer.Secret = secret
 			reply.Signers = append(reply.Signers, signer)
 		}
 	}
 	if named != nil {
-		// The key itself: no credential, and no expiry.
-		reply.Signers = append(reply.Signers, withSecrets(signerOf(named, named.Generation, "", 0), textsOf(k, named))...)
+		signer := signerOf(named, named.Generation, noCredential, noExpiry)
+		reply.Signers = append(reply.Signers, withSecrets(signer, textsOf(k, named))...)
 	}
 	if err == nil && reply.Signers == nil {
 		err = dfs.Errorf(dfs.NotFound, "there is no key or S3 credential %s that this gateway may serve", id)
@@ -59,11 +68,11 @@ func (s *Security) getSigners(c *api.Request) (api.Reply, error) {
 	return api.OK(reply), err
 }
 
-// signerOf returns a signer without its secret. expires is in Unix milliseconds, and 0 for never.
+// signerOf returns a signer without its secret. expires is in Unix milliseconds, or noExpiry.
 func signerOf(key *access.Key, generation uint64, credential string, expires int64) protocol.S3Signer {
 	behalf := protocol.Behalf{Key: key.ID, Generation: generation, Credential: credential}
 	signer := protocol.S3Signer{Key: key.ID, Behalf: behalf.String(), Credential: credential}
-	if expires != 0 {
+	if expires != noExpiry {
 		signer.Expires = time.UnixMilli(expires).UTC()
 	}
 	if key.User != nil {
@@ -86,7 +95,7 @@ func withSecrets(signer protocol.S3Signer, secrets []string) (all []protocol.S3S
 func temporarySigners(k *api.Keyring, key *access.Key, t *access.Temporary) []protocol.S3Signer {
 	opened, err := k.Open(key)
 	if err != nil {
-		return nil // the key is listed as lost
+		return nil // a lost key signs nothing
 	}
 	derived := opened.Temporary(t.ID, t.Generation)
 	signer := signerOf(key, t.Generation, t.ID.String(), t.Expires)

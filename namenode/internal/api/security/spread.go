@@ -20,12 +20,19 @@ const (
 	nodePoll      = 20 * time.Millisecond
 )
 
-// change proposes a command, and waits until the reachable NameNodes have applied it.
+// The values of change's parameter endNow.
+const (
+	endTokensIfNeeded = false
+	endTokensNow      = true
+)
+
+// change proposes a command, and waits until the reachable NameNodes have applied it. The response lists the daemons
+// that were not reached. A command with which the last admin would lock itself out is refused.
 //
 // A command that takes rights away also ends all chunk access tokens, because a token does not say whose it is.
 // Tokens are valid in their own epoch and the next, so the epoch advances by two. DataNodes learn of that with their
-// next heartbeat. With now, the tokens end whatever the command is, and change waits for the DataNodes too.
-func (s *Security) change(c *api.Request, command fsm.Command, now bool) (result fsm.Result, response protocol.AccessReply, err error) {
+// next heartbeat. If endNow is set, the tokens end whatever the command is, and change waits for the DataNodes too.
+func (s *Security) change(c *api.Request, command fsm.Command, endNow bool) (result fsm.Result, response protocol.AccessReply, err error) {
 	ctx := c.Context()
 	if err := s.checkNotLastAdmin(c, command); err != nil {
 		return result, response, err
@@ -33,8 +40,9 @@ func (s *Security) change(c *api.Request, command fsm.Command, now bool) (result
 	if result, err = s.State.Propose(ctx, command, c.RequestInfo()); err != nil {
 		return result, response, err
 	}
-	if now || takesRights(command) {
-		if _, err := s.State.Propose(ctx, &fsm.AdvanceEpoch{Epoch: s.Guard.Keyring().Policy.Epoch + 2}, fsm.RequestInfo{}); err != nil {
+	if endNow || takesRights(command) {
+		advance := &fsm.AdvanceEpoch{Epoch: s.Guard.Keyring().Policy.Epoch + 2}
+		if _, err := s.State.Propose(ctx, advance, fsm.RequestInfo{}); err != nil {
 			return result, response, err
 		}
 	}
@@ -44,7 +52,7 @@ func (s *Security) change(c *api.Request, command fsm.Command, now bool) (result
 			response.Unreached = append(response.Unreached, m.ID)
 		}
 	}
-	if now {
+	if endNow {
 		response.Unreached = append(response.Unreached, s.awaitNodes(ctx)...)
 	}
 	return result, response, err
@@ -66,7 +74,7 @@ func takesRights(command fsm.Command) bool {
 
 // changeEverywhere is like change, and also waits until the DataNodes know of the change.
 func (s *Security) changeEverywhere(c *api.Request, command fsm.Command) (api.Reply, error) {
-	_, response, err := s.change(c, command, false)
+	_, response, err := s.change(c, command, endTokensIfNeeded)
 	if err != nil {
 		return api.Reply{}, err
 	}
@@ -75,7 +83,7 @@ func (s *Security) changeEverywhere(c *api.Request, command fsm.Command) (api.Re
 }
 
 // askMembers asks all NameNodes for their security mode and their secrets. Each responds once it has applied the log
-// as far as this NameNode.
+// as far as this NameNode. The entry of a NameNode that fails to respond has a Problem.
 func (s *Security) askMembers(ctx context.Context) ([]protocol.GuardedMember, error) {
 	members, err := s.MemberTargets()
 	if err != nil {
@@ -83,8 +91,9 @@ func (s *Security) askMembers(ctx context.Context) ([]protocol.GuardedMember, er
 	}
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
-	target := protocol.MemberSecurity.Pattern + "?" + protocol.QueryAtLeast + "="
-	s.State.Read(func(state *fsm.State) { target += strconv.FormatUint(state.AppliedIndex(), 10) })
+	var applied uint64
+	s.State.Read(func(state *fsm.State) { applied = state.AppliedIndex() })
+	target := protocol.MemberSecurity.Pattern + "?" + protocol.QueryAtLeast + "=" + strconv.FormatUint(applied, 10)
 	responses := make([]protocol.GuardedMember, len(members))
 	var asking sync.WaitGroup
 	for i, member := range members {
@@ -104,6 +113,7 @@ func (s *Security) askMembers(ctx context.Context) ([]protocol.GuardedMember, er
 	return responses, nil
 }
 
+// memberSecurity serves the request that askMembers sends.
 func (s *Security) memberSecurity(c *api.Request) (api.Reply, error) {
 	index, err := c.Index(protocol.QueryAtLeast)
 	if err != nil {
@@ -131,8 +141,8 @@ func (s *Security) describeSelf() (protocol.GuardedMember, error) {
 
 // Stamp records the stamp that a DataNode has reported, and returns the current one. A stamp is a version of the
 // security settings that DataNodes must know. A DataNode with an outdated stamp enrols again.
-func (s *Security) Stamp(node dfs.NodeID, its string) string {
-	s.stamps.Store(node, its)
+func (s *Security) Stamp(node dfs.NodeID, reported string) string {
+	s.stamps.Store(node, reported)
 	return s.Guard.Keyring().Stamp
 }
 
@@ -142,17 +152,24 @@ func (s *Security) awaitNodes(ctx context.Context) (behind []dfs.NodeID) {
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	_ = leader.Every(ctx, nodePoll, func() { // ends only with ctx
-		k, awaited := s.Guard.Keyring(), false
+		k := s.Guard.Keyring()
+		keepWaiting := false // a DataNode that is up is behind
 		behind = nil
 		s.State.Read(func(state *fsm.State) {
-			for _, e := range k.Policy.Nodes {
-				node, registered := state.Node(e.ID)
-				if its, _ := s.stamps.Load(e.ID); registered && e.Key != "" && its != k.Stamp {
-					behind, awaited = append(behind, e.ID), awaited || node.Liveness == fsm.Up
+			for _, enrolment := range k.Policy.Nodes {
+				node, registered := state.Node(enrolment.ID)
+				lockedOut := enrolment.Key == ""
+				reported, _ := s.stamps.Load(enrolment.ID)
+				if !registered || lockedOut || reported == k.Stamp {
+					continue
+				}
+				behind = append(behind, enrolment.ID)
+				if node.Liveness == fsm.Up {
+					keepWaiting = true
 				}
 			}
 		})
-		if !awaited { // none that is up is behind
+		if !keepWaiting {
 			cancel()
 		}
 	})

@@ -37,9 +37,12 @@ func shownTemporary(t *access.Temporary) protocol.TemporaryCredential {
 func shownRights(t *access.Temporary, key *access.Key) *protocol.CredentialRights {
 	rights := &protocol.CredentialRights{Grants: dfs.FormatGrants(key.Grants)}
 	if key.User != nil {
-		fromOwnToken := t.Token != nil && t.Token.Workload
 		rights.Groups = key.User.Groups
-		rights.SharedGroups = key.User.Workload && !fromOwnToken && len(rights.Groups) > 0
+		// All jobs of a workload share one key. A credential that has not kept the groups of its own token has the
+		// groups of that key, which may come from the token of another job.
+		hasOwnGroups := t.Token != nil && t.Token.Workload
+		usesSharedKey := key.User.Workload && !hasOwnGroups
+		rights.SharedGroups = usesSharedKey && len(rights.Groups) > 0
 	}
 	return rights
 }
@@ -51,20 +54,21 @@ func checkSessionPolicy(text string) error {
 	return iam.CheckSessionPolicy(text)
 }
 
-// chooseTTL returns the life that was asked for, or else the usual one. Errors: dfs.Invalid.
-func chooseTTL(seconds int64, usual, longest time.Duration) (time.Duration, error) {
+// chooseTTL returns the requested lifetime. If seconds is 0, it returns defaultTTL, but no more than longest.
+// Errors: dfs.Invalid.
+func chooseTTL(seconds int64, defaultTTL, longest time.Duration) (time.Duration, error) {
 	if seconds < 0 || seconds > int64(longest/time.Second) {
 		return 0, dfs.Errorf(dfs.Invalid, "this credential can last for up to %d seconds (%s), not %d", longest/time.Second, longest, seconds)
 	}
-	return cmp.Or(time.Duration(seconds)*time.Second, min(usual, longest)), nil
+	return cmp.Or(time.Duration(seconds)*time.Second, min(defaultTTL, longest)), nil
 }
 
 // newTemporary checks what is asked of a credential, and gives it an ID and an expiry.
-func (s *Security) newTemporary(session protocol.Session, usual, longest time.Duration) (fsm.NewTemporary, error) {
+func (s *Security) newTemporary(session protocol.Session, defaultTTL, longest time.Duration) (fsm.NewTemporary, error) {
 	if len(session.Policy) > dfs.MaxSessionPolicy {
 		return fsm.NewTemporary{}, dfs.Errorf(dfs.TooLarge, "a session policy has at most %d bytes, not %d", dfs.MaxSessionPolicy, len(session.Policy))
 	}
-	ttl, badTTL := chooseTTL(session.TTLSeconds, usual, longest)
+	ttl, badTTL := chooseTTL(session.TTLSeconds, defaultTTL, longest)
 	buckets, badBuckets := dfs.ParsePath(cmp.Or(session.Buckets, s.bucketsDir()))
 	if err := cmp.Or(badTTL, badBuckets, dfs.CheckSessionName(session.Name), checkSessionPolicy(session.Policy)); err != nil {
 		return fsm.NewTemporary{}, err
@@ -74,7 +78,7 @@ func (s *Security) newTemporary(session protocol.Session, usual, longest time.Du
 	}
 	var random [8]byte
 	_, _ = rand.Read(random[:]) // never fails: see crypto/rand
-	// STS tells whole seconds. Rounding down would end a credential of one second at once.
+	// STS reports the expiry in whole seconds. Truncating it could end a credential of one second at once.
 	expires := s.Guard.Time().Add(ttl).Round(time.Second)
 	return fsm.NewTemporary{
 		ID: dfs.TemporaryID(binary.BigEndian.Uint64(random[:])), Expires: expires.UnixMilli(), Name: session.Name, Policy: session.Policy, Buckets: buckets,
@@ -88,11 +92,15 @@ func (s *Security) issued(c *api.Request, made fsm.Result) (protocol.Issued, err
 	var t *access.Temporary
 	var key *access.Key
 	s.State.Read(func(state *fsm.State) {
-		if t = state.Temporary(id); t != nil {
-			key = state.Key(t.Key)
-			if v, err := state.As(t.Caller()); err == nil { // else its first request is refused
-				key = v.Own()
-			}
+		t = state.Temporary(id)
+		if t == nil {
+			return
+		}
+		// Prefer the key as this credential has it, with the groups of the credential. If that fails, the stored key
+		// is good enough, because the first request with the credential will be refused.
+		key = state.Key(t.Key)
+		if v, err := state.As(t.Caller()); err == nil {
+			key = v.Own()
 		}
 	})
 	if t == nil {
@@ -118,7 +126,8 @@ func (s *Security) assumeRole(c *api.Request) (api.Reply, error) {
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
 	}
-	if request.Policy != "" { // it names the buckets that the key sees, below its root
+	// A session policy names buckets as the key sees them, so resolve their directory below the key's root.
+	if request.Policy != "" {
 		buckets, err := c.ParsePath(cmp.Or(request.Buckets, s.bucketsDir()))
 		if err != nil {
 			return api.Reply{}, err
@@ -138,14 +147,19 @@ func (s *Security) assumeRole(c *api.Request) (api.Reply, error) {
 }
 
 func (s *Security) listTemporary(c *api.Request) (api.Reply, error) {
-	only, now := dfs.KeyID(c.Query.Get(protocol.QueryKey)), s.Guard.Time().UnixMilli()
+	owner := dfs.KeyID(c.Query.Get(protocol.QueryKey)) // "" lists the credentials of all keys that the caller may see
+	now := s.Guard.Time().UnixMilli()
 	var all []*access.Temporary
 	var keys []*access.Key
 	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
-		if only != "" && only != v.Key() && !v.Manages(state.Key(only)) { // what is hidden must not look empty
-			return dfs.NotVisible("there is no key %.80q whose credentials key %s may see", only, v.Key())
+		ofAnotherKey := owner != "" && owner != v.Key()
+		if ofAnotherKey && !v.Manages(state.Key(owner)) { // an empty list would suggest that the key has none
+			return dfs.NotVisible("there is no key %.80q whose credentials key %s may see", owner, v.Key())
 		}
-		all = v.Temporary(func(t *access.Temporary) bool { return t.Expires > now && (only == "" || t.Key == only) })
+		all = v.Temporary(func(t *access.Temporary) bool {
+			ownerMatches := owner == "" || t.Key == owner
+			return ownerMatches && t.Expires > now
+		})
 		keys = state.KeysOf(all)
 		return nil
 	})
@@ -168,15 +182,18 @@ func (s *Security) endTemporary(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, dfs.Errorf(dfs.NotFound, "that is not the ID of a temporary credential; 'dfs admin credential ls --temporary' lists them")
 	}
 	c.Subject = request.Name
-	if holder := c.By; holder.Credential == request.Name { // a logout needs no rights, and a disabled user has none
+	// A caller that ends its own credential is logging out. That must work even for a disabled user, who has no
+	// rights, so the command runs as the cluster itself (the zero Caller).
+	if holder := c.By; holder.Credential == request.Name {
 		c.By = access.Caller{}
 		defer func() { c.By = holder }() // for the audit log
 	}
-	_, response, err := s.change(c, &fsm.EndTemporary{ID: id}, false)
+	_, response, err := s.change(c, &fsm.EndTemporary{ID: id}, endTokensIfNeeded)
 	return api.OK(response), err
 }
 
-// deleteExpired frees the space of expired credentials, and then of idle workloads, while this NameNode leads, until ctx ends.
+// deleteExpired regularly removes expired credentials, and then idle workloads, from the state while this NameNode
+// leads. It returns when ctx ends.
 func (s *Security) deleteExpired(ctx context.Context) {
 	_ = leader.Every(ctx, expiryInterval, func() { // ends only with ctx
 		if !s.Leads() {

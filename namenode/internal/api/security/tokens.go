@@ -38,8 +38,9 @@ func (s *Security) addToken(c *api.Request) (api.Reply, error) {
 	if _, err := s.State.Propose(c.Context(), &fsm.AddToken{Hash: request.Hash, Expires: expires}, c.RequestInfo()); err != nil {
 		return api.Reply{}, err
 	}
-	token, there := s.Guard.Keyring().Policy.Token(request.Hash) // this may be a retry
-	if !there {
+	// Read the token back, because the request may be a retry, whose newly computed expiry was not used.
+	token, found := s.Guard.Keyring().Policy.Token(request.Hash)
+	if !found {
 		return api.Reply{}, dfs.Errorf(dfs.Conflict, "somebody has revoked the token meanwhile")
 	}
 	return api.Created(tokenInfo(token)), nil
@@ -63,11 +64,15 @@ func (s *Security) revokeToken(c *api.Request) (api.Reply, error) {
 	if err := s.State.ReadIndex(c.Context()); err != nil {
 		return api.Reply{}, err
 	}
-	command, tokens := new(fsm.RemoveToken), s.Guard.Keyring().Policy.Tokens
+	command := new(fsm.RemoveToken)
+	tokens := s.Guard.Keyring().Policy.Tokens
 	if i := slices.IndexFunc(tokens, func(t access.Token) bool { return t.Hash.Short() == request.ID }); i >= 0 {
-		command.Hash, c.Subject = tokens[i].Hash, request.ID
+		command.Hash = tokens[i].Hash
+		c.Subject = request.ID
 	}
-	_, err := s.State.Propose(c.Context(), command, c.RequestInfo()) // Apply refuses an unknown one, and remembers a retry
+	// Propose the command even for an unknown token. Apply then refuses it or, if this is the retry of a revocation
+	// that has succeeded, repeats that result.
+	_, err := s.State.Propose(c.Context(), command, c.RequestInfo())
 	return api.OK(protocol.Empty{}), err
 }
 
@@ -84,11 +89,11 @@ func (s *Security) redeemToken(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	k := s.Guard.Keyring()
-	token, there := k.Policy.Token(credential.TokenSecret(request.Secret).Hash())
+	token, found := k.Policy.Token(credential.TokenSecret(request.Secret).Hash())
 	info := tokenInfo(token)
 	c.Subject = info.ID
 	switch {
-	case !there:
+	case !found:
 		return api.Reply{}, s.Guard.RefuseToken(c.Request, "the cluster does not know this token: it was revoked, or ended by a rotation of the secret")
 	case !info.Expires.After(s.Guard.Time()):
 		return api.Reply{}, s.Guard.RefuseToken(c.Request, "the token expired at "+info.Expires.Format(time.RFC3339))

@@ -26,14 +26,15 @@ func (s *Security) grantWarnings(id dfs.KeyID, given []dfs.Grant) (warnings []st
 	return warnings
 }
 
-// whyUseless returns "" for a grant that can apply to a key with that root.
+// whyUseless explains why a grant cannot apply to a key with the given root. It returns "" if the grant can apply.
 func whyUseless(state *fsm.State, root dfs.Path, g dfs.Grant) string {
 	if !g.Right.OnPaths() {
 		return ""
 	}
 	entry, err := state.Stat(g.Path)
+	overlapsRoot := g.Path.Within(root) || root.Within(g.Path)
 	switch {
-	case g.Right != dfs.RightOwn && !g.Path.Within(root) && !root.Within(g.Path): // own still serves to make keys
+	case !overlapsRoot && g.Right != dfs.RightOwn: // "own" is useful even then: it lets the key make other keys
 		return fmt.Sprintf("can never apply: it is outside %s, the root of the key; grants name whole paths, like %s:%[1]s%[3]s", root, g.Right, g.Path)
 	case g.Right != dfs.RightRead && slices.Contains(g.Path.Names(), dfs.SnapshotDir):
 		return "can never allow a change: snapshots are read-only; grant read"
