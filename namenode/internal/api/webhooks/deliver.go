@@ -23,11 +23,11 @@ import (
 
 const (
 	pollInterval    = 100 * time.Millisecond
-	batchTime       = time.Second // after which what was delivered is acknowledged
+	batchTime       = time.Second // how long events are sent before the accepted ones are acknowledged in the log
 	deliveryTimeout = 10 * time.Second
 	idleTimeout     = 30 * time.Second
 	longestPause    = 10 * time.Second // between tries
-	maxResponse     = 64 << 10         // bytes of its head, and of its body, that are read
+	maxResponse     = 64 << 10         // bytes that are read of a response's header, and of its body
 )
 
 // Run delivers events while this NameNode leads, until ctx ends. Each webhook has a goroutine of
@@ -37,7 +37,7 @@ func (w *Webhooks) Run(ctx context.Context) {
 	running.Go(func() { w.announceReads(ctx) })
 	_ = leader.Every(ctx, pollInterval, func() { // ends only with ctx
 		if !w.Leads() {
-			w.listeners.follow(w.bucketsDir()) // resets the listeners, which only a leader tracks
+			w.listeners.reset(w.bucketsDir()) // only a leader tracks listeners
 			return
 		}
 		w.listeners.expire()
@@ -61,29 +61,33 @@ func (w *Webhooks) Run(ctx context.Context) {
 // because delivering later events first would break the order.
 func (w *Webhooks) drain(ctx context.Context, name string) {
 	defer w.problems.Delete(name)
-	for pause := pollInterval; ctx.Err() == nil && w.Leads(); {
+	pause := pollInterval // doubles with each try, until an event is accepted
+	for ctx.Err() == nil && w.Leads() {
 		all := w.all()
 		i := slices.IndexFunc(all, func(hook fsm.Webhook) bool { return hook.Name == name && len(hook.Events) > 0 })
 		if i < 0 {
 			return
 		}
-		through, err := w.deliver(ctx, &all[i])
-		if through > 0 { // some were accepted
-			if _, err := w.State.Propose(ctx, &fsm.AcknowledgeEvents{Name: name, Through: through}, fsm.RequestInfo{}); err != nil {
+		hook := &all[i]
+		through, err := w.deliver(ctx, hook)
+		if through > 0 {
+			acknowledge := &fsm.AcknowledgeEvents{Name: name, Through: through}
+			if _, err := w.State.Propose(ctx, acknowledge, fsm.RequestInfo{}); err != nil {
 				w.Logger.Debug("delivered events will be delivered again", "webhook", name, "error", err)
 				return
 			}
 			pause = pollInterval
 		}
-		if err == nil {
+		if err != nil {
+			w.recordFailure(ctx, hook, through, err)
+		} else {
 			w.problems.Delete(name)
-		} else if _, known := w.problems.Swap(name, failure{firstAfter(all[i].Events, through), err.Error()}); !known && ctx.Err() == nil {
-			w.Logger.Warn("a webhook does not take its events; they are kept and tried again", "webhook", name, "error", err)
+			if last := hook.Events[len(hook.Events)-1]; through < last.Sequence {
+				continue // the batch ran out of time, so send the rest at once
+			}
 		}
-		if err == nil && through < all[i].Events[len(all[i].Events)-1].Sequence {
-			continue // the batch ran out of time, so send the rest at once
-		}
-		select { // also after a success, so that the next events share an acknowledgement
+		// Pause after a success too, so that the next events accumulate and share an acknowledgement.
+		select {
 		case <-ctx.Done():
 		case <-time.After(pause):
 			pause = min(2*pause, longestPause)
@@ -97,12 +101,18 @@ type failure struct {
 	reason   string
 }
 
-// firstAfter returns the sequence number that follows one; there must be such an event.
-func firstAfter(events []fsm.Notification, sequence uint64) uint64 {
-	return events[slices.IndexFunc(events, func(e fsm.Notification) bool { return e.Sequence > sequence })].Sequence
+// recordFailure remembers err for the first event after the sequence number through, which is the event that was
+// not accepted. Only the first of a series of failures is logged.
+func (w *Webhooks) recordFailure(ctx context.Context, hook *fsm.Webhook, through uint64, err error) {
+	failed := slices.IndexFunc(hook.Events, func(e fsm.Notification) bool { return e.Sequence > through })
+	_, failedBefore := w.problems.Swap(hook.Name, failure{hook.Events[failed].Sequence, err.Error()})
+	if !failedBefore && ctx.Err() == nil {
+		w.Logger.Warn("a webhook does not take its events; they are kept and tried again", "webhook", hook.Name, "error", err)
+	}
 }
 
-// deliver sends events for batchTime, and returns the sequence number of the last that was accepted.
+// deliver sends the queued events in order, until one fails or batchTime has passed. It returns the sequence number
+// of the last event that was accepted, or 0 for none.
 func (w *Webhooks) deliver(ctx context.Context, hook *fsm.Webhook) (through uint64, _ error) {
 	token, err := w.Guard.Keyring().OpenText(api.WebhookLabel(hook.Name), hook.Token)
 	if err != nil {
@@ -129,14 +139,14 @@ func (w *Webhooks) post(ctx context.Context, to, token string, e *fsm.Notificati
 	}
 	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("User-Agent", "dfs/"+dfs.Version)
-	if strings.Contains(token, " ") { // it names its own scheme
+	if strings.Contains(token, " ") { // the token begins with its own scheme, such as "Basic"
 		request.Header.Set("Authorization", token)
 	} else if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
 	response, err := w.client.Do(request)
 	if failed, ok := errors.AsType[*url.Error](err); ok {
-		err = failed.Err // the URL may hold a secret, and this is logged
+		err = failed.Err // leave out the URL, which may hold a secret, because the error is logged
 	}
 	if err != nil {
 		return err

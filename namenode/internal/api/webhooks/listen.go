@@ -18,7 +18,7 @@ import (
 
 const (
 	listenWait  = time.Second           // for an event, before a listener is told that there is none
-	listenPause = 10 * time.Millisecond // between two looks, so that listeners cost little however much happens elsewhere
+	listenPause = 10 * time.Millisecond // between two polls of the state; limits a listener's cost in a busy cluster
 )
 
 // Listened tells whether an event at a path has a listener. Only the leader knows.
@@ -39,6 +39,7 @@ func (w *Webhooks) bucketsDir() dfs.Path {
 	return dir
 }
 
+// parseListener returns the listener that a request's query describes. Without a bucket, it listens to all buckets.
 func parseListener(c *api.Request) (*fsm.Listener, error) {
 	root, err := c.ParsePath(cmp.Or(c.Query.Get(protocol.QueryPath), dfs.BucketsDir))
 	if err != nil {
@@ -52,7 +53,8 @@ func parseListener(c *api.Request) (*fsm.Listener, error) {
 	return l, err
 }
 
-// listen responds with the next events of a listener. Without a position it responds at once, with the present one.
+// listen responds with the events of a listener after the position in the request, and with the position at which to
+// go on. A request without a position gets the present position at once.
 func (w *Webhooks) listen(c *api.Request) (api.Reply, error) {
 	l, err := parseListener(c)
 	if err != nil {
@@ -62,7 +64,8 @@ func (w *Webhooks) listen(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	since := c.Query.Get(protocol.QuerySince)
-	if err := w.register(c, l, since != ""); err != nil {
+	resumed := since != ""
+	if err := w.register(c, l, resumed); err != nil {
 		return api.Reply{}, err
 	}
 	heard, next, err := w.await(c, l, since)
@@ -89,12 +92,15 @@ func (w *Webhooks) register(c *api.Request, l *fsm.Listener, resumed bool) error
 	if _, _, err := w.Machine.Listen(c.By, l, ""); err != nil { // without a position, only the rights are checked
 		return err
 	}
-	if resumed && slices.Contains(l.Events, iam.ObjectPut) && !w.listeners.want(iam.ObjectPut, l.Dir) {
+	wantsPuts := slices.Contains(l.Events, iam.ObjectPut)
+	if resumed && wantsPuts && !w.listeners.want(iam.ObjectPut, l.Dir) {
 		return dfs.Errorf(dfs.TooLate, "the leader has not known of this listener for a while, so events may be missing; listen from now on, and list the bucket")
 	}
+	// Reads are recorded only for a listener that asks for them, and is allowed to see them.
 	hearsReads := slices.ContainsFunc(l.Events, iam.IsRead) && w.Machine.HearsReads(c.By, l)
 	for _, event := range onDemand {
-		if !slices.Contains(l.Events, event) || iam.IsRead(event) && !hearsReads {
+		hidden := iam.IsRead(event) && !hearsReads
+		if hidden || !slices.Contains(l.Events, event) {
 			continue
 		}
 		if err := w.listeners.record(interest{event, l.Dir}); err != nil {
@@ -107,14 +113,16 @@ func (w *Webhooks) register(c *api.Request, l *fsm.Listener, resumed bool) error
 	return nil
 }
 
-// await is Machine.Listen, and waits for an event for listenWait at most.
+// await returns the listener's events after the position since, and the next position. If there are none yet, it
+// waits for up to listenWait. If since is "", it returns the present position at once.
 func (w *Webhooks) await(c *api.Request, l *fsm.Listener, since string) ([]fsm.Notification, string, error) {
 	waiting, cancel := context.WithTimeout(c.Context(), listenWait)
 	defer cancel()
 	for {
-		news := w.Machine.News()
+		news := w.Machine.News() // before Listen, so that no event in between is missed
 		heard, next, err := w.Machine.Listen(c.By, l, since)
-		if err != nil || len(heard) > 0 || since == "" || waiting.Err() != nil {
+		mayWait := since != "" && waiting.Err() == nil
+		if err != nil || len(heard) > 0 || !mayWait {
 			return heard, next, err
 		}
 		since = next

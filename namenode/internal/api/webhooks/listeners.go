@@ -13,13 +13,14 @@ import (
 )
 
 const (
-	// listenerMemory is how long a listener counts after its last request. One that comes back later is cut off.
+	// listenerMemory is how long the leader remembers a listener after its last request. A listener that comes back
+	// later may have missed events; see register.
 	listenerMemory = time.Minute
 	maxInterests   = 4096
 )
 
-// onDemand are the events that take a log entry of their own, and so are made only if somebody wants
-// them: reads, and the end of a save through a mount.
+// onDemand are the events that take a log entry of their own, and so are made only if somebody wants them. They are
+// reads, and iam.ObjectPut for a file that was saved through a mount.
 var onDemand = []string{iam.ObjectPut, iam.ObjectRead, iam.ObjectInspected}
 
 // interest is an event that is wanted below a directory.
@@ -50,10 +51,10 @@ type listeners struct {
 	readers map[readerID]reader
 }
 
-// follow resets the listeners, and is called while this NameNode does not lead. A new leader does not know the
-// listeners of the old one. So it assumes an interest in iam.ObjectPut for all buckets, until those listeners have
-// had time to come back.
-func (l *listeners) follow(buckets dfs.Path) {
+// reset forgets all listeners, and is called while this NameNode does not lead. A new leader does not know the
+// listeners of the old leader. So reset assumes an interest in iam.ObjectPut for the whole directory of the buckets,
+// until those listeners have had time to come back.
+func (l *listeners) reset(buckets dfs.Path) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.until = map[interest]time.Time{{iam.ObjectPut, buckets}: time.Now().Add(listenerMemory)}
@@ -82,7 +83,11 @@ func (l *listeners) record(i interest) error {
 
 // recordReader renews a listener for reads. Errors: dfs.OverLimit.
 func (l *listeners) recordReader(by access.Caller, listener *fsm.Listener) error {
-	id := readerID{by.Key, listener.Root, listener.Dir, by.Credential, by.Context.Get(iam.Address), listener.Prefix, listener.Suffix, strings.Join(listener.Events, ",")}
+	id := readerID{
+		key: by.Key, credential: by.Credential, address: by.Context.Get(iam.Address),
+		root: listener.Root, dir: listener.Dir, prefix: listener.Prefix, suffix: listener.Suffix,
+		events: strings.Join(listener.Events, ","),
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, known := l.readers[id]; !known && len(l.readers) >= maxInterests {
@@ -102,17 +107,19 @@ func (l *listeners) allReaders(yield func(access.Caller, *fsm.Listener) bool) {
 	}
 }
 
-// want tells whether an event at a path has a listener.
+// want tells whether an event has a listener at a path, or at a directory above it.
 func (l *listeners) want(event string, path dfs.Path) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	for dir := path; len(l.until) > 0; dir = dir.Parent() {
+	if len(l.until) == 0 {
+		return false
+	}
+	for dir := path; ; dir = dir.Parent() {
 		if _, found := l.until[interest{event, dir}]; found {
 			return true
 		}
 		if dir.IsRoot() {
-			break
+			return false
 		}
 	}
-	return false
 }

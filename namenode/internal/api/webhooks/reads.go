@@ -8,7 +8,7 @@ import (
 
 const (
 	queuedReads   = 1024
-	readsPerEntry = 32 // each has 32 KiB at most
+	readsPerEntry = 32 // in one log entry; each read takes 32 KiB at most
 )
 
 // RecordRead queues an event for a read, if anybody would receive it. It blocks only while the queue is full. A read
@@ -23,6 +23,7 @@ func (w *Webhooks) RecordRead(ctx context.Context, read *fsm.ObjectRead) {
 	}
 }
 
+// announceReads puts the queued reads into the log, in batches, until ctx ends.
 func (w *Webhooks) announceReads(ctx context.Context) {
 	for {
 		select {
@@ -33,7 +34,8 @@ func (w *Webhooks) announceReads(ctx context.Context) {
 			for len(w.reads) > 0 && len(reads) < readsPerEntry {
 				reads = append(reads, *<-w.reads)
 			}
-			if _, err := w.State.Propose(ctx, &fsm.AnnounceReads{Reads: reads}, fsm.RequestInfo{}); err != nil && ctx.Err() == nil {
+			_, err := w.State.Propose(ctx, &fsm.AnnounceReads{Reads: reads}, fsm.RequestInfo{})
+			if err != nil && ctx.Err() == nil {
 				w.Logger.Warn("the events of some reads may be lost", "reads", len(reads), "error", err)
 			}
 		}

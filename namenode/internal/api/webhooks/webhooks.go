@@ -41,32 +41,38 @@ type Webhooks struct {
 
 	listeners listeners
 
-	busy     sync.Map // the names that a goroutine delivers to
-	problems sync.Map // by name, the failure of the last delivery
+	busy     sync.Map // the set of the names of the webhooks that a goroutine is delivering to
+	problems sync.Map // by the name of a webhook, the failure of its last delivery
 }
 
-// New returns Webhooks; Run delivers.
+// New returns Webhooks. The caller starts the delivery with Run.
 func New(config Config) *Webhooks {
 	dialer := new(net.Dialer)
 	if !config.AllowLinkLocal {
 		dialer.Control = peer.RefuseLinkLocal
 	}
-	w := &Webhooks{Config: config, reads: make(chan *fsm.ObjectRead, queuedReads), client: &http.Client{
-		// No proxy: it would dial what the dialer refuses.
+	client := &http.Client{
+		// No proxy is used, because a proxy would connect to the addresses that the dialer refuses.
 		Transport: &http.Transport{
 			DialContext: network.DialFunc(config.Network, dialer), IdleConnTimeout: idleTimeout, MaxResponseHeaderBytes: maxResponse, DisableCompression: true,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Timeout:       deliveryTimeout,
-	}}
-	w.listeners.follow(w.bucketsDir())
+	}
+	w := &Webhooks{Config: config, client: client, reads: make(chan *fsm.ObjectRead, queuedReads)}
+	w.listeners.reset(w.bucketsDir())
 	return w
 }
 
 // Endpoints says which requests are answered here.
 func (w *Webhooks) Endpoints() []api.Endpoint {
-	return []api.Endpoint{{Route: protocol.ListWebhooks, Serve: w.list}, {Route: protocol.SetWebhook, Serve: w.set}, {Route: protocol.RemoveWebhook, Serve: w.remove},
-		{Route: protocol.SkipEvent, Serve: w.skip}, {Route: protocol.NextRecords, Serve: w.listen}}
+	return []api.Endpoint{
+		{Route: protocol.ListWebhooks, Serve: w.list},
+		{Route: protocol.SetWebhook, Serve: w.set},
+		{Route: protocol.RemoveWebhook, Serve: w.remove},
+		{Route: protocol.SkipEvent, Serve: w.skip},
+		{Route: protocol.NextRecords, Serve: w.listen},
+	}
 }
 
 func (w *Webhooks) all() (all []fsm.Webhook) {
@@ -78,9 +84,12 @@ func (w *Webhooks) list(*api.Request) (api.Reply, error) {
 	reply := protocol.WebhooksReply{Webhooks: []protocol.Webhook{}}
 	for _, hook := range w.all() {
 		shown := protocol.Webhook{Name: hook.Name, ARN: iam.WebhookARN(hook.Name), URL: hook.URL, Queued: len(hook.Events), Dropped: hook.Dropped}
-		if problem, failed := w.problems.Load(hook.Name); failed && shown.Queued > 0 && problem.(failure).sequence == hook.Events[0].Sequence {
+		stored, _ := w.problems.Load(hook.Name)
+		problem, failed := stored.(failure)
+		// Show the last failure only while its event is still the oldest in the queue.
+		if failed && shown.Queued > 0 && problem.sequence == hook.Events[0].Sequence {
 			e := hook.Events[0]
-			shown.Problem = problem.(failure).reason
+			shown.Problem = problem.reason
 			shown.Blocking = protocol.WebhookEvent{Sequence: e.Sequence, Time: time.UnixMilli(e.Time).UTC(), Name: e.Name, Bucket: e.Bucket, Key: e.Key, VersionID: e.VersionID}
 		}
 		reply.Webhooks = append(reply.Webhooks, shown)
@@ -98,6 +107,17 @@ func parseName(c *api.Request, name string) error {
 	return nil
 }
 
+// isWebhookURL tells whether text is an HTTP or HTTPS URL with a host and without user information.
+func isWebhookURL(text string) bool {
+	u, err := url.Parse(text)
+	if err != nil {
+		return false
+	}
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return isHTTP && u.Hostname() != "" && u.User == nil
+}
+
+// set adds a webhook, or replaces its URL and its token.
 func (w *Webhooks) set(c *api.Request) (api.Reply, error) {
 	var request protocol.WebhookRequest
 	if err := c.Decode(&request); err != nil {
@@ -106,23 +126,28 @@ func (w *Webhooks) set(c *api.Request) (api.Reply, error) {
 	if err := parseName(c, request.Name); err != nil {
 		return api.Reply{}, err
 	}
-	to, err := url.Parse(request.URL)
+	hasCredentials := c.By.Key != "" || c.Peer.Role != ""
 	switch {
-	case c.Mode.HasSecret() && c.By.Key == "" && c.Peer.Role == "": // a stranger must not leave one behind for later
+	// While a cluster is being secured, a stranger must not add a webhook that goes on getting events afterwards.
+	case c.Mode.HasSecret() && !hasCredentials:
 		return api.Reply{}, dfs.Errorf(dfs.Unauthenticated, "this needs credentials, also while the cluster is open: set DFS_SECRET_FILE")
-	case err != nil || len(request.URL) > maxURL || to.Scheme != "http" && to.Scheme != "https" || to.Hostname() == "" || to.User != nil:
+	case len(request.URL) > maxURL || !isWebhookURL(request.URL):
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "the URL of a webhook is like https://host/path, of at most %d bytes and without a password; give a token in its place", maxURL)
 	case len(request.Token) > maxToken || strings.ContainsFunc(request.Token, func(r rune) bool { return r < ' ' || r > '~' }):
 		return api.Reply{}, dfs.Errorf(dfs.Invalid, "the token of a webhook is one line of ASCII, of at most %d bytes", maxToken)
 	}
+	// The token is stored as plain text only if the cluster has no secret to seal it with.
 	command := &fsm.SetWebhook{Name: request.Name, URL: request.URL, Token: access.Sealed{Text: request.Token}}
-	if k := w.Guard.Keyring(); request.Token != "" && k.Policy.InUse() != "" {
-		if command.Token, err = k.SealText(api.WebhookLabel(request.Name), request.Token); err != nil {
+	k := w.Guard.Keyring()
+	if request.Token != "" && k.Policy.InUse() != "" {
+		sealed, err := k.SealText(api.WebhookLabel(request.Name), request.Token)
+		if err != nil {
 			return api.Reply{}, err
 		}
+		command.Token = sealed
 	}
 	reply := protocol.Webhook{Name: request.Name, ARN: iam.WebhookARN(request.Name), URL: request.URL, Unchanged: w.has(&request)}
-	_, err = w.State.Propose(c.Context(), command, c.RequestInfo())
+	_, err := w.State.Propose(c.Context(), command, c.RequestInfo())
 	return api.OK(reply), err
 }
 
@@ -159,7 +184,7 @@ func (w *Webhooks) skip(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, err
 	}
 	command := &fsm.AcknowledgeEvents{Name: request.Name, Through: request.Sequence}
-	if _, err, known := w.State.Remembered(c.RequestInfo(), command); known { // a retry
+	if _, err, known := w.State.Remembered(c.RequestInfo(), command); known { // a retry, whose event is gone by now
 		return api.OK(protocol.Empty{}), err
 	}
 	all := w.all()
@@ -171,7 +196,8 @@ func (w *Webhooks) skip(c *api.Request) (api.Reply, error) {
 		return api.Reply{}, dfs.Errorf(dfs.Conflict, "event %d is not the oldest that waits for webhook %s; see 'dfs admin webhook ls'", request.Sequence, request.Name)
 	}
 	_, err := w.State.Propose(c.Context(), command, c.RequestInfo())
-	if e := all[i].Events[0]; err == nil {
+	if err == nil {
+		e := all[i].Events[0]
 		w.Logger.Warn("an admin has skipped an event", "webhook", request.Name, "sequence", e.Sequence, "event", e.Name, "object", dfs.Printable(e.Bucket+"/"+e.Key))
 	}
 	return api.OK(protocol.Empty{}), err
