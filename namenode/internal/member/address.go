@@ -12,11 +12,11 @@ import (
 // URL returns where others reach this NameNode. The first of these applies: the URL that the operator has given;
 // the URL in the replicated state, once this process has checked it (URLSettled); the URL guessed from the
 // listener.
-func (n *Self) URL() (url string) {
+func (n *Self) URL() string {
 	if n.Advertise != "" {
 		return n.Advertise
 	}
-	if url = n.RecordedURL(n.ID); url != "" && n.URLSettled.Load() {
+	if url := n.RecordedURL(n.ID); url != "" && n.URLSettled.Load() {
 		return url
 	}
 	return n.ListenURL
@@ -31,7 +31,7 @@ func (n *Self) AdvertisedURL() (url string, guessed bool) {
 	return n.ListenURL, true
 }
 
-// RecordedURL is what the group knows of a member's URL.
+// RecordedURL returns a member's URL from the replicated state, or "" if the member is unknown or was removed.
 func (n *Self) RecordedURL(id dfs.NodeID) (url string) {
 	n.Machine.Read(func(s *fsm.State) {
 		if m, ok := s.Member(id); ok && !m.Removed {
@@ -41,7 +41,7 @@ func (n *Self) RecordedURL(id dfs.NodeID) (url string) {
 	return url
 }
 
-// URLOf returns a member's base URL: as announced, or as given at the start.
+// URLOf returns a member's base URL: the recorded one, or else the one in InitialPeers. It returns "" for none.
 func (n *Self) URLOf(id dfs.NodeID) (url string) {
 	if id == n.ID {
 		return n.URL()
@@ -67,12 +67,13 @@ func (n *Self) ownSeat(url string) fsm.SeatMember {
 // DialRaft checks whether the wanted NameNode responds at a Raft address. It returns "" if it does.
 func (n *Self) DialRaft(ctx context.Context, addr string, want probe.Want) probe.Problem {
 	peer, err := n.Raft.Probe(ctx, addr)
+	otherInstance := want.Instance != "" && peer.Instance != want.Instance
 	switch code := dfs.CodeOf(err); {
 	case code == dfs.Conflict || code == dfs.WrongCluster: // a process responds, but of another identity or cluster
 		return protocol.ReachAnother
 	case err != nil:
 		return protocol.ReachNobody
-	case peer.ID != want.ID || want.Instance != "" && peer.Instance != want.Instance:
+	case peer.ID != want.ID || otherInstance:
 		return protocol.ReachAnother
 	}
 	return ""

@@ -11,22 +11,26 @@ import (
 // Backups are the namespace backups that this NameNode makes. Garbage collection holds back the chunks that they need.
 type Backups struct {
 	Scheduler *backup.Scheduler // nil if this NameNode keeps no backups
-	// Begun and Sent are the log indexes of the last backup that was begun, and of the last that a client has received whole.
-	Begun, Sent atomic.Uint64
+	Begun     atomic.Uint64     // the log index of the last backup that was begun
+	Sent      atomic.Uint64     // the log index of the last backup that a client has downloaded completely
 }
 
-// WriteSoon has the scheduler write a backup soon, if there is one.
+// WriteSoon has the scheduler write a backup soon. Without a scheduler it does nothing.
 func (b *Backups) WriteSoon() {
 	if b.Scheduler != nil {
 		b.Scheduler.WriteSoon()
 	}
 }
 
-// OwnBackups returns the newest backups of this NameNode in the present history.
+// OwnBackups returns the log indexes of the newest backups that this NameNode has begun and completed. A complete
+// backup is one that a client has downloaded, or that the scheduler has written in the state's present generation.
 func (n *Self) OwnBackups() fsm.NoteBackups {
 	own := fsm.NoteBackups{Begun: n.Backups.Begun.Load(), Complete: n.Backups.Sent.Load()}
 	if n.Backups.Scheduler != nil {
-		n.Machine.Read(func(s *fsm.State) { own.Complete = max(own.Complete, n.Backups.Scheduler.NewestIndex(s.Generation())) })
+		n.Machine.Read(func(s *fsm.State) {
+			written := n.Backups.Scheduler.NewestIndex(s.Generation())
+			own.Complete = max(own.Complete, written)
+		})
 	}
 	return own
 }

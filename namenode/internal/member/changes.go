@@ -14,21 +14,21 @@ import (
 // RecordMember records a member in the replicated state, unless the state says the same already. A command
 // without an incarnation keeps the recorded incarnation.
 func (n *Self) RecordMember(ctx context.Context, command fsm.SeatMember) error {
-	known, hasIncarnation := false, command.Incarnation.Nonce != 0
-	n.State.Read(func(s *fsm.State) {
-		m, ok := s.Member(command.ID)
-		known = ok && !m.Removed && m.Instance == command.Instance && m.URL == command.URL && m.RaftAddr == command.RaftAddr &&
-			(!hasIncarnation || m.Incarnation == command.Incarnation)
-	})
-	if known {
+	hasIncarnation := command.Incarnation.Nonce != 0
+	var m fsm.Member
+	var recorded bool
+	n.State.Read(func(s *fsm.State) { m, recorded = s.Member(command.ID) })
+	sameAddresses := m.URL == command.URL && m.RaftAddr == command.RaftAddr
+	sameIncarnation := !hasIncarnation || m.Incarnation == command.Incarnation
+	unchanged := sameAddresses && sameIncarnation && m.Instance == command.Instance
+	if recorded && !m.Removed && unchanged {
 		return nil
 	}
-	var err error
-	if hasIncarnation {
-		_, err = n.State.Propose(ctx, &command, fsm.RequestInfo{})
-	} else {
-		_, err = n.State.Propose(ctx, &fsm.SetMember{ID: command.ID, Instance: command.Instance, URL: command.URL, RaftAddr: command.RaftAddr}, fsm.RequestInfo{})
+	var change fsm.Command = &command
+	if !hasIncarnation {
+		change = &fsm.SetMember{ID: command.ID, Instance: command.Instance, URL: command.URL, RaftAddr: command.RaftAddr}
 	}
+	_, err := n.State.Propose(ctx, change, fsm.RequestInfo{})
 	return err
 }
 
@@ -94,7 +94,7 @@ func (n *Self) WasRemoved(id string) (removed bool) {
 	return removed
 }
 
-// Steady calls do while no member can join, leave or change its address. Only the leader can.
+// Steady calls do while no member can join, leave or change its address. It fails unless this NameNode leads.
 func (n *Self) Steady(ctx context.Context, do func() error) error { return n.Raft.Steady(ctx, do) }
 
 // HandOver transfers the leadership to the given voter, which must be eligible. With an empty ID it tries every

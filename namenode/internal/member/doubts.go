@@ -7,16 +7,16 @@ import (
 	"github.com/dfs-go/dfs-go/cluster"
 )
 
-// maxDoubts bounds the entries that wait for a leader. Beyond it, the newest takes the last place.
+// maxDoubts bounds the entries in Doubts. When the list is full, a new entry replaces the last one.
 const maxDoubts = 8
 
-// Doubts are log entries that this NameNode saw committed before a start, a rejection or a change of the leader,
-// and that the leader has not confirmed since. A leader that lacks one was rolled back. Raft itself does not
-// notice such a leader if its term is that of the entry, so the leader is asked about each. Doubts is safe for
-// concurrent use.
+// Doubts are committed log entries that the leader has yet to confirm having. They serve to detect a leader that was
+// rolled back, and so has lost committed entries. Raft itself does not notice such a leader if its term equals the
+// term of the lost entry. So this NameNode adds its last committed entry whenever it may have got another leader, as
+// after a start, and asks the leader about each entry. Doubts is safe for concurrent use.
 type Doubts struct {
 	mu      sync.Mutex
-	begun   bool              // the entry from before the start has been added
+	begun   bool              // Add has been called, so the last entry from before this process started is known
 	entries []cluster.EntryID // the oldest first
 }
 
@@ -28,7 +28,8 @@ func (d *Doubts) Add(entry cluster.EntryID) {
 	if entry.Index == 0 || slices.Contains(d.entries, entry) {
 		return
 	}
-	d.entries = append(d.entries[:min(len(d.entries), maxDoubts-1)], entry)
+	kept := min(len(d.entries), maxDoubts-1)
+	d.entries = append(d.entries[:kept], entry)
 }
 
 // Any tells whether the leader has yet to confirm an entry. It is also true before the first Add.
@@ -45,7 +46,7 @@ func (d *Doubts) All() []cluster.EntryID {
 	return slices.Clone(d.entries)
 }
 
-// Settle forgets entries that the leader has.
+// Settle forgets the given entries, which the leader has confirmed.
 func (d *Doubts) Settle(entries ...cluster.EntryID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -12,13 +12,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// IdentityTimeout is how long all daemons have to say what they support.
+// IdentityTimeout is how long to wait for the daemons to report their versions and feature levels.
 const IdentityTimeout = 2 * time.Second
 
 // Members returns the members of the Raft group.
 func (n *Self) Members() ([]cluster.Member, error) { return n.Raft.Members() }
 
-// ListMembers returns the members by ID, with their URLs and roles.
+// ListMembers returns the members sorted by ID, with their URLs and roles.
 func (n *Self) ListMembers() ([]protocol.Member, error) {
 	members, err := n.Raft.Members()
 	list := []protocol.Member{}
@@ -71,7 +71,9 @@ func (n *Self) Alone() bool {
 	for _, m := range members {
 		if m.Voter {
 			voters++
-			selfVotes = selfVotes || m.ID == n.ID
+			if m.ID == n.ID {
+				selfVotes = true
+			}
 		}
 	}
 	return voters == 1 && selfVotes
@@ -109,18 +111,19 @@ func (n *Self) AskMembers(ctx context.Context) []protocol.UpgradeMember {
 		}
 		switch {
 		case response.ID == n.ID:
-			response.Version, response.MinLevel, response.MaxLevel = dfs.Version, fsm.MinLevel, fsm.MaxLevel
+			response.Version = dfs.Version
+			response.MinLevel, response.MaxLevel = fsm.MinLevel, fsm.MaxLevel
 		case info.Err != nil:
 			n.Logger.Debug("a member does not say what it supports", "id", response.ID, "error", dfs.DetailOf(info.Err))
-			response = protocol.UpgradeMember{ID: response.ID, Problem: silence(&info.Member, info.Err)}
+			response = protocol.UpgradeMember{ID: response.ID, Problem: whyNoResponse(&info.Member, info.Err)}
 		}
 		responses[i] = response
 	}
 	return responses
 }
 
-// silence says why a member could not be asked, without quoting anything that the other side has sent.
-func silence(member *cluster.Member, err error) string {
+// whyNoResponse says why a member could not be asked, without quoting anything that the other side has sent.
+func whyNoResponse(member *cluster.Member, err error) string {
 	switch dfs.CodeOf(err) {
 	case dfs.Conflict:
 		return "another process responds at " + member.RaftAddr

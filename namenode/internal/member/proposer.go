@@ -44,13 +44,15 @@ type Proposer struct {
 // carries the commands of several callers, so one caller's context must not cancel it.
 func NewProposer(ctx context.Context, self *Self, leadership Leadership) *Proposer {
 	p := &Proposer{self: self, leadership: leadership}
-	p.commands.Start, p.commands.Limit, p.commands.Fit = p.workers.Start, maxEntriesInFlight, fitting
+	p.commands.Start = p.workers.Start
+	p.commands.Limit = maxEntriesInFlight
+	p.commands.Fit = fitting
 	p.commands.Carry = func(commands [][]byte) []fsm.ApplyResult { return p.apply(ctx, commands) }
 	return p
 }
 
-// Close waits for what is under way, which ends with the context of NewProposer. Nothing is
-// proposed any more.
+// Close refuses further proposals, and waits for the entries in flight. Those end at the latest when the context that
+// NewProposer was given ends.
 func (p *Proposer) Close() { p.workers.Close() }
 
 // Read calls look with the state, which does not change until it returns.
@@ -76,21 +78,22 @@ func (p *Proposer) Unlocks() <-chan struct{} { return p.self.Machine.Unlocks() }
 // CheckSpace returns nil while the disk has space for more log: see Raft.
 func (p *Proposer) CheckSpace() error { return p.self.Raft.CheckSpace() }
 
-// fitting returns how many of the commands, from the first on, fit into a log
-// entry. A single one may still turn out to be too long.
+// fitting returns how many of the commands, from the first on, fit into a log entry. The first command is always
+// counted, even if it is too long; Raft then rejects the entry.
 func fitting(commands [][]byte) int {
 	size := 0
 	for i, command := range commands {
 		size += len(command) + fsm.GroupOverhead
-		if i > 0 && size > cluster.MaxEntrySize || i == fsm.MaxGroup {
+		tooLong := i > 0 && size > cluster.MaxEntrySize
+		if tooLong || i == fsm.MaxGroup {
 			return i
 		}
 	}
 	return len(commands)
 }
 
-// apply puts commands into the log as one entry. When that fails, it fails
-// for all of them alike.
+// apply puts commands into the log as one entry, and returns the result of each. If the entry fails, every command
+// gets the same error.
 func (p *Proposer) apply(ctx context.Context, commands [][]byte) []fsm.ApplyResult {
 	response, err := p.self.Raft.Apply(ctx, fsm.EncodeGroup(commands))
 	results, _ := response.([]fsm.ApplyResult)
@@ -98,7 +101,7 @@ func (p *Proposer) apply(ctx context.Context, commands [][]byte) []fsm.ApplyResu
 		return results
 	}
 	switch halted := p.self.Machine.Halted(); {
-	case halted != nil && errors.Is(err, halted): // the others may carry out what this NameNode cannot
+	case halted != nil && errors.Is(err, halted): // the other NameNodes may still apply the entry
 		err = dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the change was made (this NameNode is stopping: %w); retry with the same request ID", halted)
 	case err == nil:
 		err = fmt.Errorf("the state machine responded to %d commands with a %T", len(commands), response)
@@ -119,15 +122,15 @@ func (p *Proposer) Propose(ctx context.Context, command fsm.Command, request fsm
 	return proposal.Result, proposal.Err
 }
 
-// Proposal is a command, who asks for it, and in the end what came of it.
+// Proposal is a command with its request. ProposeAll fills in the result.
 type Proposal struct {
 	Command fsm.Command
 	Request fsm.RequestInfo
 	fsm.ApplyResult
 }
 
-// ProposeAll is Propose for commands that enter the log at once. Each gets its own result. Those that
-// conflict with delegations are proposed again when these have been recalled.
+// ProposeAll is like Propose for several commands, which it submits together. Each gets its own result. A command
+// that conflicts with delegations is proposed again once those delegations have been recalled.
 func (p *Proposer) ProposeAll(ctx context.Context, all []*Proposal) {
 	for len(all) > 0 {
 		p.proposeOnce(ctx, all)
@@ -140,7 +143,8 @@ func (p *Proposer) recallFor(ctx context.Context, all []*Proposal) (again []*Pro
 	var tokens []uint64
 	for _, proposal := range all {
 		if conflict, ok := proposal.Err.(*fsm.Delegated); ok {
-			again, tokens = append(again, proposal), append(tokens, conflict.Tokens...)
+			again = append(again, proposal)
+			tokens = append(tokens, conflict.Tokens...)
 		}
 	}
 	if again == nil {
@@ -157,12 +161,15 @@ func (p *Proposer) recallFor(ctx context.Context, all []*Proposal) (again []*Pro
 
 // proposeOnce submits the proposals that pass validation, and stores the result or the error in each proposal.
 func (p *Proposer) proposeOnce(ctx context.Context, all []*Proposal) {
-	entries, admitted := make([][]byte, 0, len(all)), make([]*Proposal, 0, len(all))
+	entries := make([][]byte, 0, len(all))
+	admitted := make([]*Proposal, 0, len(all)) // the proposal of each entry
 	for _, proposal := range all {
 		p.leadership.MakeWay(proposal.Command, proposal.Request)
 		var entry []byte
-		if entry, proposal.Result, proposal.Err = p.encode(proposal.Command, proposal.Request); entry != nil {
-			entries, admitted = append(entries, entry), append(admitted, proposal)
+		entry, proposal.Result, proposal.Err = p.encode(proposal.Command, proposal.Request)
+		if entry != nil {
+			entries = append(entries, entry)
+			admitted = append(admitted, proposal)
 		}
 	}
 	pending := p.commands.Submit(ctx, entries...)
@@ -174,29 +181,32 @@ func (p *Proposer) proposeOnce(ctx context.Context, all []*Proposal) {
 // encode validates a command and returns its bytes for the log. If the command must not enter the log, the bytes
 // are nil, and encode returns the rejection, or the remembered result if the request was carried out before.
 func (p *Proposer) encode(command fsm.Command, request fsm.RequestInfo) ([]byte, fsm.Result, error) {
+	level, weight := p.levelAndWeight()
+	// reject gives the retry of a request that was carried out its first result, and any other request the rejection.
+	reject := func(rejection error) ([]byte, fsm.Result, error) {
+		if result, err, known := p.Remembered(request, command); known {
+			return nil, result, err
+		}
+		return nil, fsm.Result{}, rejection
+	}
 	// The leader's background tasks have no request ID. They may use the last of the disk space unless they grow the
 	// state: they keep the cluster together, and need little.
-	level, weight := p.measures()
-	if request.ID != "" || fsm.Grows(command) {
-		full := p.CheckSpace()
-		if full == nil && fsm.Grows(command) {
-			full = p.memory(weight)
+	grows := fsm.Grows(command)
+	if request.ID != "" || grows {
+		if err := p.CheckSpace(); err != nil {
+			return reject(err)
 		}
-		if full != nil { // a retry of a request that was carried out gets its first result, not the rejection
-			if result, err, known := p.Remembered(request, command); known {
-				return nil, result, err
-			}
-			return nil, fsm.Result{}, full
+	}
+	if grows {
+		if err := p.checkMemory(weight); err != nil {
+			return reject(err)
 		}
 	}
 	if err := checkLevel(level, fsm.LevelOf(command)); err != nil {
 		return nil, fsm.Result{}, err
 	}
-	if rejection := p.leadership.CheckCommand(command); rejection != nil {
-		if result, err, known := p.Remembered(request, command); known {
-			return nil, result, err
-		}
-		return nil, fsm.Result{}, rejection
+	if err := p.leadership.CheckCommand(command); err != nil {
+		return reject(err)
 	}
 	entry := fsm.EncodeRequest(command, request, p.leadership.ClusterTime())
 	if err := fsm.Check(entry); err != nil {
@@ -226,15 +236,15 @@ func checkLevel(level, needed uint64) error {
 	return nil
 }
 
-// measures returns the level of the state, and how many bytes of memory it takes.
-func (p *Proposer) measures() (level uint64, weight int64) {
+// levelAndWeight returns the feature level of the state, and how many bytes of memory the state takes.
+func (p *Proposer) levelAndWeight() (level uint64, weight int64) {
 	p.Read(func(s *fsm.State) { level, weight = s.Level(), s.Weight() })
 	return level, weight
 }
 
-// memory returns nil while the namespace may grow, and otherwise the rejection for a change that grows it. The
+// checkMemory returns nil while the namespace may grow, and otherwise the rejection for a change that grows it. The
 // limit applies long before memory runs out, because all NameNodes hold the same state and would die together.
-func (p *Proposer) memory(weight int64) error {
+func (p *Proposer) checkMemory(weight int64) error {
 	limit := p.self.StateLimit()
 	if weight < limit {
 		return nil
@@ -244,15 +254,16 @@ func (p *Proposer) memory(weight int64) error {
 	}
 	code := dfs.NoSpace
 	p.Read(func(s *fsm.State) {
-		if s.Purgeable() || s.UndoHoldsAny() || s.Weight() < limit { // what was deleted is being freed, so a retry may succeed
+		// A retry may succeed if deleted files are yet to be freed, or if the state has shrunk since it was weighed.
+		if s.Purgeable() || s.UndoHoldsAny() || s.Weight() < limit {
 			code = dfs.OverLimit
 		}
 	})
 	return dfs.Errorf(code, "the namespace takes %d MiB of memory, and a NameNode keeps %d MiB for it: delete files, or give more memory to the NameNodes that 'dfs status' names", weight>>20, limit>>20)
 }
 
-// Remembered returns the response that the request got before, if any. Command
-// is one of the kind that the request asks for; it may be empty.
+// Remembered returns the response that the request got before, if known is true. Only the type of command matters,
+// so its fields may be empty.
 func (p *Proposer) Remembered(request fsm.RequestInfo, command fsm.Command) (result fsm.Result, err error, known bool) {
 	p.Read(func(s *fsm.State) { result, err, known = s.Response(request, command) })
 	return result, err, known
@@ -275,10 +286,10 @@ func (p *Proposer) Confirmed(ctx context.Context, check func() error) error {
 // starting a DataNode, or a result that will never be known.
 type Final struct{ Err error }
 
-// Error is that of the error that is marked.
+// Error returns the text of the marked error.
 func (f Final) Error() string { return f.Err.Error() }
 
-// Unwrap is for package errors.
+// Unwrap returns the marked error.
 func (f Final) Unwrap() error { return f.Err }
 
 // ReadAs is Read for a caller: look gets the caller's view beside the state. It returns the

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -14,7 +15,7 @@ import (
 const (
 	momentInterval = 100 * time.Millisecond // between two samples of the applied index
 	maxMoments     = 4096                   // samples; beyond that, every other one is dropped
-	requestDelay   = 2 * time.Second        // that a request may be on its way here
+	requestDelay   = 2 * time.Second        // how long a request may take to reach this NameNode
 )
 
 // recollection tells since what time this NameNode remembers the results of all requests. The state knows that
@@ -32,15 +33,17 @@ type moment struct {
 	at    time.Time
 }
 
-// record adds a moment, and drops the moments before the log index oldest, whose requests are forgotten.
+// record adds a moment, unless the applied index has not changed. It drops the moments before oldest, the log index
+// up to which the state has forgotten the results of requests.
 func (r *recollection) record(now moment, oldest uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n := len(r.moments); n > 0 && r.moments[n-1].index == now.index {
 		return
 	}
-	r.moments = append(slices.DeleteFunc(r.moments, func(m moment) bool { return m.index < oldest }), now)
-	if len(r.moments) > maxMoments { // every other one will do
+	r.moments = slices.DeleteFunc(r.moments, func(m moment) bool { return m.index < oldest })
+	r.moments = append(r.moments, now)
+	if len(r.moments) > maxMoments { // keep every second moment; since can then only return a later time, which is safe
 		for i := range len(r.moments) / 2 {
 			r.moments[i] = r.moments[2*i]
 		}
@@ -48,16 +51,13 @@ func (r *recollection) record(now moment, oldest uint64) {
 	}
 }
 
-// since returns a time such that all entries applied later come after the one at
-// oldest, or false when it knows none.
+// since returns the time of the first moment at which the log index oldest had been applied. The results of all
+// requests that were first sent after that time are remembered. It returns false if there is no such moment yet.
 func (r *recollection) since(oldest uint64) (time.Time, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	i, _ := slices.BinarySearchFunc(r.moments, oldest, func(m moment, index uint64) int {
-		if m.index < index {
-			return -1
-		}
-		return 1
+		return cmp.Compare(m.index, index)
 	})
 	if i == len(r.moments) {
 		return time.Time{}, false
@@ -65,7 +65,7 @@ func (r *recollection) since(oldest uint64) (time.Time, bool) {
 	return r.moments[i].at, true
 }
 
-// Recollect notes from time to time how far the log is applied, until ctx ends.
+// Recollect samples the applied index regularly, for CheckAge, until ctx ends.
 func (p *Proposer) Recollect(ctx context.Context) {
 	ticker := time.NewTicker(momentInterval)
 	defer ticker.Stop()
@@ -100,14 +100,16 @@ func (p *Proposer) CheckAge(request dfs.RequestID, text string) error {
 	if err != nil {
 		return dfs.Errorf(dfs.Invalid, "%.40q is not the age of a request: milliseconds are needed", text)
 	}
-	begun := time.Now().Add(-time.Duration(age)*time.Millisecond - requestDelay)
+	firstSent := time.Now().Add(-time.Duration(age)*time.Millisecond - requestDelay)
 	var oldest uint64
-	var remembered bool // no result was ever forgotten, or that of this request is still known
+	var noneForgotten, resultKnown bool
 	p.Read(func(s *fsm.State) {
-		oldest, remembered = s.Memory()
-		remembered = remembered || s.Remembers(request)
+		oldest, noneForgotten = s.Memory()
+		resultKnown = s.Remembers(request)
 	})
-	if since, known := p.recollection.since(oldest); remembered || known && since.Before(begun) {
+	since, sampled := p.recollection.since(oldest)
+	recentEnough := sampled && firstSent.After(since) // the result of an earlier attempt would still be known
+	if noneForgotten || resultKnown || recentEnough {
 		return nil
 	}
 	return Final{dfs.Errorf(dfs.UnknownOutcome,

@@ -16,7 +16,7 @@ func (n *Self) LatestStatus() *health.Status { return n.status.Load() }
 // SetStatus replaces the latest status.
 func (n *Self) SetStatus(status *health.Status) { n.status.Store(status) }
 
-// Conflicts returns the members that had health.NameNode.Conflict when they were last heard.
+// Conflicts returns the members that have last reported a conflict with the leader's log; see ConflictWith.
 func (n *Self) Conflicts() (ids []string) {
 	if status := n.status.Load(); status != nil {
 		for _, other := range status.NameNodes {
@@ -45,26 +45,31 @@ func (n *Self) EntryToCompare() cluster.EntryID {
 	return last
 }
 
-// DescribeCommitted returns a committed entry as other NameNodes are told of it.
+// DescribeCommitted returns a committed entry in the form that is sent to other NameNodes.
 func (n *Self) DescribeCommitted(entry cluster.EntryID) protocol.LastCommitted {
 	return protocol.LastCommitted{Generation: n.Meta.Current().Generation, CommittedIndex: entry.Index, CommittedTerm: entry.Term, CommittedCRC: entry.Checksum}
 }
 
 // ConflictWith describes the conflict if this leader lacks an entry that a member has seen committed, and
-// otherwise returns "". A leader that has confirmed its quorum after the request has all committed entries,
-// unless a majority was rolled back.
-func (n *Self) ConflictWith(ctx context.Context, member dfs.NodeID, its protocol.LastCommitted) (string, error) {
-	entry := cluster.EntryID{Index: its.CommittedIndex, Term: its.CommittedTerm, Checksum: its.CommittedCRC}
-	if entry.Index == 0 || !n.lacks(its.Generation, entry) {
+// otherwise returns "". A conflict proves that a majority was rolled back.
+func (n *Self) ConflictWith(ctx context.Context, member dfs.NodeID, seen protocol.LastCommitted) (string, error) {
+	entry := cluster.EntryID{Index: seen.CommittedIndex, Term: seen.CommittedTerm, Checksum: seen.CommittedCRC}
+	if entry.Index == 0 || !n.lacks(seen.Generation, entry) {
 		return "", nil
 	}
-	if err := n.Raft.ReadIndex(ctx); err != nil || !n.lacks(its.Generation, entry) {
+	// A deposed leader may lack the entry harmlessly. Only a leader that has confirmed its quorum after the request
+	// must have all committed entries, so confirm the quorum and look again.
+	if err := n.Raft.ReadIndex(ctx); err != nil {
 		return "", err
+	}
+	if !n.lacks(seen.Generation, entry) {
+		return "", nil
 	}
 	return fmt.Sprintf("the leader %s lacks entry %d of term %d, which %s has seen committed", n.ID, entry.Index, entry.Term, member), nil
 }
 
-// lacks tells whether the log is of a generation and does not have an entry.
+// lacks tells whether this NameNode's log lacks an entry. An entry of another generation, such as one from before a
+// restore, cannot be compared, and never counts as lacking.
 func (n *Self) lacks(generation uint64, entry cluster.EntryID) bool {
 	return generation == n.Meta.Current().Generation && n.Raft.Lacks(entry)
 }

@@ -23,8 +23,8 @@ import (
 // usualLag is how many committed entries a follower under load may have yet to apply.
 const usualLag = 16
 
-// Self is this NameNode as a member of its Raft group. The NameNode sets the fields before it serves
-// a request, and does not change them afterwards.
+// Self is this NameNode as a member of its Raft group. The NameNode sets the fields up to Raft before it serves a
+// request, and does not change them afterwards. The fields after Raft are safe for concurrent use.
 type Self struct {
 	ID           dfs.NodeID
 	MetaDir      string
@@ -79,14 +79,15 @@ func (n *Self) Settings() *clusterconfig.Values { return n.settings.Load() }
 // SetSettings puts other settings into force.
 func (n *Self) SetSettings(values *clusterconfig.Values) { n.settings.Store(values) }
 
-// SettingsComplete tells whether no NameNode can have a setting that deletes less than those in force. Until
-// then the trash is kept, all garbage is held back, and no DataNode is forgotten for being down.
+// SettingsComplete tells whether the settings in force are safe to delete by. While it is false, another NameNode
+// may have a setting that keeps data for longer. So the trash is kept, all garbage is held back, and no DataNode is
+// forgotten for being down.
 func (n *Self) SettingsComplete() bool { return n.settingsComplete.Load() }
 
-// SetSettingsComplete changes SettingsComplete. The settings themselves are set first.
+// SetSettingsComplete changes SettingsComplete. Call SetSettings first.
 func (n *Self) SetSettingsComplete(complete bool) { n.settingsComplete.Store(complete) }
 
-// Fatal takes note of the first reason why the process must end.
+// Fatal records that the process must end, and closes Failed. Only the first error is kept. Fatal itself returns.
 func (n *Self) Fatal(err error) {
 	n.failOnce.Do(func() {
 		n.failure = err
@@ -115,8 +116,8 @@ func (n *Self) Failure() error {
 	return n.failure
 }
 
-// Healthy tells whether the work of this NameNode goes on. If it does not, a look at the state or at
-// Raft may block.
+// Healthy tells whether this NameNode has neither failed nor stalled. If it is not healthy, reading the state or
+// calling Raft may block.
 func (n *Self) Healthy() bool { return n.Watch.Standstill() == nil && !n.HasFailed() }
 
 // ClusterID returns the cluster's ID as far as this NameNode knows it.
@@ -140,7 +141,8 @@ func (n *Self) Generation() (generation uint64) {
 	return generation
 }
 
-// StateLimit returns at how many bytes of the state this NameNode, as the leader, refuses to let it grow.
+// StateLimit returns the size in bytes at which this NameNode, as the leader, refuses to let the state grow: the
+// group's limit or its own, whichever is lower.
 func (n *Self) StateLimit() int64 {
 	ofGroup, _ := n.Raft.StateLimit()
 	return min(ofGroup, n.StateBytes)
@@ -148,7 +150,7 @@ func (n *Self) StateLimit() int64 {
 
 const appliedPoll = 10 * time.Millisecond
 
-// WaitApplied waits until the state is at least that of index.
+// WaitApplied waits until the log is applied up to index. Errors: dfs.Timeout when ctx ends.
 func (n *Self) WaitApplied(ctx context.Context, index uint64) error {
 	poll := time.NewTicker(appliedPoll)
 	defer poll.Stop()
@@ -171,6 +173,6 @@ func (n *Self) StateTime() (t time.Time) {
 // Behind tells whether the state may lack committed entries: no leader or no cluster ID is known, or more than
 // usualLag entries are yet to be applied.
 func (n *Self) Behind() bool {
-	_, _, led := n.Raft.Leader()
-	return !led || n.ClusterID() == "" || n.Raft.CommitIndex() > n.AppliedIndex()+usualLag
+	_, _, hasLeader := n.Raft.Leader()
+	return !hasLeader || n.ClusterID() == "" || n.Raft.CommitIndex() > n.AppliedIndex()+usualLag
 }
