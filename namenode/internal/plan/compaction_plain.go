@@ -10,41 +10,54 @@ type FilePart struct {
 	Ranges []dfs.Extent
 }
 
-// PlainChunks cuts a file into whole chunks, each of which comes once. The cuts follow from the extents
-// alone: a client may name chunks by their positions in a copy that was made again since.
+// PlainChunks cuts a file into the parts of a plain copy. An existing chunk is kept if an extent covers all of it, and
+// it is at least half the chunk size; a chunk that the file has twice is kept only the first time. All other bytes
+// go into new chunks. The cuts depend only on the extents, so a copy that is made again has its chunks in the same
+// positions, by which a client may name them.
 func PlainChunks(f FragmentedFile, size func(dfs.ChunkID) int64) (parts []FilePart) {
 	kept := make(map[dfs.ChunkID]bool)
-	var open []dfs.Extent
-	var freeSpace, done int64
+	var open []dfs.Extent    // the ranges of the new chunk that is being filled
+	freeSpace := f.ChunkSize // in that chunk
+	var done int64           // the file offset up to which the bytes are in parts or in open
+	// flush ends the new chunk, unless it is empty.
 	flush := func() {
 		if len(open) > 0 {
 			parts = append(parts, FilePart{Ranges: open})
 		}
-		open, freeSpace = nil, f.ChunkSize
+		open = nil
+		freeSpace = f.ChunkSize
 	}
-	// take adds the bytes up to an offset, which are those of e, or zeros if it has no chunk.
-	take := func(e dfs.Extent, to int64) {
-		for done < to {
-			n := min(to-done, freeSpace)
+	// copyUpTo puts the bytes from done up to end into new chunks. They come from e, or are zeros if e is a hole.
+	copyUpTo := func(e dfs.Extent, end int64) {
+		for done < end {
+			n := min(end-done, freeSpace)
 			r := dfs.Extent{Offset: done, Length: int32(n)}
 			if e.Chunk != 0 {
 				r = e.Clip(done, done+n)
 			}
-			if open, freeSpace, done = append(open, r), freeSpace-n, done+n; freeSpace == 0 || len(open) == MaxCompactedRanges {
+			open = append(open, r)
+			freeSpace -= n
+			done += n
+			if freeSpace == 0 || len(open) == MaxCompactedRanges {
 				flush()
 			}
 		}
 	}
-	flush()
+	var hole dfs.Extent
 	for _, e := range f.Extents {
-		take(dfs.Extent{}, e.Offset)
-		if length := int64(e.Length); length == size(e.Chunk) && 2*length >= f.ChunkSize && !kept[e.Chunk] {
+		copyUpTo(hole, e.Offset)
+		length := int64(e.Length)
+		largeWholeChunk := length == size(e.Chunk) && 2*length >= f.ChunkSize
+		if largeWholeChunk && !kept[e.Chunk] {
 			flush()
-			parts, kept[e.Chunk], done = append(parts, FilePart{Keep: e.Chunk}), true, e.End()
+			parts = append(parts, FilePart{Keep: e.Chunk})
+			kept[e.Chunk] = true
+			done = e.End()
+		} else {
+			copyUpTo(e, e.End())
 		}
-		take(e, e.End())
 	}
-	take(dfs.Extent{}, f.Size)
+	copyUpTo(hole, f.Size)
 	flush()
 	return parts
 }

@@ -104,7 +104,7 @@ func TestLogIsNotRewrittenOverAndOver(t *testing.T) {
 			most = max(most, len(f.Extents))
 		}
 	}
-	if f.rewritten > 6*f.Size || most > 2*crowded {
+	if f.rewritten > 6*f.Size || most > 2*manySeams {
 		t.Errorf("%d bytes were rewritten for a log of %d, which had up to %d extents", f.rewritten, f.Size, most)
 	}
 }
@@ -181,7 +181,7 @@ func TestASharedDatabaseKeepsFewOldChunksAlive(t *testing.T) {
 
 func TestDeduplicatedChunksAreKept(t *testing.T) {
 	f := newFile()
-	for range 3 * crowded {
+	for range 3 * manySeams {
 		f.write(f.Size, chunkSize/16) // the shortest that is cut
 	}
 	f.write(f.Size, 100)
@@ -242,7 +242,7 @@ func TestAVersionedLogIsMergedAtLittleCost(t *testing.T) {
 			f.compact(t)
 		}
 	}
-	if len(f.Extents) > 2*crowded || f.rewritten > f.Size {
+	if len(f.Extents) > 2*manySeams || f.rewritten > f.Size {
 		t.Errorf("it has %d extents, and %d bytes were rewritten for %d", len(f.Extents), f.rewritten, f.Size)
 	}
 }

@@ -22,16 +22,16 @@ type Node struct {
 	WrittenOff bool // it has been down or failing for recode-after, so stripes are re-encoded without it
 
 	// What its last heartbeat has said of its disks:
-	Heard        bool  // by this leader
-	Failing      bool  // it runs, and none of them works
-	Disks        int   // that work; 0 if that is not known
-	EmptiestDisk int64 // free bytes of the one that has the most; 0 for a single disk, or if that is not known
+	Heard        bool  // this leader has received a heartbeat from it
+	Failing      bool  // it runs, but none of its disks works
+	Disks        int   // the number of working disks; 0 if that is not known
+	EmptiestDisk int64 // the most free bytes on any one disk; 0 if it has a single disk, or if that is not known
 	Reserve      int64 // bytes beyond Free that a command with protocol.Command.Reserve may take
 
 	// Its space, in bytes:
 	Usable        int64 // Free, less what was committed since its last report
 	InFlight      int64 // allocated on it, and not yet stored
-	FreedByCoding int64 // that erasure coding may still free, at most
+	FreedByCoding int64 // the most that erasure coding may still free
 }
 
 // NodesOf returns the DataNodes as the state alone knows them.
@@ -45,7 +45,7 @@ func NodesOf(state *fsm.State) []Node {
 	return nodes
 }
 
-// NodeRows returns what the state knows of some DataNodes.
+// NodeRows returns the fsm.Node of each of the nodes.
 func NodeRows(nodes []Node) []fsm.Node {
 	rows := make([]fsm.Node, len(nodes))
 	for i := range nodes {
@@ -78,18 +78,18 @@ func (n *Node) State() NodeState {
 	return Down
 }
 
-// Up tells whether the DataNode responds, at an address that others know.
+// Up tells whether the DataNode is in the state Up, and also has a URL at which others can reach it.
 func (n *Node) Up() bool { return n.URL != "" && n.State() == Up }
 
-// Live tells whether its replicas can be read, if perhaps slowly.
+// Live tells whether its replicas can be read, if perhaps slowly: it has a URL, and is Up or Suspect.
 func (n *Node) Live() bool { return n.URL != "" && !n.Absent() }
 
 // Absent tells whether it is down, in maintenance or not.
 func (n *Node) Absent() bool { return n.State() >= Maintenance }
 
-// Gone tells whether the DataNode is absent and no longer counts as a sign of a network partition. That is so
-// after goneAfter, or once it is Healed: all its chunks have their replicas elsewhere. It stays Healed even if
-// other nodes then lose those chunks, because their repair must not depend on earlier losses.
+// Gone tells whether the DataNode is absent for good, and so no longer counts as a sign of a network partition. That
+// is so after goneAfter, or once it is Healed, which means that all its chunks have got their replicas elsewhere. It
+// stays Healed if those replicas are lost later, so that an old absence cannot hold up the repair of a new loss.
 func (n *Node) Gone(now time.Time) bool {
 	return n.Absent() && (n.Healed || now.Sub(n.LastHeartbeat) > goneAfter)
 }
@@ -103,14 +103,14 @@ func (n *Node) Serving() bool { return n.Live() && n.InService() }
 // TakesCommands is false for a DataNode that sends only the short form of the heartbeat, which has no incarnation.
 func (n *Node) TakesCommands() bool { return n.Incarnation > 0 }
 
-// Reliable tells whether it responds, takes commands, and holds what the state believes. One that
-// came back has to show its inventory first.
+// Reliable tells whether the DataNode responds, takes commands, and holds the replicas that the state lists for it.
+// A DataNode that has come back must report its inventory first.
 func (n *Node) Reliable() bool { return n.State() == Up && n.TakesCommands() && n.Inventoried }
 
 // Eligible tells whether it is to get new chunks, if it has space.
 func (n *Node) Eligible() bool { return n.State() == Up && n.InService() }
 
-// FreeSpace is the usable space that is not spoken for.
+// FreeSpace returns the usable bytes that are not allocated to chunks in flight.
 func (n *Node) FreeSpace() int64 { return n.Usable - n.InFlight }
 
 // HasDiskFor tells whether a chunk of size bytes would fit on one of its disks.

@@ -17,8 +17,8 @@ import (
 // PairView is the setting shards-per-server, and what the DataNodes have reported. The zero value is a
 // cluster that never had pairs.
 type PairView struct {
-	Allowed bool // the setting is 2
-	Used    bool // it is or once was, so there may be pairs
+	Allowed bool // the setting is 2, so new pairs may be made
+	Used    bool // the setting is 2 or once was, so there may be pairs
 
 	Nodes map[fsm.NodeNum]PairNode // those that this leader has heard
 }
@@ -26,7 +26,7 @@ type PairView struct {
 // PairNode is the last report of a DataNode.
 type PairNode struct {
 	protocol.PairReport // Shared is sorted
-	// Recovering says that the node has lost its second slot too recently to re-encode stripes for that.
+	// Recovering says that the node has lost its second slot only recently, so its stripes are not re-encoded yet.
 	Recovering bool
 }
 
@@ -37,49 +37,58 @@ func PairViewOf(state *fsm.State) PairView {
 	return PairView{Allowed: allowed, Used: used}
 }
 
-// MayExist tells whether stripes with a parity may have pairs.
+// MayExist tells whether stripes with that many parity shards may have pairs.
 func (v *PairView) MayExist(parity uint8) bool { return v.Used && dfs.ShardsPerNode(int(parity)) > 1 }
 
-// Protect tells whether a stripe may rely on pairs. The replicas that a dissolving stripe gets lie on any disk.
+// Protect tells whether a stripe may rely on its pairs being on different disks. Only a sealed stripe may: a
+// dissolving stripe gets ordinary replicas, which a DataNode puts on any disk.
 func (v *PairView) Protect(stripe *fsm.Stripe) bool {
 	return v.MayExist(stripe.Parity) && stripe.Phase == fsm.Sealed
 }
 
-// Made tells whether stripes of a code get pairs on so many DataNodes. Files are written as replicas
-// first, so there must be enough for those.
+// Made tells whether new stripes of a code get pairs in a cluster with that many DataNodes.
 func (v *PairView) Made(code dfs.Redundancy, nodes int) bool {
-	return v.Allowed && v.MayExist(code.Parity) && code.Coded() && nodes >= code.Replication() && nodes < code.Width()
+	if !v.Allowed || !v.MayExist(code.Parity) || !code.Coded() {
+		return false
+	}
+	enoughForReplicas := nodes >= code.Replication() // files are written as replicas first
+	fewerThanShards := nodes < code.Width()
+	return enoughForReplicas && fewerThanShards
 }
 
 // Keeps tells whether the pairs on a DataNode may stay there. They may while the node has not reported yet.
 func (v *PairView) Keeps(num fsm.NodeNum) bool {
 	n, heard := v.Nodes[num]
-	return v.Allowed && (!heard || n.Slots > 1 || n.Recovering)
+	hasSecondSlot := n.Slots > 1 || n.Recovering
+	return v.Allowed && (hasSecondSlot || !heard)
 }
 
 // Unchecked tells whether a DataNode that is not down may have pairs on one disk without knowing it.
 func (v *PairView) Unchecked(n *fsm.Node) bool {
-	return v.Used && n.Liveness != fsm.Down && n.Chunks > 0 && !v.Nodes[n.Num].PairsChecked
+	mayHavePairs := v.Used && n.Chunks > 0
+	return mayHavePairs && n.Liveness != fsm.Down && !v.Nodes[n.Num].PairsChecked
 }
 
-// Promise changes nothing. It returns how many disk losses users are told that the data survives, given the
-// counted margins in servers and in disks. While a pair is or may be on one disk, it returns the margin in servers,
-// because the count in disks may be older than the DataNodes' reports.
+// Promise returns the number of disk losses that users are told their data survives. inServers and inDisks are the
+// margins that were counted in servers and in disks. The result is inDisks, unless some pair is or may be on one
+// disk. Then it is the safer inServers, because the count in disks may be older than the DataNodes' reports.
 func (v *PairView) Promise(nodes []fsm.Node, inServers, inDisks int) int {
 	for i := range nodes {
 		n := &nodes[i]
-		if v.Unchecked(n) || n.Liveness != fsm.Down && v.Nodes[n.Num].SharedPairs > 0 {
+		hasPairOnOneDisk := n.Liveness != fsm.Down && v.Nodes[n.Num].SharedPairs > 0
+		if hasPairOnOneDisk || v.Unchecked(n) {
 			return inServers
 		}
 	}
 	return inDisks
 }
 
-// OnOneDisk tells whether a DataNode has reported a pair among some shards on one disk. If it has more
-// such pairs than it lists, all of its pairs count.
+// OnOneDisk tells whether a DataNode has reported that one of the given shards is on the same disk as its partner.
+// If the report lists only some of the node's pairs that share a disk, OnOneDisk assumes that it is so.
 func (v *PairView) OnOneDisk(num fsm.NodeNum, shards []fsm.Chunk) bool {
 	n := v.Nodes[num]
-	return n.SharedPairs > int64(len(n.Shared)) || slices.ContainsFunc(shards, func(c fsm.Chunk) bool {
+	listTruncated := n.SharedPairs > int64(len(n.Shared))
+	return listTruncated || slices.ContainsFunc(shards, func(c fsm.Chunk) bool {
 		_, listed := slices.BinarySearch(n.Shared, c.ID)
 		return listed
 	})
@@ -118,30 +127,34 @@ func ShardMargin(holders [][]fsm.NodeNum, parity uint8) int {
 	return margin
 }
 
-// Sharing returns how many shards of a stripe must be taken to share a disk with another. Live are the
-// holders of each shard.
+// Sharing returns how many shards of a stripe must be assumed to share a disk with another shard, not counting the
+// first shard on each such disk. live lists the live DataNodes that hold each shard.
 func (v *PairView) Sharing(shards []fsm.Chunk, live [][]fsm.NodeNum) (sharing int) {
 	for num, count := range SoleHolders(live) {
 		// With more shards than slots, or a reported pair on one disk, assume that the node has them all on one disk.
-		if count > dfs.MaxShardsPerNode || count > 1 && v.OnOneDisk(num, shards) {
+		pairOnOneDisk := count > 1 && v.OnOneDisk(num, shards)
+		if count > dfs.MaxShardsPerNode || pairOnOneDisk {
 			sharing += count - 1
 		}
 	}
 	return max(sharing, beyondSlots(live))
 }
 
-// beyondSlots returns by how many the shards outnumber the slots of their holders. That happens when
-// a replica is lost before the others are trimmed: those may lie on any disk.
-func beyondSlots(live [][]fsm.NodeNum) (count int) {
+// beyondSlots returns by how many the live shards outnumber the slots of their holders, or 0. That can happen while
+// shards still have several replicas, if a DataNode is lost: the remaining replicas may lie on any disk.
+func beyondSlots(live [][]fsm.NodeNum) int {
+	liveShards, slots := 0, 0
 	held := make(map[fsm.NodeNum]int, len(live))
 	for _, nums := range live {
-		count += min(1, len(nums)) // one for each shard that has a holder
+		if len(nums) > 0 {
+			liveShards++
+		}
 		for _, num := range nums {
 			held[num]++
 		}
 	}
 	for _, shards := range held {
-		count -= min(shards, dfs.MaxShardsPerNode)
+		slots += min(shards, dfs.MaxShardsPerNode)
 	}
-	return max(0, count)
+	return max(0, liveShards-slots)
 }

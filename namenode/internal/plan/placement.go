@@ -15,11 +15,11 @@ import (
 // of a view of the nodes and a source of randomness: no network, no Raft, no
 // clock.
 //
-// The rules, in this order: the replicas of a chunk are on distinct nodes; on
-// as many racks as there are; never on a node that is not live, in service and
-// writable with space for a chunk; and a node is drawn with a weight that grows
-// with its free space and shrinks with what is already on its way to it, so
-// that disks fill evenly and no node is flooded.
+// The rules, in this order:
+//  1. A node must be up, in service and writable, and have space for the chunk.
+//  2. The replicas of a chunk are on distinct nodes, and on as many racks as possible.
+//  3. A node is drawn with a weight that grows with its free space and shrinks with the chunks that are on their
+//     way to it, so that disks fill evenly and no node is flooded. placer.draw has the details.
 
 // PlaceRequest says what is to be placed.
 type PlaceRequest struct {
@@ -32,15 +32,14 @@ type PlaceRequest struct {
 
 const makeRoom = "delete files or add a DataNode"
 
-// ErrNotReady is the cause of a rejection that is over when DataNodes have read
-// their directories.
+// ErrNotReady is the cause of a rejection that lasts only until the DataNodes have read their directories.
 var ErrNotReady = errors.New("DataNodes are not ready")
 
-// Place returns for each chunk the numbers of its nodes, in pipeline order: as
-// many as the replication asks for, or as there are, but never fewer than
-// dfs.MinReplicas. When that cannot be done the error says why and what to do:
-// Unavailable for too few nodes, with the cause ErrNotReady when there will be
-// enough soon, NoSpace for too little space.
+// Place returns for each chunk the numbers of its nodes, in pipeline order. A chunk gets as many nodes as the
+// replication asks for, or as many as there are, but never fewer than dfs.MinReplicas.
+//
+// Errors: dfs.Unavailable for too few nodes, with the cause ErrNotReady if there will be enough soon; dfs.NoSpace for
+// too little space.
 func Place(nodes []Node, request PlaceRequest, random *rand.Rand) ([][]fsm.NodeNum, error) {
 	if err := feasible(nodes, request); err != nil {
 		return nil, err
@@ -74,9 +73,9 @@ func (r *PlaceRequest) usable(n *Node) bool {
 	return n.Takes(r.ChunkSize) && !r.excluded(n)
 }
 
-// ready is false for a node that has space for a chunk but is not writable. Such a node is still reading its
-// directories, as after a start.
-func (r *PlaceRequest) ready(n *Node) bool { return n.Writable || !n.HasSpace(r.ChunkSize) }
+// starting tells whether a node is still reading its directories, as after a start. The sign of that is that the
+// node has space for a chunk but is not writable.
+func (r *PlaceRequest) starting(n *Node) bool { return !n.Writable && n.HasSpace(r.ChunkSize) }
 
 // feasible returns nil if enough nodes can take one chunk, and otherwise an error that says what to do.
 func feasible(nodes []Node, request PlaceRequest) error {
@@ -111,7 +110,7 @@ func feasible(nodes []Node, request PlaceRequest) error {
 func notReady(nodes []Node, request PlaceRequest) int {
 	count := 0
 	for i := range nodes {
-		if n := &nodes[i]; n.Eligible() && !request.excluded(n) && !request.ready(n) {
+		if n := &nodes[i]; n.Eligible() && !request.excluded(n) && request.starting(n) {
 			count++
 		}
 	}
@@ -131,7 +130,8 @@ func tooFew(live, excluded, needed, replication int) error {
 	if needed-live > 1 {
 		advice = fmt.Sprintf("start %d more", needed-live)
 	}
-	if live >= 1 && needed > 1 && excluded == 0 {
+	oneReplicaWouldWork := live >= 1 && needed > 1
+	if oneReplicaWouldWork && excluded == 0 {
 		advice += " or pass --replication 1"
 	}
 	unreachable := ""
@@ -159,8 +159,8 @@ func isOrAre(n int) string {
 	return "are"
 }
 
-// placer draws the nodes of one chunk after another and keeps account of what
-// it has promised.
+// placer draws the nodes of one chunk after another. It has its own copies of the nodes, and adds each placed chunk
+// to their InFlight. A parameter named chosen has the indexes in nodes that were drawn for the current chunk so far.
 type placer struct {
 	nodes   []Node
 	request PlaceRequest
@@ -185,36 +185,37 @@ func (p *placer) next() []fsm.NodeNum {
 	return targets
 }
 
-// draw picks a node that is not chosen yet, at random by weight, from those with the lowest rank. It returns -1
-// when there is none. The rank prefers, in this order:
-//   - The racks with the fewest chosen nodes.
-//   - A node that has at least one replica's share of all free space (see share). Such a node fills up only if it
-//     gets a replica of every chunk, so any chunk that skips it leaves space that is unusable once the others are
-//     full.
-//   - A node with space for a whole chunk, because the size of a small file is not known here.
+// draw picks one more node for a chunk, and returns its index, or -1 if there is none. It picks at random, by weight,
+// among the candidates with the lowest rank. The rank prefers, in this order:
+//   - A rack with the fewest chosen nodes.
+//   - A node that is so empty that it needs a replica of every chunk in order to fill up together with the others
+//     (see sharePerReplica). Skipping such a node leaves space that is unusable once the others are full.
+//   - A node with space for a chunk of full size, because a file's size may not be known when it is placed.
 func (p *placer) draw(chosen []int) int {
-	share := p.share(chosen)
-	total, best := 0.0, math.MaxInt
+	share := p.sharePerReplica(chosen)
+	bestRank := math.MaxInt
+	total := 0.0 // the weight of the candidates with bestRank so far
 	picked := -1
 	for i := range p.nodes {
 		if slices.Contains(chosen, i) || p.nodes[i].FreeSpace() < p.request.ChunkSize {
 			continue
 		}
 		rank := 3 * p.chosenOnRack(chosen, p.nodes[i].Rack) // 3 outweighs the two increments below, so racks come first
-		if p.chunks(i) < share {
+		if p.freeChunks(i) < share {
 			rank++
 		}
-		if p.chunks(i) == 0 {
+		if p.freeChunks(i) == 0 {
 			rank++
 		}
-		if rank > best {
+		if rank > bestRank {
 			continue
 		}
-		if rank < best {
-			total, best = 0, rank
+		if rank < bestRank { // the earlier candidates drop out
+			bestRank = rank
+			total = 0
 		}
-		// Each candidate replaces the earlier ones with its share of the total
-		// weight: a weighted draw in one pass (Chao 1982, sample of one).
+		// Each candidate replaces the pick so far with the probability weight/total. That is a weighted draw in one
+		// pass (Chao 1982, sample of one).
 		weight := p.weight(&p.nodes[i])
 		total += weight
 		if p.random.Float64()*total < weight {
@@ -224,17 +225,19 @@ func (p *placer) draw(chosen []int) int {
 	return picked
 }
 
-// chunks returns how many more whole chunks fit on a node. The chunk of a small file may turn out to be whole.
-func (p *placer) chunks(i int) float64 {
+// freeChunks returns how many more chunks of full size fit on a node. It assumes at least the default chunk size,
+// because a chunk that is placed for a small file may turn out to have that size.
+func (p *placer) freeChunks(i int) float64 {
 	return float64(max(0, p.nodes[i].FreeSpace()) / max(dfs.DefaultChunkSize, p.request.ChunkSize))
 }
 
-// share divides the free space of the nodes that are not chosen, in chunks, by the replicas that are left to place.
-func (p *placer) share(chosen []int) float64 {
+// sharePerReplica returns the free chunks of all nodes that are not chosen, divided by the number of replicas that
+// are left to place.
+func (p *placer) sharePerReplica(chosen []int) float64 {
 	freeSpace := 0.0
 	for i := range p.nodes {
 		if !slices.Contains(chosen, i) {
-			freeSpace += p.chunks(i)
+			freeSpace += p.freeChunks(i)
 		}
 	}
 	return freeSpace / float64(max(1, p.request.Replication-len(chosen)))
