@@ -16,23 +16,15 @@ func (q *Queue) Report(now time.Time, num fsm.NodeNum, heartbeat *protocol.Heart
 	resultOf := resultsIn(heartbeat)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	// Trims of earlier leaders expire trimVoid after this leadership began, or soon after the DataNode is fenced.
-	expires := cmp.Or(q.nodes[num].expires, q.began.Add(trimVoid))
-	if soon := now.Add(Pause); fenced && soon.Before(expires) { // a removal may have begun just before
-		expires = soon
-	}
-	q.nodes[num] = dataNode{heard: now, expires: expires}
+	q.recordReport(now, num, fenced)
 	finished := make(progress)
 	for _, e := range q.entries {
-		if e.Node != num || e.id == 0 { // of another node, or never sent
+		if e.Node != num || !e.wasSent() {
 			continue
 		}
 		result := resultOf(e)
-		if result != nil && e.expires.After(now) { // this delivery is over, but an earlier one may not be
-			e.expires = now
-			if e.earlier.After(now) {
-				e.expires = e.earlier
-			}
+		if result != nil {
+			e.endDelivery(now)
 		}
 		switch {
 		case e.state != sent: // no result is awaited
@@ -42,8 +34,8 @@ func (q *Queue) Report(now time.Time, num fsm.NodeNum, heartbeat *protocol.Heart
 			if result.Status != protocol.ResultBusy {
 				finished.record(e)
 			}
-			e.respond(now, result)
-		case heartbeat.Commands != nil && e.receipt != 0 && e.receipt != heartbeat.Commands.Received: // the response was lost
+			e.applyResult(now, result)
+		case e.responseWasLost(heartbeat):
 			e.sendAgain(now)
 		default:
 			e.receipt = 0 // the response has arrived, and the command is still running
@@ -52,8 +44,39 @@ func (q *Queue) Report(now time.Time, num fsm.NodeNum, heartbeat *protocol.Heart
 	q.extend(now, finished)
 }
 
+// recordReport notes that a DataNode has reported, and updates when the trims of earlier leaders expire on it. They
+// expire trimVoid after this leadership began, or sooner once the DataNode is fenced.
+func (q *Queue) recordReport(now time.Time, num fsm.NodeNum, fenced bool) {
+	expires := cmp.Or(q.nodes[num].inheritedExpiry, q.began.Add(trimVoid))
+	soon := now.Add(Pause) // not now, because a removal may have begun just before the DataNode was fenced
+	if fenced && soon.Before(expires) {
+		expires = soon
+	}
+	q.nodes[num] = dataNode{reportedAt: now, inheritedExpiry: expires}
+}
+
+// endDelivery lets a trim or a delete expire early, because its last delivery has a result. The DataNode may still
+// carry out an earlier delivery, so the command does not expire before that delivery does.
+func (e *entry) endDelivery(now time.Time) {
+	if !e.expires.After(now) {
+		return
+	}
+	e.expires = now
+	if e.earlierExpires.After(now) {
+		e.expires = e.earlierExpires
+	}
+}
+
+// responseWasLost tells whether a heartbeat shows that the response that carried the command has not arrived.
+func (e *entry) responseWasLost(heartbeat *protocol.HeartbeatRequest) bool {
+	if heartbeat.Commands == nil { // a DataNode of level 12 does not say
+		return false
+	}
+	return e.receipt != 0 && e.receipt != heartbeat.Commands.Received
+}
+
 // resultsIn returns a function that finds the result of a command in a heartbeat, or nil. DataNodes of level 12
-// send no command IDs, so their results are matched by name.
+// send no command IDs, so their results are matched by legacyKey.
 func resultsIn(heartbeat *protocol.HeartbeatRequest) func(*entry) *protocol.CommandResult {
 	if heartbeat.Commands != nil {
 		byID := make(map[uint64]*protocol.CommandResult, len(heartbeat.Commands.Results))
@@ -62,22 +85,24 @@ func resultsIn(heartbeat *protocol.HeartbeatRequest) func(*entry) *protocol.Comm
 		}
 		return func(e *entry) *protocol.CommandResult { return byID[e.id] }
 	}
-	byName := make(map[name]*protocol.CommandResult, len(heartbeat.Stripes))
+	byKey := make(map[legacyKey]*protocol.CommandResult, len(heartbeat.Stripes))
 	for _, result := range heartbeat.Stripes {
 		result.Status = protocol.ResultDone
 		if result.Error != "" {
 			result.Status = protocol.ResultFailed
 		}
-		byName[name{result.Kind, result.Stripe, result.Chunk}] = &result
+		byKey[legacyKey{result.Kind, result.Stripe, result.Chunk}] = &result
 	}
-	return func(e *entry) *protocol.CommandResult { return byName[e.name] }
+	return func(e *entry) *protocol.CommandResult { return byKey[e.legacyKey] }
 }
 
-// respond moves a sent command to the state that its result calls for.
-func (e *entry) respond(now time.Time, result *protocol.CommandResult) {
+// applyResult moves a sent command to the state that its result calls for.
+func (e *entry) applyResult(now time.Time, result *protocol.CommandResult) {
 	switch result.Status {
 	case protocol.ResultDone:
-		e.state, e.result, e.deadline = done, result, now.Add(Timeout)
+		e.state = done
+		e.result = result
+		e.deadline = now.Add(Timeout) // for the replicated state to show the effect
 	case protocol.ResultBusy:
 		e.sendAgain(now)
 	default:
@@ -94,11 +119,15 @@ func (q *Queue) Waiting(now time.Time, num fsm.NodeNum) bool {
 
 // due tells whether a command is to be sent to a node now. Trims wait while those of earlier leaders may still run.
 func (q *Queue) due(e *entry, now time.Time, num fsm.NodeNum) bool {
-	return e.Node == num && e.state == waiting && !now.Before(e.next) && !(e.trims() && q.Pending().Inherited)
+	if e.Node != num || e.state != waiting || now.Before(e.next) {
+		return false
+	}
+	heldBack := e.trims() && q.Pending().Inherited
+	return !heldBack
 }
 
-// Take returns the commands for the response to a heartbeat, oldest first. The caller has made sure
-// that it still leads. A command for which build returns false goes on waiting.
+// Take returns the commands for the response to a heartbeat, oldest first, and marks them as sent. The caller has
+// made sure that it still leads. A command for which build returns false goes on waiting.
 func (q *Queue) Take(now time.Time, num fsm.NodeNum, incarnation uint64, build func(*Command) (protocol.Command, bool)) (commands []protocol.Command) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -114,7 +143,8 @@ func (q *Queue) Take(now time.Time, num fsm.NodeNum, incarnation uint64, build f
 		q.lastID++
 		command.ID = q.lastID
 		e.send(now, &command, incarnation)
-		commands, taken = append(commands, command), append(taken, e)
+		commands = append(commands, command)
+		taken = append(taken, e)
 	}
 	for _, e := range taken {
 		e.receipt = q.lastID // the next heartbeat echoes this ID if the response has arrived
@@ -124,15 +154,18 @@ func (q *Queue) Take(now time.Time, num fsm.NodeNum, incarnation uint64, build f
 
 // send records a delivery of the command.
 func (e *entry) send(now time.Time, command *protocol.Command, incarnation uint64) {
-	if e.id == 0 { // the first delivery
+	if !e.wasSent() {
 		e.deadline = now.Add(Timeout)
 	}
-	e.state, e.id, e.incarnation = sent, command.ID, incarnation
-	e.name = name{kind: command.Kind, chunk: command.Chunk}
+	e.state = sent
+	e.id = command.ID
+	e.incarnation = incarnation
+	e.legacyKey = legacyKey{kind: command.Kind, chunk: command.Chunk}
 	if command.Stripe != nil {
-		e.name.stripe = command.Stripe.ID()
+		e.legacyKey.stripe = command.Stripe.ID()
 	}
 	if e.trims() || e.Kind == protocol.CommandDelete {
-		e.earlier, e.expires = e.expires, now.Add(trimVoid)
+		e.earlierExpires = e.expires
+		e.expires = now.Add(trimVoid)
 	}
 }

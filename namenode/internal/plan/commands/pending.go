@@ -10,13 +10,13 @@ import (
 
 // Pending is what is in flight at one moment. It never changes.
 type Pending struct {
-	Open      []*Command            // waiting or sent, oldest first
-	Abandoned []*Command            // copies that have failed within Timeout, and may still arrive
+	Open      []*Command            // those that Settle has not ended yet, oldest first
+	Abandoned []*Command            // copies that have failed in the last Timeout; their replicas may still arrive
 	Incoming  map[fsm.NodeNum]int64 // the sum of Command.Adds of the open commands
 	Inherited bool                  // a trim of an earlier leader may still take a replica away
 
-	counts  map[string]int
-	trimmed func() map[dfs.ChunkID][]fsm.NodeNum
+	counts  map[string]int                       // of the open commands, by kind
+	trimmed func() map[dfs.ChunkID][]fsm.NodeNum // builds the map on first use
 }
 
 // Pending returns the commands in flight. It takes no lock.
@@ -39,7 +39,7 @@ func WorkOf[W any](list []*Command) iter.Seq[W] {
 	}
 }
 
-// publish replaces Pending. The caller holds mu.
+// publish builds a new Pending from the entries, with inherited as its Inherited. The caller holds mu.
 func (q *Queue) publish(inherited bool) {
 	p := &Pending{Incoming: make(map[fsm.NodeNum]int64), Inherited: inherited, counts: make(map[string]int)}
 	var trims []*Command
@@ -49,7 +49,7 @@ func (q *Queue) publish(inherited bool) {
 			p.Open = append(p.Open, &e.Command)
 			p.Incoming[e.Node] += e.Adds
 			p.counts[e.Kind]++
-		case !e.trims():
+		case !e.trims(): // besides trims, only abandoned copies stay in the queue once they are closed
 			p.Abandoned = append(p.Abandoned, &e.Command)
 		}
 		if e.trims() {
