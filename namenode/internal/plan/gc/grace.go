@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// graceSamples bounds how many moments are remembered. The grace is exact to
-// that part of itself, on the long side.
+// graceSamples is how many samples are kept for one grace period. So garbage may wait up to 1/graceSamples of the
+// period too long, but never too briefly.
 const graceSamples = 128
 
 // Grace finds the log entries that were applied at least some time ago. Log
@@ -23,33 +23,31 @@ type sample struct {
 	index uint64
 }
 
-// NewGrace returns a grace of the given length, which may be 0. It begins with
-// nothing noted: nothing is old enough yet.
+// NewGrace returns a Grace with the given period, which may be 0. No entry is old enough before the first Record.
 func NewGrace(period time.Duration) *Grace { return &Grace{period: period} }
 
-// Record takes in that the log was applied up to index (at least) at now, which
-// must not be before index was read.
+// Record notes that the log was applied at least up to index at the time now. The caller must read index before it
+// reads the clock.
 func (g *Grace) Record(now time.Time, index uint64) {
-	if last := len(g.samples) - 1; last >= 0 && now.Sub(g.samples[last].at) < g.period/graceSamples {
-		return
+	if n := len(g.samples); n > 0 && now.Sub(g.samples[n-1].at) < g.period/graceSamples {
+		return // too soon after the last sample
 	}
 	g.samples = append(g.samples, sample{now, index})
-	if old := g.old(now); old > 1 {
-		g.samples = slices.Delete(g.samples, 0, old-1) // the newest of them stands for all
+	if old := g.countOld(now); old > 1 {
+		g.samples = slices.Delete(g.samples, 0, old-1) // Cutoff needs only the newest of the old samples
 	}
 }
 
-// Cutoff returns the newest log index that is known to have been applied for the
-// whole grace; 0, which is no index, when there is none.
+// Cutoff returns the newest log index that is known to have been applied a whole period ago, or 0 if there is none.
 func (g *Grace) Cutoff(now time.Time) uint64 {
-	if old := g.old(now); old > 0 {
+	if old := g.countOld(now); old > 0 {
 		return g.samples[old-1].index
 	}
 	return 0
 }
 
-// old returns how many of the samples are older than the grace.
-func (g *Grace) old(now time.Time) int {
+// countOld returns how many of the samples are at least a period old.
+func (g *Grace) countOld(now time.Time) int {
 	if young := slices.IndexFunc(g.samples, func(s sample) bool { return now.Sub(s.at) < g.period }); young >= 0 {
 		return young
 	}

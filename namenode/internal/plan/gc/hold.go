@@ -22,15 +22,16 @@ type Hold struct {
 	Disks interface{ BytesOnFailing(fsm.NodeNum) int64 }
 }
 
-// priority is the order in which a DataNode deletes held garbage when less than a fifth of its space is
-// free. The newest backup comes last: a day of a database's older backups would otherwise push it out.
+// priority is the order in which a DataNode deletes held garbage when less than a fifth of its space is free, the
+// lowest first. The newest backup's chunks go last, so that the garbage of many older backups cannot displace them.
+// Each node has a threshold: it keeps the garbage whose priority is at least the threshold.
 type priority int
 
 const (
 	notHeld      priority = iota
 	recentUse             // held for an older backup, or for a download
 	newestBackup          // held for the newest backup
-	unaffordable          // above all garbage: a node that affords only this keeps none
+	keepNone              // only a threshold, above all garbage; also the number of priorities
 )
 
 // priorityOf returns why garbage is held back, or notHeld. It is also used for an orphan, which counts as garbage
@@ -40,7 +41,9 @@ func (h Hold) priorityOf(s *fsm.State, g *fsm.Garbage) priority {
 	switch {
 	case h.Since == 0 || g.Since < h.Since:
 		return notHeld
-	case !h.ForNewestBackup || s.NewestBackupMayHave(g): // without ForNewestBackup, all is held
+	case !h.ForNewestBackup: // nothing narrows the hold, so all garbage gets the highest priority
+		return newestBackup
+	case s.NewestBackupMayHave(g):
 		return newestBackup
 	case !h.ForBackupsAfter.IsZero() && s.RecentBackupMayHave(g, h.ForBackupsAfter):
 		return recentUse
@@ -56,9 +59,9 @@ func wasInFile(s *fsm.State, id dfs.ChunkID) bool {
 	return chunk.Size > 0
 }
 
-// working returns a node without the bytes on its failing disks. Such a disk reports no free space,
-// but it is not full.
-func (h Hold) working(n fsm.Node) fsm.Node {
+// withoutFailingDisks returns a node whose Used leaves out the bytes on its failing disks. Such a disk reports no
+// free space, and would make the node look fuller than it is.
+func (h Hold) withoutFailingDisks(n fsm.Node) fsm.Node {
 	if h.Disks != nil {
 		n.Used -= h.Disks.BytesOnFailing(n.Num)
 	}
@@ -72,25 +75,25 @@ type Census struct {
 	nodes map[fsm.NodeNum]*nodeCensus
 }
 
-// nodeCensus is a DataNode and its garbage at one moment. Compared with the free space of a later
-// moment, scratch files that were written and deleted in between would count as data.
+// nodeCensus is a DataNode's space and its garbage, both as of the same moment. If the garbage were compared only
+// with the space of a later moment, scratch files that were written and deleted in between would count as live data.
 type nodeCensus struct {
 	fsm.Node
-	bytes [unaffordable]int64 // of its garbage, by priority
+	bytes [keepNone]int64 // of its garbage, by priority
 }
 
 // Count takes a Census. The time it takes grows with the garbage.
 func (h Hold) Count(s *fsm.State) *Census {
 	c := &Census{hold: h, nodes: make(map[fsm.NodeNum]*nodeCensus)}
 	for _, node := range s.Nodes() {
-		c.nodes[node.Num] = &nodeCensus{Node: h.working(node)}
+		c.nodes[node.Num] = &nodeCensus{Node: h.withoutFailingDisks(node)}
 	}
 	s.GarbageAfter(0, func(g fsm.Garbage) bool {
-		level := h.priorityOf(s, &g)
+		held := h.priorityOf(s, &g)
 		chunk, _ := s.Chunk(g.ID)
 		for _, num := range g.Replicas {
 			if node := c.nodes[num]; node != nil {
-				node.bytes[level] += chunk.Size
+				node.bytes[held] += chunk.Size
 			}
 		}
 		return true
@@ -98,36 +101,37 @@ func (h Hold) Count(s *fsm.State) *Census {
 	return c
 }
 
-// affords returns the lowest priority of the garbage that a node keeps. It deletes held garbage only if
-// it could not afford it at the Census and cannot now: it may have been starting then.
-func (c *Census) affords(n *fsm.Node) priority {
-	now := nodeCensus{Node: c.hold.working(*n)}
+// threshold returns the lowest priority of the garbage that a node keeps. The node gives up held garbage only if it
+// was short of space at the Census and still is now, because at the Census it may have been starting.
+func (c *Census) threshold(n *fsm.Node) priority {
+	now := nodeCensus{Node: c.hold.withoutFailingDisks(*n)}
 	then := c.nodes[n.Num]
 	if then == nil { // the node is newer than the Census
-		return now.affords()
+		return now.threshold()
 	}
 	now.bytes = then.bytes
-	return min(then.affords(), now.affords())
+	return min(then.threshold(), now.threshold())
 }
 
-// affords returns the lowest priority of the garbage that a node can keep with a fifth of its space
+// threshold returns the lowest priority of the garbage that a node can keep with a fifth of its space
 // free. Garbage of a lower priority counts as free, because it is deleted after its grace period.
 // Otherwise a burst of scratch files would push out what a backup needs.
-func (n *nodeCensus) affords() priority {
+func (n *nodeCensus) threshold() priority {
 	if n.Service != fsm.InService {
-		return unaffordable
+		return keepNone
 	}
-	var leaving int64 // bytes of the garbage below the priority lowest
-	for lowest := recentUse; lowest < unaffordable; lowest++ {
-		leaving += n.bytes[lowest-1]
-		if 4*(n.Free+leaving) >= n.Used-leaving { // free space is at least a fifth of free and used together
+	var deleted int64 // bytes of the garbage whose priority is below lowest
+	for lowest := recentUse; lowest < keepNone; lowest++ {
+		deleted += n.bytes[lowest-1]
+		free, used := n.Free+deleted, n.Used-deleted
+		if 4*free >= used { // at least a fifth of the space is free
 			return lowest
 		}
 	}
-	return unaffordable
+	return keepNone
 }
 
-// Garbage returns all that a DataNode had, held back or not.
+// Garbage returns the bytes of garbage that a DataNode had at the Census, held back or not.
 func (c *Census) Garbage(num fsm.NodeNum) (all int64) {
 	if node := c.nodes[num]; node != nil {
 		for _, bytes := range node.bytes {
@@ -137,8 +141,8 @@ func (c *Census) Garbage(num fsm.NodeNum) (all int64) {
 	return all
 }
 
-// Bytes returns how much is held back on each DataNode that takes commands and can afford some, and
-// how much garbage those have in all.
+// Bytes returns, for each DataNode, the bytes of garbage that are held back, and the bytes of all its garbage. It
+// leaves out DataNodes that are not Reliable, or that keep no garbage. c may be nil.
 func (c *Census) Bytes(s *fsm.State) (held, all map[fsm.NodeNum]int64) {
 	held = make(map[fsm.NodeNum]int64)
 	all = make(map[fsm.NodeNum]int64)
@@ -146,13 +150,14 @@ func (c *Census) Bytes(s *fsm.State) (held, all map[fsm.NodeNum]int64) {
 		return held, all
 	}
 	for _, node := range plan.NodesOf(s) {
-		counted, lowest := c.nodes[node.Num], c.affords(&node.Node)
-		if counted == nil || !node.Reliable() || lowest == unaffordable {
+		counted := c.nodes[node.Num]
+		threshold := c.threshold(&node.Node)
+		if counted == nil || !node.Reliable() || threshold == keepNone {
 			continue
 		}
-		for level, bytes := range counted.bytes {
+		for i, bytes := range counted.bytes {
 			all[node.Num] += bytes
-			if priority(level) >= lowest {
+			if priority(i) >= threshold {
 				held[node.Num] += bytes
 			}
 		}
