@@ -146,6 +146,7 @@ func parseKeyTexts(id dfs.KeyID, texts []string) (credential.KeySecret, []access
 }
 
 // restoreKey recreates an archived key with its secret, so that the strings which its holder has work again.
+// It ignores the Unix user, which the caller restores with a separate request.
 func (s *Security) restoreKey(c *api.Request) (api.Reply, error) {
 	var request dfs.ArchivedKey
 	if err := decodeAbout(c, &request, &request.ID); err != nil {
