@@ -34,7 +34,7 @@ type accessFiles struct {
 	certificate atomic.Pointer[tls.Certificate] // as last written; the DataNode reads it at any time
 
 	key         string    // the secret of the admin key that --init makes (firstKey); "" for none
-	known       bool      // the cluster was asked for it
+	keyKnown    bool      // lookUpKey has succeeded at least once
 	hosts       []string  // in the certificate
 	renewed     time.Time // when the certificate was written, and the key looked up
 	clusterTime time.Time // the leader's clock, as last heard before that renewal
@@ -43,15 +43,20 @@ type accessFiles struct {
 // expire makes the next call of renew rewrite the certificate and look up the key.
 func (a *accessFiles) expire() { a.renewed = time.Time{} }
 
-// renew writes the certificate of the gateway, and looks up the key. That is due after renewInterval, when the host
-// names have changed, or when a clock has outdated the certificate. gw is nil until the gateway has started.
-func (a *accessFiles) renew(ctx context.Context, of serverdir.Settings, secret *secretFollower, gw *gateway.Gateway) error {
-	// The age is that by the wall clock, so a certificate of a wrong date is replaced once the clock is set.
+// renew writes the certificate of the gateway, and looks up the key. It does so after renewInterval, when the host
+// names have changed, or when this machine's or the leader's clock has outdated the certificate. gw is nil until the
+// gateway has started.
+func (a *accessFiles) renew(
+	ctx context.Context, settings serverdir.Settings, secret *secretFollower, gw *gateway.Gateway,
+) error {
+	// Round(0) strips the monotonic reading, so that a certificate of a wrong date is replaced once the clock is set.
 	now := a.plan.dataNode.Now().Round(0)
-	hosts := certificateHosts(of, a.config.Addresses(), a.config.S3().Domain)
-	present := credential.Issuer{Now: now, ClusterTime: secret.leader.Time}
+	age := now.Sub(a.renewed)
+	recent := age >= 0 && age < renewInterval
+	hosts := certificateHosts(settings, a.config.Addresses(), a.config.S3().Domain)
+	present := credential.Issuer{Now: now, ClusterTime: secret.reply.Time}
 	outdated := present.Outdates(credential.Issuer{Now: a.renewed, ClusterTime: a.clusterTime})
-	if age := now.Sub(a.renewed); age >= 0 && age < renewInterval && slices.Equal(hosts, a.hosts) && !outdated {
+	if recent && !outdated && slices.Equal(hosts, a.hosts) {
 		return nil
 	}
 	reload := func() error {
@@ -73,10 +78,10 @@ func (a *accessFiles) renew(ctx context.Context, of serverdir.Settings, secret *
 	return nil
 }
 
-// certificateHosts are the names of the gateway: those that the dashboard has too, and those that
-// were given for S3.
-func certificateHosts(of serverdir.Settings, addresses []string, domain string) []string {
-	names := slices.Concat([]string{of.Host, of.Bind}, edge.Hosts(), of.TLSNames, addresses)
+// certificateHosts returns the names for the certificate of the gateway, each once: those of this machine, the shared
+// addresses, and the S3 domain with its subdomains.
+func certificateHosts(settings serverdir.Settings, addresses []string, domain string) []string {
+	names := slices.Concat([]string{settings.Host, settings.Bind}, edge.Hosts(), settings.TLSNames, addresses)
 	if domain != "" {
 		names = append(names, domain, "*."+domain)
 	}
@@ -93,38 +98,40 @@ func certificateHosts(of serverdir.Settings, addresses []string, domain string) 
 func (a *accessFiles) lookUpKey(ctx context.Context) error {
 	operator := admin.New(a.client)
 	keys, err := operator.Keys(ctx)
-	var text string
-	if slices.ContainsFunc(keys, func(k admin.Key) bool {
+	isUsableFirstKey := func(k admin.Key) bool {
 		return k.ID == firstKey && !k.Lost && !k.Disabled && slices.Contains(k.Grants, "admin")
-	}) {
-		text, err = operator.RevealKey(ctx, firstKey)
+	}
+	var secret string
+	if slices.ContainsFunc(keys, isUsableFirstKey) {
+		secret, err = operator.RevealKey(ctx, firstKey)
 	}
 	if err == nil {
-		a.key, a.known = text, true
+		a.key, a.keyKnown = secret, true
 	}
 	return err
 }
 
 // writeEnv writes DIR/env, with the variables that dfs and aws need to reach this server.
 func (a *accessFiles) writeEnv(r *serverdir.Record, members []string) error {
-	var name, bundle string
+	var keyID, caBundle string
 	if a.key != "" {
-		name = firstKey
+		keyID = firstKey
 	}
-	if a.plan.gateway.Gateway.CertFile == "" {
-		bundle = a.dir.File(serverdir.CA)
+	if a.plan.gateway.Gateway.CertFile == "" { // the cluster's CA has issued the certificate
+		caBundle = a.dir.File(serverdir.CA)
 	}
+	ids := slices.Compact([]string{string(r.NameNodeID), string(r.DataNodeID)}) // usually the two are equal
 	return a.dir.WriteEnv([]serverdir.Variable{
 		{Name: arguments.NameNodesVariable, Value: strings.Join(members, ",")},
 		{Name: arguments.MembersFileVariable, Value: a.dir.File(serverdir.Members)},
-		{Name: arguments.ServerIDVariable, Value: strings.Join(slices.Compact([]string{string(r.NameNodeID), string(r.DataNodeID)}), ",")},
+		{Name: arguments.ServerIDVariable, Value: strings.Join(ids, ",")},
 		{Name: arguments.SecretFileVariable, Value: a.plan.secretFile},
 		{Name: "DFS_KEY", Value: a.key},
 		{Name: "AWS_ENDPOINT_URL", Value: a.plan.s3Endpoint},
-		{Name: "AWS_ACCESS_KEY_ID", Value: name},
+		{Name: "AWS_ACCESS_KEY_ID", Value: keyID},
 		{Name: "AWS_SECRET_ACCESS_KEY", Value: a.key},
 		{Name: "AWS_REGION", Value: cmp.Or(a.config.S3().Region, "us-east-1")},
 		{Name: "AWS_DEFAULT_REGION", Value: cmp.Or(a.config.S3().Region, "us-east-1")},
-		{Name: "AWS_CA_BUNDLE", Value: bundle},
+		{Name: "AWS_CA_BUNDLE", Value: caBundle},
 	})
 }

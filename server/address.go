@@ -8,14 +8,14 @@ import (
 	"github.com/dfs-go/dfs-go/server/internal/entry"
 )
 
-// The setting address lists the names and IP addresses under which users reach whichever server
-// holds them. Something else moves them, such as keepalived.
+// The cluster-wide setting "address" lists the shared addresses: names and IP addresses under which users reach
+// whichever server holds them. Another program, such as keepalived, moves them among the servers.
 
-// Addresses returns those of the cluster.
+// Addresses returns the shared addresses of the cluster.
 func (g *gatewayConfig) Addresses() []string { return *g.addresses.Load() }
 
-// shareAddresses has a server with --bind listen on the shared IP addresses, too, on the ports for
-// users that it opens from now on.
+// shareAddresses adds the shared IP addresses to the plan, so that the NameNode and the gateway listen on them too
+// when they next open their ports. A server without --bind listens on all addresses anyway.
 func (s *server) shareAddresses() {
 	bind := s.record.Bind
 	if bind == "" {
@@ -35,7 +35,7 @@ func avoidShared(found string, shared []string) string {
 	return found
 }
 
-// checkNotShared refuses to make an address of the cluster that of one server.
+// checkNotShared refuses a shared address as the host of a single server.
 func checkNotShared(host string, shared []string) error {
 	if slices.Contains(shared, host) {
 		return fmt.Errorf("%s is the address of the whole cluster, and moves among its servers; give this machine's own with --advertise or --bind", host)

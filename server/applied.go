@@ -28,14 +28,14 @@ func isApplied(dir *serverdir.Dir, flags *Config, wanted []string) (bool, error)
 			differing = append(differing, "--"+name)
 		}
 	}
-	if len(differing) > 0 && (flags.init || flags.join+flags.joinFile != "") {
+	if len(differing) > 0 && (flags.init || flags.joinsByToken()) {
 		return false, arguments.Errorf("the server %s has a cluster already, but differs in %s; to change that, leave out --init, --join and --join-file", record.DataNodeID, strings.Join(differing, ", "))
 	}
 	return len(differing) == 0, nil
 }
 
-// checkCluster refuses the token of another cluster than the server's. A --join-file may be gone
-// once it has been used.
+// checkCluster refuses the token of another cluster than the server's. It ignores a --join-file without a valid token,
+// because the file may be gone once it has been used.
 func (f *Config) checkCluster(dir *serverdir.Dir, record *serverdir.Record) error {
 	token := f.token
 	if f.joinFile != "" {
@@ -51,7 +51,7 @@ func (f *Config) checkCluster(dir *serverdir.Dir, record *serverdir.Record) erro
 	return nil
 }
 
-// wouldChange tells whether a start with one of the given flags would change what a server remembers.
+// wouldChange tells whether a start with the named flag, which f has, would change what a server remembers.
 func (f *Config) wouldChange(name string, dir *serverdir.Dir, record *serverdir.Record) bool {
 	disks := record.DataDirs
 	if len(disks) == 0 {
@@ -61,17 +61,22 @@ func (f *Config) wouldChange(name string, dir *serverdir.Dir, record *serverdir.
 	case "data-dir":
 		return slices.ContainsFunc(f.DataDirs, func(path string) bool {
 			kind := f.DataDirKinds[path]
-			return !slices.Contains(disks, path) || kind != "" && kind != record.DataDirKinds[path]
+			changesKind := kind != "" && kind != record.DataDirKinds[path]
+			return !slices.Contains(disks, path) || changesKind
 		})
 	case "drop-data-dir":
 		return slices.ContainsFunc(f.dropDirs, func(path string) bool { return slices.Contains(disks, path) })
 	case "adopt-secret":
 		return true
 	}
-	one := *f
-	one.given = func(flag string) bool { return flag == name || flag == "tls-cert" && name == "tls-key" }
-	if name != "bind" {
-		one.Bind = "" // over would also apply it to the advertised address
+	// For any other flag, apply it alone to the remembered settings, and compare.
+	if name == "tls-key" {
+		name = "tls-cert" // applyTo sets both files when --tls-cert is given
 	}
-	return !reflect.DeepEqual(one.over(record.Settings), record.Settings)
+	alone := *f
+	alone.given = func(flag string) bool { return flag == name }
+	if name != "bind" {
+		alone.Bind = "" // applyTo would copy it to the advertised host, whatever given says
+	}
+	return !reflect.DeepEqual(alone.applyTo(record.Settings), record.Settings)
 }

@@ -27,8 +27,8 @@ func LocalDir() string {
 	return dir
 }
 
-// DirOf returns the directory of the server that a config file is for: the file lies in it, or
-// the local server remembers it as its --config. It returns "" for a file of separate daemons.
+// DirOf returns the directory of the server that a config file is for: either the file lies in that directory, or the
+// local server remembers the file as its --config. It returns "" for a file of separate daemons.
 func DirOf(file string) string {
 	if dir := filepath.Dir(file); serverdir.IsServer(dir) {
 		return dir
@@ -38,7 +38,10 @@ func DirOf(file string) string {
 		return ""
 	}
 	record, err := serverdir.Inspect(roles.Resolve(dir)).Load()
-	if err != nil || record == nil || record.Config == "" || roles.Resolve(record.Config) != roles.Resolve(file) {
+	if err != nil || record == nil {
+		return ""
+	}
+	if record.Config == "" || roles.Resolve(record.Config) != roles.Resolve(file) {
 		return ""
 	}
 	return dir
@@ -76,22 +79,26 @@ func Describe(c *daemon.Console, dir, file string) ([]roles.Description, error) 
 		return nil, err
 	}
 	p := s.plan
-	checked := func() error { return nil } // makePlan has checked the role, or the DataNode's check does
-	nameNode := roles.DescribeNameNode(p.nameNode, p.settings[settings.NameNode], checked)
-	nameNode.ID = "" // unless this server starts with a NameNode
-	if p.hasNameNode(s.record) {
-		nameNode.ID = string(s.record.NameNodeID)
-	}
-	dataNode := roles.DescribeDataNode(p.dataNodeConfig(s.record, nil), p.settings[settings.DataNode], func() error {
+	// Each description carries a check. That of the DataNode covers the NameNode too, and makePlan has checked the
+	// gateway.
+	noCheck := func() error { return nil }
+	checkNodes := func() error {
 		if record == nil { // it has no IDs and no secret yet
 			return nil
 		}
 		if err := s.unlockRoleDirs(s.record.Settings); err != nil {
 			return err
 		}
-		return cmp.Or(s.checkDisks(lookAtDisks(p.dataNode.DataDirs), p.dataNode.DataDirs), s.checkRoles())
-	})
-	gateway := roles.DescribeGateway(&p.gateway, p.settings[settings.Gateway], checked)
+		disks := lookAtDisks(p.dataNode.DataDirs)
+		return cmp.Or(s.checkDisks(disks, p.dataNode.DataDirs), s.checkRoles())
+	}
+	nameNode := roles.DescribeNameNode(p.nameNode, p.settings[settings.NameNode], noCheck)
+	nameNode.ID = "" // unless this server starts with a NameNode
+	if p.startsWithNameNode(s.record) {
+		nameNode.ID = string(s.record.NameNodeID)
+	}
+	dataNode := roles.DescribeDataNode(p.dataNodeConfig(s.record, nil), p.settings[settings.DataNode], checkNodes)
+	gateway := roles.DescribeGateway(&p.gateway, p.settings[settings.Gateway], noCheck)
 	gateway.URL, gateway.SecretFile = p.s3URL, s.secretFile()
 	return []roles.Description{nameNode, dataNode, gateway}, nil
 }

@@ -33,15 +33,16 @@ type gatewayConfig struct {
 	node   string // the name of the server
 	logger hclog.Logger
 
-	cluster   []health.Setting          // as last heard; the directory has a copy, for a start without a leader
-	heard     bool                      // a leader has told the settings since the start
-	version   string                    // of cluster, as the leader names it; "" if it is not known
+	cluster   []health.Setting          // as last fetched; the directory has a copy, for a start without a leader
+	fetched   bool                      // the settings were fetched from a leader since the start
+	version   string                    // the leader's version of those settings, once they are saved; "" if unknown
 	s3        atomic.Pointer[s3.Config] // the S3 settings in force
 	addresses atomic.Pointer[[]string]  // the shared addresses
 	audit     *audit.Log                // nil until the gateway starts
 	protocols *roles.Protocols          // nil until the gateway has started
 }
 
+// newGatewayConfig begins with the copy of the cluster's settings in dir, if there is one.
 func newGatewayConfig(dir *serverdir.Dir, plan *serverPlan, node string, logger hclog.Logger) *gatewayConfig {
 	g := &gatewayConfig{dir: dir, plan: plan, node: node, logger: logger}
 	content, err := owner.ReadFile(dir.File(serverdir.ClusterConfig), maxConfigCopy)
@@ -52,8 +53,10 @@ func newGatewayConfig(dir *serverdir.Dir, plan *serverPlan, node string, logger 
 		logger.Warn("the copy of the cluster's settings cannot be read; they are fetched from the leader", "error", err)
 	}
 	values := g.values()
-	g.s3.Store(new(roles.WithS3Settings(plan.gateway.S3Config, values)))
-	g.addresses.Store(new(clusterconfig.Hosts(values.Text(clusterconfig.Address))))
+	s3Config := roles.WithS3Settings(plan.gateway.S3Config, values)
+	g.s3.Store(&s3Config)
+	addresses := clusterconfig.Hosts(values.Text(clusterconfig.Address))
+	g.addresses.Store(&addresses)
 	return g
 }
 
@@ -65,18 +68,23 @@ func (g *gatewayConfig) values() *clusterconfig.Values {
 	return clusterconfig.ValuesOn(g.node, g.plan.local.Load(), g.cluster)
 }
 
-// prepare gives a gateway that is about to start its settings.
+// prepare gives a gateway that is about to start its audit log and its S3 settings.
 func (g *gatewayConfig) prepare(protocols *roles.Protocols) (err error) {
-	if protocols.Gateway.AuditFile == "" {
+	if protocols.Gateway.AuditFile == "" { // the log stays off unless the cluster's settings turn it on, in apply
 		g.audit = audit.Standby(g.dir.File(serverdir.GatewayAudit), protocols.Gateway.Logger)
-	} else if g.audit, err = audit.Open(protocols.Gateway.AuditFile, audit.DefaultSize, protocols.Gateway.Logger); err != nil {
-		return err
+	} else {
+		g.audit, err = audit.Open(protocols.Gateway.AuditFile, audit.DefaultSize, protocols.Gateway.Logger)
+		if err != nil {
+			return err
+		}
 	}
-	protocols.Gateway.AuditLog, protocols.S3Config = g.audit, *g.S3()
+	protocols.Gateway.AuditLog = g.audit
+	protocols.S3Config = *g.S3()
 	return g.apply()
 }
 
-// follow fetches the settings unless it has that version of them, and puts them into force.
+// follow fetches the cluster's settings and saves a copy, unless it has that version of them. Either way it puts the
+// settings into force, because SIGHUP may have changed the local values.
 func (g *gatewayConfig) follow(ctx context.Context, c *client.Client, version string) error {
 	if version != "" && version == g.version {
 		return g.apply()
@@ -85,7 +93,8 @@ func (g *gatewayConfig) follow(ctx context.Context, c *client.Client, version st
 	if err != nil {
 		return err
 	}
-	g.heard = true
+	g.fetched = true
+	// Keep only the settings that are known and meant for servers.
 	g.cluster = slices.DeleteFunc(config.Settings, func(s health.Setting) bool {
 		key, err := clusterconfig.Lookup(s.Key)
 		return err != nil || key.Role != clusterconfig.Server
@@ -103,7 +112,8 @@ func (g *gatewayConfig) follow(ctx context.Context, c *client.Client, version st
 // apply puts the present values into force: shared addresses, the audit log, and the settings of S3.
 func (g *gatewayConfig) apply() error {
 	values := g.values()
-	g.addresses.Store(new(clusterconfig.Hosts(values.Text(clusterconfig.Address))))
+	addresses := clusterconfig.Hosts(values.Text(clusterconfig.Address))
+	g.addresses.Store(&addresses)
 	if g.audit != nil {
 		g.audit.Configure(values.Bool(clusterconfig.GatewayAudit), audit.DefaultSize)
 	}

@@ -19,15 +19,15 @@ import (
 // diskRegistry keeps the changes of 'dfs admin disk' in the record of a running server.
 type diskRegistry struct{ *server }
 
-// diskSettings is what the DataNode needs to know of its directories besides their names.
+// diskSettings returns what the DataNode needs to know of its directories besides their names.
 func (s *server) diskSettings() chunkstore.DirSettings {
 	kinds := make(map[string]disk.Kind)
-	for dir, kind := range s.record.DataDirKinds {
-		if kind := disk.Kind(kind); kind == disk.SSD || kind == disk.HDD {
+	for dir, text := range s.record.DataDirKinds {
+		if kind := disk.Kind(text); kind == disk.SSD || kind == disk.HDD {
 			kinds[dir] = kind
 		}
 	}
-	// Any server may get a NameNode.
+	// MetaDir names the disk of the Raft log. It is set also without a NameNode, because any server may get one later.
 	return chunkstore.DirSettings{Kinds: kinds, Draining: s.record.Draining, MetaDir: s.dir.Path, Registry: diskRegistry{s}}
 }
 
@@ -46,8 +46,10 @@ func (r diskRegistry) Add(ctx context.Context, dir string, kind disk.Kind) error
 		if !slices.Contains(record.DataDirs, dir) {
 			record.DataDirs = append(slices.Clip(record.DataDirs), dir)
 		}
-		one := []string{dir}
-		record.Draining, record.Removed, record.IgnoredDataDirs = without(record.Draining, one), without(record.Removed, one), without(record.IgnoredDataDirs, one)
+		added := []string{dir}
+		record.Draining = without(record.Draining, added)
+		record.Removed = without(record.Removed, added)
+		record.IgnoredDataDirs = without(record.IgnoredDataDirs, added)
 		if kind != "" {
 			setKinds(record, map[string]string{dir: string(kind)})
 		}
@@ -71,13 +73,14 @@ func (r diskRegistry) Remove(ctx context.Context, dir string) error {
 // recordRemoved takes dir out of the record, and lists it among the latest removed ones. If --data-dir names it,
 // that flag is ignored from now on.
 func recordRemoved(record *serverdir.Record, dir string, flags *Config) {
-	record.DataDirs, record.Draining = without(record.DataDirs, []string{dir}), without(record.Draining, []string{dir})
+	record.DataDirs = without(record.DataDirs, []string{dir})
+	record.Draining = without(record.Draining, []string{dir})
 	record.Removed = with(record.Removed, dir)
 	record.Removed = record.Removed[max(0, len(record.Removed)-chunkstore.MaxDirs):]
 	if slices.Contains(flags.DataDirs, dir) {
 		record.IgnoredDataDirs = with(record.IgnoredDataDirs, dir)
 	}
-	setKinds(record, nil)
+	setKinds(record, nil) // forgets the kind of dir
 }
 
 // WasRemoved implements chunkstore.Registry.
@@ -119,7 +122,7 @@ func (r diskRegistry) lock(ctx context.Context) error {
 	return nil
 }
 
-// with returns the directories with one of them at the end.
+// with returns a copy of dirs in which last is moved or added to the end.
 func with(dirs []string, last string) []string { return append(without(dirs, []string{last}), last) }
 
 // setKinds notes the kinds of some directories, and forgets those of directories that are not in use.
@@ -127,6 +130,8 @@ func setKinds(record *serverdir.Record, given map[string]string) {
 	kinds := make(map[string]string)
 	maps.Copy(kinds, record.DataDirKinds)
 	maps.Copy(kinds, given)
-	maps.DeleteFunc(kinds, func(dir, _ string) bool { return len(record.DataDirs) > 0 && !slices.Contains(record.DataDirs, dir) })
+	if len(record.DataDirs) > 0 { // an empty list stands for DIR/data, whose kind must stay
+		maps.DeleteFunc(kinds, func(dir, _ string) bool { return !slices.Contains(record.DataDirs, dir) })
+	}
 	record.DataDirKinds = kinds
 }

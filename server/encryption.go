@@ -29,13 +29,14 @@ func (f *Config) checkMasterKey(set *pflag.FlagSet) (err error) {
 	return err
 }
 
-// unlockServerDir reads the master key, unless file is "", and comes before anything else looks at dir.
-func unlockServerDir(dir, file string) (*encryption.Keyring, error) {
+// unlockServerDir returns a keyring with the master key in keyFile ("" for none), with which it has unlocked dir. It
+// must run before anything else looks at dir.
+func unlockServerDir(dir, keyFile string) (*encryption.Keyring, error) {
 	dir, err := filepath.Abs(dir) // the keyring is asked about it under this name
 	if err != nil {
 		return nil, err
 	}
-	keyring := encryption.NewServerKeyring(file, dir)
+	keyring := encryption.NewServerKeyring(keyFile, dir)
 	if err := keyring.Load(); err != nil {
 		return nil, err
 	}
@@ -52,17 +53,20 @@ func (s *serverSetup) unlockRoleDirs(settings serverdir.Settings) error {
 		return err
 	}
 	dirs := s.dataDirs(settings)
-	return s.dir.Keyring.UnlockDisks(slices.Concat(dirs, without(s.flags.DataDirs, dirs)), s.logger)
+	added := without(s.flags.DataDirs, dirs)
+	return s.dir.Keyring.UnlockDisks(slices.Concat(dirs, added), s.logger)
 }
 
 // chooseRequirement decides at the first start whether encryption at rest is required: the cluster requires it
 // already, or --init has a master key. It must run before the secret is written.
 func (s *serverSetup) chooseRequirement(found *entry.Cluster) error {
-	s.record.RequiresEncryption = found.EncryptionRequired || s.flags.init && s.flags.masterKey != ""
+	foundsEncrypted := s.flags.init && s.flags.masterKey != ""
+	s.record.RequiresEncryption = found.EncryptionRequired || foundsEncrypted
 	return s.checkRequirement()
 }
 
-// checkRequirement refuses a plain directory of a server whose cluster requires encryption.
+// checkRequirement tells the keyring if the cluster requires encryption, and then refuses a server directory that is
+// not encrypted.
 func (s *serverSetup) checkRequirement() error {
 	if s.record.RequiresEncryption {
 		s.dir.Keyring.SetRequired()
@@ -70,26 +74,26 @@ func (s *serverSetup) checkRequirement() error {
 	return s.dir.Keyring.CheckRequired(s.dir.Path)
 }
 
-// planRequirement hands the keyring to the roles, and has the NameNode set the requirement during a first start. It
-// cannot restrict that to a founder, because Record.Founder is not set yet. That does no harm: the cluster of any
-// other new server has the requirement already.
+// planRequirement hands the keyring to the roles. During a first start that requires encryption, it also has the
+// NameNode store that requirement in the cluster. Only a founder needs to, but Record.Founder is not set yet. For a
+// server that joins it changes nothing, because its cluster has the requirement already.
 func (s *serverSetup) planRequirement(p *serverPlan) {
 	p.nameNode.Keyring, p.dataNode.Keyring = s.dir.Keyring, s.dir.Keyring
 	p.nameNode.RequireEncryption = s.record.RequiresEncryption && !s.record.Welcomed
 	if s.record.RequiresEncryption {
-		p.gateway.S3Config.DisksEncrypted = true // also before it has heard from a leader
+		p.gateway.S3Config.DisksEncrypted = true // so the gateway knows it before it has heard from a leader
 	}
 }
 
-// followRequirement records that the cluster requires encryption.
+// followRequirement saves in the record that the cluster requires encryption, once the leader says so.
 func (s *server) followRequirement(group admin.Group) error {
 	if !group.EncryptionRequired || s.record.RequiresEncryption {
 		return nil
 	}
 	s.dir.Keyring.SetRequired()
-	learnt := *s.record
-	learnt.RequiresEncryption = true
-	if err := s.dir.Save(&learnt); err != nil {
+	updated := *s.record // a copy, so that the next round retries if Save fails
+	updated.RequiresEncryption = true
+	if err := s.dir.Save(&updated); err != nil {
 		return err
 	}
 	s.record.RequiresEncryption = true

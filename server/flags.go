@@ -27,7 +27,8 @@ type Config struct {
 	stored     []string // those of them that come from 'dfs server next-start'
 	overridden []string // those of the command line that the stored ones have replaced
 
-	dir, id, join, joinFile, peerList string // see Define for these and the next
+	// The values of the flags of these names, which Define describes.
+	dir, id, join, joinFile, peerList string
 	logLevel, logFormat               string
 	init, quiet, adoptSecret          bool
 
@@ -65,18 +66,21 @@ func (f *Config) Define(set *pflag.FlagSet) {
 
 // Check validates and normalizes the flags, and reads the global ones.
 func (f *Config) Check(set *pflag.FlagSet) (err error) {
-	f.given, f.arguments = set.Changed, givenArguments(set)
-	f.SecretFile, f.quiet = set.Lookup("secret-file").Value.String(), set.Lookup("quiet").Value.String() == "true"
+	f.given = set.Changed
+	f.arguments = givenArguments(set)
+	f.SecretFile = set.Lookup("secret-file").Value.String()
+	f.quiet = set.Lookup("quiet").Value.String() == "true"
+	foundsWithoutVote := f.init && f.Voters == 0
 	switch {
 	case f.given("port-base") && (f.PortBase < 1 || f.PortBase > entry.MaxPortBase):
 		return arguments.Errorf("--port-base is %d and must be from 1 to %d", f.PortBase, entry.MaxPortBase)
-	case f.Voters < 0 || f.Voters > member.MaxPeers || f.Voters == 0 && f.init:
+	case f.Voters < 0 || f.Voters > member.MaxPeers || foundsWithoutVote:
 		return arguments.Errorf("--voters is %d and must be from 0 to %d, and not 0 with --init", f.Voters, member.MaxPeers)
 	case dfs.CheckLogLevel(f.logLevel) != nil:
 		return arguments.Errorf("--log-level cannot be %q: choose trace, debug, info, warn or error", f.logLevel)
 	case f.given("namenodes") || f.given("cluster"):
 		return arguments.Errorf("--namenodes and --cluster have no effect here: a server finds its cluster by --join or --peers")
-	case f.SecretFile != "" && f.join+f.joinFile != "":
+	case f.SecretFile != "" && f.joinsByToken():
 		return arguments.Errorf("--secret-file has no effect with a token, which fetches the secret; use it with --peers")
 	}
 	if err := f.checkPaths(); err != nil {
@@ -84,25 +88,33 @@ func (f *Config) Check(set *pflag.FlagSet) (err error) {
 	}
 	if f.join != "" {
 		token, err := arguments.Named("--join", credential.ParseToken, f.join)
-		if f.token = &token; err != nil {
+		f.token = &token
+		if err != nil {
 			return err
 		}
 	}
 	for _, text := range arguments.SplitList(f.peerList) {
 		peer, err := arguments.Named("--peers", entry.ParsePeer, text)
-		if f.peers = append(f.peers, peer); err != nil {
+		f.peers = append(f.peers, peer)
+		if err != nil {
 			return err
 		}
 	}
 	return cmp.Or(
-		f.checkFront(), f.checkMasterKey(set),
-		roles.CheckLogFormat("--log-format", f.logFormat), roles.CheckEach("--id", dfs.ParseNodeID, f.id),
-		normalize("--bind", parseBind, &f.Bind), normalize("--advertise", entry.ParseHost, &f.Host), normalizeAll("--tls-name", entry.ParseHost, f.TLSNames),
-		normalize("--secret-file", filepath.Abs, &f.SecretFile), normalize("--config", filepath.Abs, &f.Config),
+		f.checkFront(),
+		f.checkMasterKey(set),
+		roles.CheckLogFormat("--log-format", f.logFormat),
+		roles.CheckEach("--id", dfs.ParseNodeID, f.id),
+		normalize("--bind", parseBind, &f.Bind),
+		normalize("--advertise", entry.ParseHost, &f.Host),
+		normalizeAll("--tls-name", entry.ParseHost, f.TLSNames),
+		normalize("--secret-file", filepath.Abs, &f.SecretFile),
+		normalize("--config", filepath.Abs, &f.Config),
 	)
 }
 
-// parseBind returns "" for all addresses.
+// parseBind returns the IP address of --bind in canonical form. It returns "", which stands for all addresses, for
+// 'none', 0.0.0.0 and ::.
 func parseBind(text string) (string, error) {
 	ip, err := netip.ParseAddr(strings.Trim(text, "[]"))
 	if text == forget || ip.IsUnspecified() {
@@ -129,16 +141,18 @@ func normalizeAll(name string, parse func(string) (string, error), values []stri
 	return err
 }
 
-// over returns the remembered settings s, overridden by the flags that were given. For the disks, see changeDisks.
-func (f *Config) over(s serverdir.Settings) serverdir.Settings {
-	override(f.Bind != "" && s.Host == s.Bind, &s.Host, f.Bind) // --advertise follows --bind, as its default
+// applyTo returns the remembered settings s, overridden by the flags that were given. For the disks, see changeDisks.
+func (f *Config) applyTo(s serverdir.Settings) serverdir.Settings {
+	if f.Bind != "" && s.Host == s.Bind { // a server that has advertised its --bind advertises the new one
+		s.Host = f.Bind
+	}
 	override(f.given("bind"), &s.Bind, f.Bind)
 	override(f.given("advertise"), &s.Host, f.Host)
 	override(f.given("port-base"), &s.PortBase, f.PortBase)
 	override(f.given("secret-file"), &s.SecretFile, f.SecretFile)
 	override(f.given("config"), &s.Config, f.Config)
 	override(f.given("tls-name"), &s.TLSNames, f.TLSNames)
-	f.overFront(&s)
+	f.applyFrontTo(&s)
 	override(f.given("voters"), &s.Voters, f.Voters)
 	return s
 }
@@ -149,8 +163,11 @@ func override[T any](given bool, setting *T, value T) {
 	}
 }
 
-// enters tells whether the flags say how a new server gets its cluster.
-func (f *Config) enters() bool {
+// joinsByToken tells whether --join or --join-file is given.
+func (f *Config) joinsByToken() bool { return f.join != "" || f.joinFile != "" }
+
+// hasEntryFlag tells whether one of EntryFlags says how a new server gets its cluster.
+func (f *Config) hasEntryFlag() bool {
 	return f.init || f.token != nil || f.joinFile != "" || len(f.peers) > 0
 }
 
@@ -161,7 +178,7 @@ func (f *Config) peerURLs() (urls []string) {
 	return urls
 }
 
-// checkID refuses another name than the server has.
+// checkID refuses an --id that is neither of the server's two IDs.
 func (f *Config) checkID(dir *serverdir.Dir, r *serverdir.Record) error {
 	if f.id != "" && dfs.NodeID(f.id) != r.DataNodeID && dfs.NodeID(f.id) != r.NameNodeID {
 		return arguments.Errorf("%s belongs to the server %s, and an ID cannot be changed; leave --id out", dir.Path, r.DataNodeID)

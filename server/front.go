@@ -21,13 +21,14 @@ import (
 	"github.com/dfs-go/dfs-go/server/serverdir"
 )
 
-// This file is how a server meets users: its certificate, its proxies, and the ports that it
-// serves without a NameNode or a quorum.
+// The front of a server is what its users meet: its certificate, its trusted proxies, and the ports that it serves
+// even without a NameNode or a quorum.
 
 // leaderGrace is how long a starting server waits for a leader before it opens its gateway without one.
 const leaderGrace = 3 * time.Second
 
-// forget is the value that clears a remembered flag. An empty one may be an unset variable of a script.
+// forget is the value that clears a remembered flag. "" is not used for that, because it may come from an unset
+// variable in a script.
 const forget = "none"
 
 func (f *Config) addFrontFlags(set *pflag.FlagSet) {
@@ -38,6 +39,7 @@ func (f *Config) addFrontFlags(set *pflag.FlagSet) {
 	set.BoolVar(&f.encrypt, "encrypt-traffic", true, "a new cluster sends chunks over TLS; later, change that with 'dfs admin config set encrypt-traffic'")
 }
 
+// checkFront validates and normalizes the flags of addFrontFlags.
 func (f *Config) checkFront() error {
 	if f.TLSCert == forget {
 		f.TLSCert = ""
@@ -57,28 +59,31 @@ func (f *Config) checkFront() error {
 		}
 		return filepath.Abs(path)
 	}
-	f.TrustedProxies = arguments.SplitList(strings.Join(f.TrustedProxies, ","))
+	f.TrustedProxies = arguments.SplitList(strings.Join(f.TrustedProxies, ",")) // each value may be a list
 	_, err := roles.ParseProxies("--"+roles.TrustedProxyFlag, f.TrustedProxies...)
 	return cmp.Or(err, normalize("--tls-cert", absolute, &f.TLSCert), normalize("--tls-key", absolute, &f.TLSKey),
 		normalize("--dashboard-url", dfs.ParseDashboardURL, &f.DashboardURL))
 }
 
-func (f *Config) overFront(s *serverdir.Settings) {
+// applyFrontTo overrides s by those flags of addFrontFlags that were given.
+func (f *Config) applyFrontTo(s *serverdir.Settings) {
 	override(f.given("tls-cert"), &s.TLSCert, f.TLSCert)
-	override(f.given("tls-cert"), &s.TLSKey, f.TLSKey)
+	override(f.given("tls-cert"), &s.TLSKey, f.TLSKey) // --tls-cert=none forgets the key too
 	override(f.given("dashboard-url"), &s.DashboardURL, f.DashboardURL)
 	override(f.given(roles.TrustedProxyFlag), &s.TrustedProxies, f.TrustedProxies)
 }
 
-// planFront gives the gateway and the dashboard one certificate and one list of proxies: those of
-// the server's flags, or else those of the gateway's settings. The NameNode may have its own.
+// planFront sets the certificate and the trusted proxies of the gateway and of the NameNode, which serves the
+// dashboard. The server's flags apply to both roles. Without a flag, each role keeps its own setting, and a NameNode
+// that has none takes the gateway's. planFront also sets the URL of the dashboard, and p.s3Endpoint.
 func (s *serverSetup) planFront(p *serverPlan) error {
 	gateway, nameNode := &p.gateway.Gateway, &p.nameNode
 	nameNode.DashboardURL = cmp.Or(s.record.DashboardURL, nameNode.DashboardURL)
 	if s.record.TLSCert != "" {
 		gateway.CertFile, gateway.KeyFile = s.record.TLSCert, s.record.TLSKey
 	}
-	if s.record.TLSCert != "" || nameNode.CertFile+nameNode.KeyFile == "" {
+	nameNodeHasOwn := nameNode.CertFile != "" || nameNode.KeyFile != ""
+	if s.record.TLSCert != "" || !nameNodeHasOwn {
 		nameNode.CertFile, nameNode.KeyFile = gateway.CertFile, gateway.KeyFile
 	}
 	proxies, err := roles.ParseProxies("--"+roles.TrustedProxyFlag, s.record.TrustedProxies...)
@@ -91,12 +96,19 @@ func (s *serverSetup) planFront(p *serverPlan) error {
 	if len(proxies) > 0 || len(nameNode.TrustedProxies) == 0 {
 		nameNode.TrustedProxies = gateway.TrustedProxies
 	}
-	p.s3Endpoint = p.s3URL // unless the operator's certificate needs another name: see below
+	return s.planS3Endpoint(p)
+}
+
+// planS3Endpoint sets the URL under which S3 is announced. That is p.s3URL, unless the operator's own certificate
+// needs another host name.
+func (s *serverSetup) planS3Endpoint(p *serverPlan) error {
+	gateway := &p.gateway.Gateway
+	p.s3Endpoint = p.s3URL
 	if gateway.CertFile == "" {
 		return nil
 	}
 	certificate, err := edge.LoadCertFiles(gateway.CertFile, gateway.KeyFile)
-	if err != nil && s.record.TLSCert == "" {
+	if err != nil && s.record.TLSCert == "" { // the files come from the gateway's settings, not from flags
 		return p.settings[settings.Gateway].Locate(err)
 	}
 	if err != nil {
@@ -113,16 +125,16 @@ func (s *serverSetup) planFront(p *serverPlan) error {
 }
 
 // serveFront runs at the end of each round, and starts what needs no leader: the relay, and the gateway if no
-// leader has responded and canServeAlone allows it. Failure is the error of the round.
-func (s *server) serveFront(ctx context.Context, failure error) error {
-	if !s.serving && dfs.Unanswered(failure) && s.canServeAlone() {
+// leader has responded and canServeAlone allows it.
+func (s *server) serveFront(ctx context.Context, roundErr error) error {
+	if !s.serving && dfs.Unanswered(roundErr) && s.canServeAlone() {
 		s.logger.Info("the cluster has no leader yet; the gateway starts without one")
-		return errors.Join(s.startGateway(ctx, false), s.startRelay(ctx))
+		return errors.Join(s.startGateway(ctx, withoutLeader), s.startRelay(ctx))
 	}
 	return s.startRelay(ctx)
 }
 
-// startRelay answers on the port of the NameNode if that does not run.
+// startRelay starts the relay on the NameNode's port, unless this server has a NameNode.
 func (s *server) startRelay(ctx context.Context) error {
 	if s.voter.hasNameNode() {
 		return nil
@@ -130,7 +142,8 @@ func (s *server) startRelay(ctx context.Context) error {
 	return s.relay.start(ctx)
 }
 
-// canServeAlone tells whether the gateway has all that it would otherwise get from a leader.
+// canServeAlone tells whether the gateway may start without a leader: leaderGrace is over, and an earlier start has
+// left the SFTP host key and the certificate that it needs.
 func (s *server) canServeAlone() bool {
 	if !s.record.Welcomed || time.Since(s.began) < leaderGrace || s.lacksHostKey() {
 		return false

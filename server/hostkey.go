@@ -26,18 +26,20 @@ func (s *server) usesClusterHostKey() bool {
 	return s.plan.gateway.SFTP != "" && !s.plan.settings[settings.Gateway].Set.Changed("sftp-host-key")
 }
 
+// lacksHostKey tells whether this server needs the cluster's host key, and has no host key file yet.
 func (s *server) lacksHostKey() bool {
 	_, err := os.Stat(s.plan.gateway.SFTPConfig.HostKeyFile)
 	return s.usesClusterHostKey() && errors.Is(err, fs.ErrNotExist)
 }
 
-// fetchHostKey gives a server without a host key that of the cluster. One that has another keeps it,
-// because its clients would refuse a change.
+// fetchHostKey writes the cluster's host key to the host key file, unless that file exists. A server with a different
+// host key keeps it, because its clients would refuse a change.
 func (s *server) fetchHostKey(ctx context.Context) error {
 	if !s.usesClusterHostKey() {
 		return nil
 	}
-	operator, file := admin.New(s.client), s.plan.gateway.SFTPConfig.HostKeyFile
+	operator := admin.New(s.client)
+	file := s.plan.gateway.SFTPConfig.HostKeyFile
 	if s.lacksHostKey() {
 		_, err := operator.AddKey(ctx, admin.Key{ID: hostKeyName})
 		if err != nil && !errors.Is(err, client.ErrExists) {
@@ -50,9 +52,10 @@ func (s *server) fetchHostKey(ctx context.Context) error {
 	}
 	i := slices.IndexFunc(keys, func(k admin.Key) bool { return k.ID == hostKeyName })
 	if i < 0 {
-		return nil // all servers are older than the shared host key
+		return nil // this server has a host key file, and no server has needed the cluster's key yet
 	}
-	if keys[i].Maker != "" || keys[i].Lost || len(keys[i].Grants) > 0 {
+	belongsToUser := keys[i].Maker != "" || len(keys[i].Grants) > 0
+	if keys[i].Lost || belongsToUser {
 		s.logger.Warn("this server has a host key of its own for SFTP, because the key " + hostKeyName + " is lost or belongs to a user; remove that key, and then " + file)
 		return nil
 	}
@@ -64,7 +67,8 @@ func (s *server) fetchHostKey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	same, err := sftp.OfferHostKey(file, sha256.Sum256(append([]byte("dfs-go ssh host key "), key.Secret[:]...)))
+	keySeed := sha256.Sum256(append([]byte("dfs-go ssh host key "), key.Secret[:]...))
+	same, err := sftp.OfferHostKey(file, keySeed)
 	if err == nil && !same {
 		s.logger.Warn("this server keeps its host key for SFTP, which is not the cluster's; to change it, remove the file and restart", "file", file)
 	}

@@ -14,14 +14,14 @@ type pendingLoad struct {
 	node   *namenode.NameNode
 	ctx    context.Context
 	cancel context.CancelFunc // ends the load
-	first  bool               // it has begun with the server
+	first  bool               // the load has begun at the start of the server, not in a later round
 
 	done chan struct{}
 	err  error // of Open; set before done is closed
 }
 
-// beginLoad calls wake when the load has succeeded, and end if it stalls. A failure waits for the next
-// round, because that round may begin another load.
+// beginLoad starts to open node. It calls end if the load stalls, and wake when the load has succeeded. A failure does
+// not wake the main loop, because the next round may begin another load, which would then be retried without a pause.
 func beginLoad(ctx context.Context, node *namenode.NameNode, end func(error), wake func()) *pendingLoad {
 	l := &pendingLoad{node: node, done: make(chan struct{})}
 	l.ctx, l.cancel = context.WithCancel(context.WithoutCancel(ctx))

@@ -16,8 +16,8 @@ import (
 // minioSystemDir lies in each of MinIO's data directories.
 const minioSystemDir = ".minio.sys"
 
-// refuseMinIOData comes before anything is written. A server there would look empty, and its directory
-// data could be one of MinIO's buckets.
+// refuseMinIOData refuses a first start in a directory that holds MinIO's data. The server would look empty there, and
+// its subdirectory "data" could be one of MinIO's buckets. It must run before anything is written.
 func (f *Config) refuseMinIOData() error {
 	if serverdir.IsServer(f.dir) {
 		return nil
@@ -42,7 +42,7 @@ var minioVariables = []struct{ theirs, ours string }{
 	{"MINIO_DEFAULT_BUCKETS", bucketsVariable},
 }
 
-// warnOfMinIOVariables names those that are set in place of ours. No value is logged.
+// warnOfMinIOVariables warns of each MinIO variable that is set in place of ours. No value is logged.
 func warnOfMinIOVariables(logger hclog.Logger) {
 	for _, v := range minioVariables {
 		if os.Getenv(v.theirs) != "" && os.Getenv(v.ours) == "" {

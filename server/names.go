@@ -23,7 +23,8 @@ const (
 	maxNamesFile = 1 << 20          // bytes
 )
 
-// restoreNames lets a server that starts during an outage of DNS find the others.
+// restoreNames loads the IP addresses that keepNames has saved, so that a server that starts during an outage of DNS
+// finds the others.
 func (s *server) restoreNames() {
 	var addresses map[string][]string
 	content, err := owner.ReadFile(s.dir.File(serverdir.Addresses), maxNamesFile)
@@ -36,29 +37,32 @@ func (s *server) restoreNames() {
 	network.ServerNames.Restore(addresses)
 }
 
-// keepNames remembers where the names of all servers lead, until ctx ends. It has nothing to do while
-// this server and all voters go by IP addresses.
+// keepNames resolves the host names of all servers again and again, and saves their IP addresses, until ctx ends. It
+// has nothing to do while this server and all voters go by IP addresses.
 func (s *server) keepNames(ctx context.Context) {
 	names := network.ServerNames
-	var others []string // the URLs of all DataNodes, as last heard
-	saved := ""
+	var dataNodeURLs []string // as last heard
+	saved := ""               // what the file was last given
 	began := time.Now()
 	for ok := true; ok; ok = dfs.Sleep(ctx, namesPause) == nil {
-		voters := namesIn(append(slices.Clone(*s.members.Load()), s.plan.self.URL()))
-		if len(voters)+len(names.Addresses())+len(names.Unresolved()) == 0 {
+		urls := append(slices.Clone(*s.members.Load()), s.plan.self.URL())
+		hosts := namesIn(urls) // of the voters and of this server
+		tracked := len(names.Addresses()) + len(names.Unresolved())
+		if len(hosts) == 0 && tracked == 0 {
 			continue
 		}
 		nodes, err := admin.New(s.client).Nodes(ctx)
-		if err == nil { // without a leader, all names stay
-			others = nil
+		if err == nil {
+			dataNodeURLs = nil
 			for _, n := range nodes {
-				others = append(others, n.URL)
-			}
-			if time.Since(began) > namesGrace {
-				names.Retain(slices.Concat(voters, namesIn(others)))
+				dataNodeURLs = append(dataNodeURLs, n.URL)
 			}
 		}
-		names.Refresh(ctx, slices.Compact(slices.Sorted(slices.Values(slices.Concat(voters, namesIn(others))))))
+		hosts = append(hosts, namesIn(dataNodeURLs)...)
+		if err == nil && time.Since(began) > namesGrace { // without a leader, no name is forgotten
+			names.Retain(hosts)
+		}
+		names.Refresh(ctx, sortedUnique(hosts))
 		content, err := json.Marshal(names.Addresses())
 		if err == nil && string(content) != saved {
 			err = durable.Replace(s.dir.File(serverdir.Addresses), content)

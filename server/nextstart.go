@@ -32,17 +32,18 @@ var (
 // NextStart is what a directory stores for the next start of its server.
 type NextStart struct {
 	Dir     string
-	Flags   []string // each like --name=value, without a token
-	Changed *bool    // nil unless a change was asked for
+	Flags   []string // each like --name=value; the token of --join is masked
+	Changed *bool    // whether the stored flags have changed; nil if they were only read
 }
 
 // SetNextStart stores the given flags for the next start, or with cancel removes the stored ones.
-// With neither, it only reads them. With ifNotExists it stores nothing that the server works with already.
+// With neither, it only reads them. With ifNotExists it stores nothing if the server already runs with these flags.
+// It returns what is stored afterwards, or with --quiet a zero NextStart.
 func SetNextStart(flags *Config, cancel, ifNotExists bool) (NextStart, error) {
 	if err := flags.refuseMinIOData(); err != nil {
 		return NextStart{}, err
 	}
-	wanted := withoutFlags(flags.arguments, "dir", "master-key", "quiet")
+	wanted := withoutFlags(flags.arguments, "dir", "master-key", "quiet") // those three are for this command itself
 	if cancel && len(wanted) > 0 {
 		return NextStart{}, arguments.Errorf("--cancel takes no flags to store")
 	}
@@ -64,15 +65,18 @@ func SetNextStart(flags *Config, cancel, ifNotExists bool) (NextStart, error) {
 	stored, err := dir.NextStart()
 	next := NextStart{Dir: dir.Path, Flags: withoutToken(stored)}
 	if cancel || len(wanted) > 0 {
-		next.Changed = new(unreadable != nil || !slices.Equal(stored, before))
+		changed := unreadable != nil || !slices.Equal(stored, before) // an unreadable file was replaced or removed
+		next.Changed = &changed
 	}
 	return next, err
 }
 
+// storeNextStart stores wanted, which are the arguments of flags, unless they would make the next start fail.
 func storeNextStart(dir *serverdir.Dir, flags *Config, wanted []string, ifNotExists bool) error {
 	for _, argument := range wanted {
 		name, value := splitFlag(argument)
-		if slices.Contains(storedPaths, name) && value != forget && !filepath.IsAbs(strings.TrimSpace(value)) {
+		isPath := slices.Contains(storedPaths, name) && value != forget
+		if isPath && !filepath.IsAbs(strings.TrimSpace(value)) {
 			return arguments.Errorf("--%s: write %.200q as a full path, because the server starts in another directory", name, value)
 		}
 	}
@@ -90,23 +94,25 @@ func storeNextStart(dir *serverdir.Dir, flags *Config, wanted []string, ifNotExi
 	return dir.SetNextStart(wanted)
 }
 
-// checkAgainstRecord refuses flags that do not fit what the directory is.
+// checkAgainstRecord refuses flags that do not fit the directory: a new one needs one of EntryFlags, and an existing
+// server can change neither its cluster nor its ID.
 func checkAgainstRecord(dir *serverdir.Dir, flags *Config) error {
 	record, err := dir.Load()
 	switch {
-	case record == nil && flags.enters(): // the start explains a damaged record
+	case record == nil && flags.hasEntryFlag(): // also with an error: the start itself reports a damaged record
 		return nil
 	case err != nil:
 		return err
 	case record == nil:
 		return arguments.Errorf("%s is not the directory of a server; check --dir, or add --init, --join, --join-file or --peers for a first start", dir.Path)
-	case record.Welcomed && (flags.init || flags.join+flags.joinFile != ""):
+	case record.Welcomed && (flags.init || flags.joinsByToken()):
 		return arguments.Errorf("%s belongs to the server %s, which has a cluster already; leave out --init, --join and --join-file", dir.Path, record.DataNodeID)
 	}
 	return flags.checkID(dir, record)
 }
 
-// checkAgainstMachine refuses an address or a file that is not there. A start waits for --join-file.
+// checkAgainstMachine refuses an address or a file that this machine lacks. It does not check --join-file, because a
+// start waits for that file.
 func checkAgainstMachine(flags *Config) error {
 	if entry.IsForeignIP(flags.Bind) {
 		return arguments.Errorf("--bind: %s is not an address of this machine", flags.Bind)
@@ -129,7 +135,7 @@ func checkAgainstMachine(flags *Config) error {
 	return nil
 }
 
-// explainStored adds the way out to the failure of a start, while the directory has stored flags.
+// explainStored adds to the failure of a start which flags the directory has stored, if any, and how to remove them.
 func explainStored(failure error, dir *serverdir.Dir) error {
 	if failure == nil {
 		return nil
@@ -165,7 +171,7 @@ func withoutFlags(flags []string, names ...string) []string {
 	})
 }
 
-// newFlagSet has the flags of a server, with the global ones that it reads.
+// newFlagSet returns a set, bound to flags, with the flags of a server and the global ones that Config.Check reads.
 func newFlagSet(flags *Config) *pflag.FlagSet {
 	set := pflag.NewFlagSet("server", pflag.ContinueOnError)
 	set.SetOutput(io.Discard)
@@ -208,24 +214,28 @@ func withNextStart(given *Config, dir *serverdir.Dir) (*Config, error) {
 	if err != nil || len(stored) == 0 {
 		return given, err
 	}
-	var overridden []string
+	var replaced []string // the names of the flags that are taken off the command line
 	for _, argument := range stored {
 		name, _ := splitFlag(argument)
-		if slices.Contains(EntryFlags, name) {
-			overridden = append(overridden, EntryFlags...)
-		} else if name != "data-dir" { // each one adds a disk
-			overridden = append(overridden, name)
-		}
-		if name == "tls-cert" {
-			overridden = append(overridden, "tls-key")
+		switch {
+		case slices.Contains(EntryFlags, name):
+			replaced = append(replaced, EntryFlags...)
+		case name == "data-dir": // it adds a disk to those of the command line
+		case name == "tls-cert":
+			replaced = append(replaced, name, "tls-key")
+		default:
+			replaced = append(replaced, name)
 		}
 	}
-	flags, err := parseFlags(slices.Concat(withoutFlags(given.arguments, overridden...), stored))
+	kept := withoutFlags(given.arguments, replaced...)
+	flags, err := parseFlags(slices.Concat(kept, stored))
 	if err != nil {
 		return nil, arguments.Errorf("the flags of 'dfs server next-start' cannot be used: %s", err)
 	}
 	flags.stored = stored
-	flags.overridden = without(withoutFlags(given.arguments, EntryFlags...), flags.arguments)
+	// Run warns that the overridden flags apply again at later starts. EntryFlags are for a first start, and left out.
+	lasting := withoutFlags(given.arguments, EntryFlags...)
+	flags.overridden = without(lasting, flags.arguments)
 	return flags, nil
 }
 
@@ -235,7 +245,8 @@ type storedFlags struct {
 	stored []string // nil once they are removed
 }
 
-// finish removes them, unless the operator has stored others meanwhile.
+// finish removes the stored flags from the directory, unless the operator has stored others meanwhile. If they include
+// --drop-data-dir, it also clears Record.Dropped, so that the flag has an effect when it is given again.
 func (n *storedFlags) finish(record *serverdir.Record) error {
 	if n.stored == nil {
 		return nil
@@ -247,8 +258,9 @@ func (n *storedFlags) finish(record *serverdir.Record) error {
 	if err != nil {
 		return err
 	}
-	if len(withoutFlags(n.stored, "drop-data-dir")) < len(n.stored) { // they include --drop-data-dir
-		record.Dropped = nil // the flag is gone, so it counts again when it comes back
+	includesDrop := len(withoutFlags(n.stored, "drop-data-dir")) < len(n.stored)
+	if includesDrop {
+		record.Dropped = nil
 		if err := n.dir.Save(record); err != nil {
 			return err
 		}

@@ -21,7 +21,7 @@ func (s *server) learnCluster(ctx context.Context, group entry.Group) error {
 	learnt.ClusterID = dfs.ClusterID(group.ClusterID)
 	learnt.Peers = ""
 	meta, _ := metadir.ReadIdentity(s.plan.nameNode.MetaDir) // the NameNode explains an error
-	if s.record.Peers != "" && meta.ClusterID == "" {
+	if s.record.Peers != "" && meta.ClusterID == "" {        // its own NameNode has not become part of this cluster yet
 		if err := s.joinIfOlder(ctx, group, &learnt); err != nil {
 			return err
 		}
@@ -33,8 +33,9 @@ func (s *server) learnCluster(ctx context.Context, group entry.Group) error {
 	return nil
 }
 
-// joinIfOlder turns a founder into a server that joins, if the cluster is older than its directory:
-// the group has no member of its name, or another DataNode has had that name.
+// joinIfOlder turns a founder into a server that joins, if the cluster has existed before this server's first start.
+// The signs are that the Raft group has no member of its name, or that a DataNode with another key has had that name.
+// It then sets the meta-dir aside and updates record, which the caller saves.
 func (s *server) joinIfOlder(ctx context.Context, group entry.Group, record *serverdir.Record) error {
 	security, err := admin.New(s.client).Security(ctx)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/server/internal/entry"
 )
 
-// A server's place in its cluster: its name, its address, and whether it still has one.
+// A server's place in its cluster: its name, its address, and whether the cluster still accepts it.
 
 // chooseIDs names a new server. A hostname must be reserved first, because a clone of the machine may choose it at
 // the same moment. The loser is named by its address.
@@ -21,7 +21,7 @@ func (s *serverSetup) chooseIDs(ctx context.Context, found *entry.Cluster) error
 	machine := entry.Machine{
 		Self: s.plan.self, DataURL: s.plan.dataNode.Self, Asked: dfs.NodeID(s.flags.id), NameNodeID: r.NameNodeID, DataNodeID: r.DataNodeID,
 	}
-	if !slices.Contains(s.flags.peers, s.plan.self) {
+	if !slices.Contains(s.flags.peers, s.plan.self) { // the servers of --peers name each other by their addresses
 		machine.Hostname = s.machine.Hostname()
 	}
 	name, err := found.NameOf(machine)
@@ -37,12 +37,15 @@ func (s *serverSetup) chooseIDs(ctx context.Context, found *entry.Cluster) error
 	return err
 }
 
-// checkAddress refuses a later start at an address that the machine has lost. One that it never
-// had may still lead to it, through NAT.
+// checkAddress refuses a later start if a port is taken, or if the machine has lost its advertised IP address.
 func (s *serverSetup) checkAddress(ctx context.Context) error {
-	if err := entry.CheckFree(ctx, s.plan.ports); err != nil || !entry.IsForeignIP(s.record.Host) {
+	if err := entry.CheckFree(ctx, s.plan.ports); err != nil {
 		return err
 	}
+	if !entry.IsForeignIP(s.record.Host) {
+		return nil
+	}
+	// No interface has the address, but it may still lead to this machine, through NAT.
 	secrets, err := credential.ReadSecrets(s.secretFile())
 	if err != nil {
 		return err
@@ -54,7 +57,7 @@ func (s *serverSetup) checkAddress(ctx context.Context) error {
 		"if other servers have new addresses too, list them all with --peers", s.record.Host, entry.DefaultHost())
 }
 
-// addressHint is for the log, while the cluster does not respond.
+// addressHint returns advice on changed addresses, for the log while the cluster does not respond.
 func (s *server) addressHint() string {
 	if entry.IsForeignIP(s.plan.self.Host) {
 		return fmt.Sprintf("%s is not an address of this machine; if it has a new one, restart it with --advertise", s.plan.self.Host)
@@ -69,7 +72,7 @@ func (s *server) checkAccepted(ctx context.Context, group admin.Group) (bool, er
 	standing := s.dataNode.Load().Standing() // what the leader has said to its heartbeats
 	switch {
 	case standing.Refused:
-		return false, s.explainRejection(ctx, string(standing.Key))
+		return false, s.handleRejection(ctx, string(standing.Key))
 	case standing.Accepted && s.record.Replaces:
 		return false, s.replaceNameNode(ctx, group)
 	}
@@ -79,17 +82,17 @@ func (s *server) checkAccepted(ctx context.Context, group admin.Group) (bool, er
 // lastReplicas goes with all advice to empty a data directory.
 const lastReplicas = "if 'dfs fsck' names lost files, KEEP its data directories, which may hold their last replicas, and join with them as --data-dir (docs/runbooks/machines.md)"
 
-// explainRejection handles a DataNode that the leader rejects because another key is enrolled under its name. It
+// handleRejection handles a DataNode that the leader rejects because another key is enrolled under its name. It
 // ends the server with advice if the name belongs to a running server elsewhere, or if this server was removed. If
 // this server is to replace a lost one at the same address, it calls replaceDataNode.
-func (s *server) explainRejection(ctx context.Context, key string) error {
+func (s *server) handleRejection(ctx context.Context, key string) error {
 	operator, name := admin.New(s.client), string(s.record.DataNodeID)
 	security, err := operator.Security(ctx)
 	if err != nil {
 		return err
 	}
 	at := slices.IndexFunc(security.DataNodes, func(n admin.GuardedNode) bool { return n.ID == name })
-	if at < 0 || security.DataNodes[at].Key == key {
+	if at < 0 || security.DataNodes[at].Key == key { // it is rejected for something else than its key
 		return nil // the DataNode logs the reason
 	}
 	nodes, err := operator.Nodes(ctx)
@@ -102,19 +105,21 @@ func (s *server) explainRejection(ctx context.Context, key string) error {
 	}
 	lockedOut := security.DataNodes[at].LockedOut
 	elsewhere := listed != nil && !peer.SameAddress(listed.URL, s.plan.dataNode.Self)
+	runsElsewhere := elsewhere && listed.State != admin.StateDown
+	forgottenOrDrained := listed == nil || listed.Service == admin.StateDrained
 	switch {
-	case elsewhere && !lockedOut && listed.State != admin.StateDown: // a running server has the name
+	case runsElsewhere && !lockedOut: // a running server has the name
 		s.end(fmt.Errorf("the name %s belongs to the server at %s; %s; otherwise, to add this machine, empty %s and its data directories, and join with another --id", name, dfs.HostOf(listed.URL), lastReplicas, s.dir.Path))
 	case s.record.Replaces && !elsewhere:
 		return s.replaceDataNode(ctx, listed, key)
-	case lockedOut && (listed == nil || listed.Service == admin.StateDrained): // an operator has removed this server
+	case lockedOut && forgottenOrDrained: // an operator has removed this server
 		s.end(fmt.Errorf("the server %s was removed from its cluster; %s; otherwise disable it, and empty %s, which holds the secret, and its data directories; after that it can join again", name, lastReplicas, s.dir.Path))
 	}
 	return nil
 }
 
-// replaceDataNode has the cluster forget the DataNode of the lost server, and accept this one's key.
-// The leader refuses while the old one reports, or holds the last replica of a chunk.
+// replaceDataNode has the cluster forget old, the DataNode of the lost server, and accept this server's key. old is
+// nil if it is forgotten already. The leader refuses while old still reports, or holds the last replica of a chunk.
 func (s *server) replaceDataNode(ctx context.Context, old *admin.Node, key string) error {
 	operator, name := admin.New(s.client), string(s.record.DataNodeID)
 	if old != nil && old.State != admin.StateDown {
@@ -132,9 +137,11 @@ func (s *server) replaceDataNode(ctx context.Context, old *admin.Node, key strin
 	return nil
 }
 
-// replaceNameNode takes the NameNode of the lost server out of the Raft group, which leaves a vacancy.
+// replaceNameNode completes the replacement of a lost server: it takes that server's NameNode, if any, out of the Raft
+// group, and clears Record.Replaces.
 func (s *server) replaceNameNode(ctx context.Context, group admin.Group) error {
 	for _, m := range group.Members {
+		// If this server runs a NameNode, the member of its name is that NameNode, and must stay.
 		if m.ID != string(s.record.NameNodeID) || s.voter.hasNameNode() {
 			continue
 		}

@@ -29,7 +29,8 @@ import (
 // up, so that they get an error that says why.
 const GatewayTimeout = 20 * time.Second
 
-// serverPlan is the configuration of a server's roles, but for their IDs and whom they call.
+// serverPlan is the configuration of a server's roles. It lacks their IDs and the URLs of the NameNodes, which
+// dataNodeConfig and newNameNode add.
 type serverPlan struct {
 	nameNode   namenode.Config
 	dataNode   datanode.Config
@@ -45,16 +46,16 @@ type serverPlan struct {
 	local atomic.Pointer[health.LocalSettings]
 }
 
-// makePlan configures the roles. The server gives each loader what it decides and its defaults,
-// and the loader adds what the config file and the variables say.
+// makePlan sets s.plan, and checks it. For each role it passes the server's own choices and defaults to a
+// roles.Loader, which adds what the config file and the environment say.
 func (s *serverSetup) makePlan() error {
 	from, err := roleSource(s.dir, s.record.Config, s.logger)
 	if err != nil {
 		return err
 	}
 	p := &serverPlan{secretFile: s.secretFile(), settings: make(map[settings.Role]*settings.Flags)}
-	for _, plan := range []func(*serverPlan, roles.Source) error{s.planNameNode, s.planDataNode, s.planGateway} {
-		if err := plan(p, from); err != nil {
+	for _, planRole := range []func(*serverPlan, roles.Source) error{s.planNameNode, s.planDataNode, s.planGateway} {
+		if err := planRole(p, from); err != nil {
 			return err
 		}
 	}
@@ -67,7 +68,8 @@ func (s *serverSetup) makePlan() error {
 	s.planRequirement(p)
 	s.plan = p
 	dirs := append([]string{p.nameNode.MetaDir, s.dir.Path}, p.dataNode.DataDirs...)
-	return cmp.Or(p.settings[settings.Gateway].Locate(p.gateway.Check()), roles.CheckOverlap(roles.Description{Dirs: dirs}))
+	gatewayErr := p.settings[settings.Gateway].Locate(p.gateway.Check())
+	return cmp.Or(gatewayErr, roles.CheckOverlap(roles.Description{Dirs: dirs}))
 }
 
 func (s *serverSetup) planNameNode(p *serverPlan, from roles.Source) error {
@@ -86,14 +88,17 @@ func (s *serverSetup) planNameNode(p *serverPlan, from roles.Source) error {
 	raft := s.planPort(p, "Raft", &n.RaftAddr)
 	n.Advertise = p.self.URL()
 	n.RaftAdvertise = entry.HostPort(raft.Host, raft.Port)
-	n.AdoptSecret = n.AdoptSecret || s.flags.adoptSecret
+	if s.flags.adoptSecret {
+		n.AdoptSecret = true
+	}
 	for _, peer := range s.flags.peers {
 		n.MovedTo = append(n.MovedTo, peer.Host)
 	}
 	if s.record.Backups && n.BackupDir == "" {
 		n.BackupDir, n.BackupShelf = s.dir.File(serverdir.Backups), s.dir.BackupShelf()
 	}
-	p.nameNode, p.settings[settings.NameNode] = n, flags
+	p.nameNode = n
+	p.settings[settings.NameNode] = flags
 	return nil
 }
 
@@ -109,25 +114,31 @@ func (s *serverSetup) planDataNode(p *serverPlan, from roles.Source) error {
 	s.machine.PlaceDataNode(&d)
 	self := s.planPort(p, "the DataNode", &d.Addr)
 	d.Self = cmp.Or(d.Self, "http://"+entry.HostPort(self.Host, self.Port))
-	p.dataNode, p.settings[settings.DataNode] = d, flags
+	p.dataNode = d
+	p.settings[settings.DataNode] = flags
 	return nil
 }
 
 func (s *serverSetup) planGateway(p *serverPlan, from roles.Source) error {
-	g, flags, err := gatewayProtocols(s.console.Loader(), s.dir, from, s.defaultAddress(entry.PortsAt(s.record.PortBase).S3))
+	s3Address := s.defaultAddress(entry.PortsAt(s.record.PortBase).S3)
+	g, flags, err := gatewayProtocols(s.console.Loader(), s.dir, from, s3Address)
 	if err != nil {
 		return err
 	}
 	g.Gateway.Memory = p.nameNode.Memory
 	p.s3URL = s.planPort(p, "S3", &g.S3).URL()
-	p.ports[len(p.ports)-1].Dial = "" // other servers need not reach S3
-	g.WebDAV, g.SFTP, g.Metrics = bound(g.WebDAV, s.record.Bind), bound(g.SFTP, s.record.Bind), bound(g.Metrics, s.record.Bind)
+	s3Port := &p.ports[len(p.ports)-1] // planPort has just added it
+	s3Port.Dial = ""                   // other servers need not reach S3
+	g.WebDAV = bound(g.WebDAV, s.record.Bind)
+	g.SFTP = bound(g.SFTP, s.record.Bind)
+	g.Metrics = bound(g.Metrics, s.record.Bind)
 	for _, port := range []entry.Port{{Name: "WebDAV", Listen: g.WebDAV}, {Name: "SFTP", Listen: g.SFTP}, {Name: "the metrics of the gateway", Listen: g.Metrics}} {
 		if port.Listen != "" {
 			p.ports = append(p.ports, port)
 		}
 	}
-	p.gateway, p.settings[settings.Gateway] = g, flags
+	p.gateway = g
+	p.settings[settings.Gateway] = flags
 	return nil
 }
 
@@ -169,6 +180,7 @@ func roleSource(dir *serverdir.Dir, config string, logger hclog.Logger) (from ro
 	return from, err
 }
 
+// gatewayProtocols loads the settings of the gateway, with s3Address and GatewayTimeout as defaults.
 func gatewayProtocols(loader *roles.Loader, dir *serverdir.Dir, from roles.Source, s3Address string) (roles.Protocols, *settings.Flags, error) {
 	defaults := roles.Protocols{S3: s3Address}
 	defaults.SFTPConfig.HostKeyFile = dir.File("gateway/sftp_host_key")
@@ -178,7 +190,9 @@ func gatewayProtocols(loader *roles.Loader, dir *serverdir.Dir, from roles.Sourc
 	}
 	logger := loader.GatewayLogger(g)
 	gateway := &g.Protocols.Gateway
-	gateway.Logger, gateway.Client.Logger, gateway.Client.Timeout = logger.Named("gateway"), logger.Named("gateway.client"), GatewayTimeout
+	gateway.Logger = logger.Named("gateway")
+	gateway.Client.Logger = logger.Named("gateway.client")
+	gateway.Client.Timeout = GatewayTimeout
 	if timeout := g.Settings.Set.Lookup("timeout"); timeout.Changed {
 		if gateway.Client.Timeout, err = arguments.ParseDuration(timeout.Value.String()); err != nil {
 			return roles.Protocols{}, nil, err
@@ -191,11 +205,12 @@ func (s *serverSetup) secretFile() string {
 	return cmp.Or(s.record.SecretFile, s.dir.File(serverdir.Secret))
 }
 
-func (s *serverSetup) dataDirs(of serverdir.Settings) []string {
-	if len(of.DataDirs) == 0 {
+// dataDirs returns the data directories that remembered lists, or else DIR/data.
+func (s *serverSetup) dataDirs(remembered serverdir.Settings) []string {
+	if len(remembered.DataDirs) == 0 {
 		return []string{s.dir.File(serverdir.Data)}
 	}
-	return of.DataDirs
+	return remembered.DataDirs
 }
 
 func (p *serverPlan) dataNodeConfig(r *serverdir.Record, urls []string) datanode.Config {
@@ -204,8 +219,8 @@ func (p *serverPlan) dataNodeConfig(r *serverdir.Record, urls []string) datanode
 	return config
 }
 
-// newNameNode returns the NameNode of this server. While the cluster has no ID, that founds the cluster, alone or
-// with r.Peers. Otherwise, if it has no state, it waits until the NameNodes at urls add it.
+// newNameNode returns the NameNode of this server, not opened yet. While r has no cluster ID, the NameNode founds the
+// cluster, alone or with r.Peers. Otherwise a NameNode without state waits until the NameNodes at urls add it.
 func (p *serverPlan) newNameNode(r *serverdir.Record, urls []string) (_ *namenode.NameNode, err error) {
 	config := p.nameNode
 	config.ID = r.NameNodeID
@@ -220,7 +235,7 @@ func (p *serverPlan) newNameNode(r *serverdir.Record, urls []string) (_ *namenod
 	return namenode.New(config)
 }
 
-const maxJoinURLs = 15 // as for -join
+const maxJoinURLs = 15 // the limit of 'dfs namenode -join'
 
 // wasRemoved tells whether the NameNode of this directory was removed from the Raft group.
 func (p *serverPlan) wasRemoved() bool {
@@ -228,11 +243,12 @@ func (p *serverPlan) wasRemoved() bool {
 	return err == nil && meta.Removed
 }
 
-// hasNameNode tells whether a server starts with a NameNode: it founds the cluster, or has had one before.
-func (p *serverPlan) hasNameNode(r *serverdir.Record) bool {
+// startsWithNameNode tells whether a server starts with a NameNode: it founds the cluster, or has a meta-dir that is
+// not marked as removed.
+func (p *serverPlan) startsWithNameNode(r *serverdir.Record) bool {
 	meta, err := metadir.ReadIdentity(p.nameNode.MetaDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return r.ClusterID == ""
 	}
-	return !meta.Removed // the NameNode explains any other error
+	return !meta.Removed // true after any other error, which the NameNode then reports
 }

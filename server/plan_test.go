@@ -58,7 +58,7 @@ func TestAdvertiseFollowsBindWhileItIsTheDefault(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := flags.over(serverdir.Settings{Host: test.host, Bind: "10.0.0.1"}); got.Host != test.wantHost || got.Bind != test.wantBind {
+		if got := flags.applyTo(serverdir.Settings{Host: test.host, Bind: "10.0.0.1"}); got.Host != test.wantHost || got.Bind != test.wantBind {
 			t.Errorf("%+v: --advertise %s --bind %s", test, got.Host, got.Bind)
 		}
 	}

@@ -19,10 +19,10 @@ import (
 	"github.com/dfs-go/dfs-go/server/daemon"
 )
 
-const readyTimeout = 5 * time.Second // a gateway responds within three
+const readyTimeout = 5 * time.Second // a gateway responds within three seconds
 
-// Ready fails unless the server of a directory serves S3. Without a directory it takes that of the
-// server that runs here. With ifRunning it also passes if none runs.
+// Ready fails unless the server in dir serves S3. If dir is "", it checks the server that runs on this machine. With
+// ifRunning it also passes if no server runs.
 func Ready(ctx context.Context, c *daemon.Console, dir string, ifRunning bool) error {
 	running, found := runningServerDir()
 	if !found && ifRunning {
@@ -31,7 +31,7 @@ func Ready(ctx context.Context, c *daemon.Console, dir string, ifRunning bool) e
 	return checkReady(ctx, c, cmp.Or(dir, running))
 }
 
-// runningServerDir returns the directory of a server among the processes, or else the default.
+// runningServerDir searches the processes for a server, and returns its directory, or else DefaultDir.
 func runningServerDir() (dir string, found bool) {
 	files, _ := filepath.Glob("/proc/[0-9]*/cmdline") // the pattern is valid
 	for _, file := range files {
@@ -39,7 +39,8 @@ func runningServerDir() (dir string, found bool) {
 		if err != nil { // the process has ended
 			continue
 		}
-		if dir, found := serverDirIn(strings.Split(strings.TrimSuffix(string(line), "\x00"), "\x00")); found {
+		args := strings.Split(strings.TrimSuffix(string(line), "\x00"), "\x00")
+		if dir, found := serverDirIn(args); found {
 			return dir, true
 		}
 	}
@@ -49,7 +50,9 @@ func runningServerDir() (dir string, found bool) {
 // serverDirIn returns the --dir of a command line, if that starts a server.
 func serverDirIn(line []string) (dir string, found bool) {
 	isServer := strings.HasPrefix(filepath.Base(line[0]), "dfs") && slices.Contains(line, "server")
-	if !isServer || slices.ContainsFunc([]string{"admin", "ready", "next-start", "help"}, func(word string) bool { return slices.Contains(line, word) }) {
+	otherCommands := []string{"admin", "ready", "next-start", "help"} // as in 'dfs admin server' or 'dfs server ready'
+	isOther := slices.ContainsFunc(otherCommands, func(word string) bool { return slices.Contains(line, word) })
+	if !isServer || isOther {
 		return "", false
 	}
 	flags := pflag.NewFlagSet("server", pflag.ContinueOnError)
@@ -60,7 +63,7 @@ func serverDirIn(line []string) (dir string, found bool) {
 	return dir, err == nil
 }
 
-// checkReady asks the gateway of a directory's server, which takes plain HTTP on the port of S3.
+// checkReady asks the gateway of the server in dir whether it is ready. It uses plain HTTP, which the S3 port accepts.
 func checkReady(ctx context.Context, c *daemon.Console, dir string) error {
 	s, record, err := inspect(c, dir, "")
 	if err != nil {
@@ -69,7 +72,7 @@ func checkReady(ctx context.Context, c *daemon.Console, dir string) error {
 	if record == nil {
 		return fmt.Errorf("%s is not the directory of a server yet", dir)
 	}
-	host, port, _ := net.SplitHostPort(s.plan.gateway.S3) // checkListen has seen it
+	host, port, _ := net.SplitHostPort(s.plan.gateway.S3) // the loader has checked the address
 	if host == "" || net.ParseIP(host).IsUnspecified() {
 		host = "localhost"
 	}

@@ -21,6 +21,7 @@ import (
 // The states of a server's vote. The leader decides who votes (namenode/internal/leader); a server
 // derives its state in each round from its meta-dir and from the Raft group. In every state without
 // a NameNode, the relay answers on its port. While a NameNode loads, the state does not change.
+// "Listed" means that the Raft group has a member with the ID of this server's NameNode.
 //
 //	state      NameNode  listed  meta-dir
 //	spare      no        no      none, or one without state
@@ -54,6 +55,7 @@ type trouble struct {
 	rejoined time.Time // when rejoin last succeeded; zero for never
 }
 
+// recordFailure logs and reports that the NameNode has failed, and has restart try it again after restartPause.
 func (v *voter) recordFailure(failure error, unusable bool) {
 	v.trouble.failure, v.trouble.at, v.trouble.unusable = failure, time.Now(), unusable
 	v.logger.Error("this server continues without its NameNode, and retries", "error", failure)
@@ -72,32 +74,44 @@ func (v *voter) report(problem string) {
 }
 
 // reconcileMetaDir compares the meta-dir with the Raft group, and makes the transitions of the table above that set
-// a meta-dir aside. Ready says that the meta-dir is not in the way, so that the caller may go on to join.
-func (v *voter) reconcileMetaDir(ctx context.Context, group entry.Group) (ready bool, err error) {
-	dir, listed := v.plan.nameNode.MetaDir, v.isListed(group)
-	if proof, err := cluster.HoldsConflict(filepath.Join(dir, "raft")); err != nil || proof { // the state "witness"
+// a meta-dir aside. It returns true if the meta-dir is not in the way, so that the caller may go on to join.
+func (v *voter) reconcileMetaDir(ctx context.Context, group entry.Group) (mayJoin bool, err error) {
+	dir := v.plan.nameNode.MetaDir
+	listed := v.isListed(group)
+	// The state "witness": the meta-dir is the proof of a rollback. Leave it alone also if that cannot be ruled out.
+	if proof, err := cluster.HoldsConflict(filepath.Join(dir, "raft")); err != nil || proof {
 		if proof {
 			v.report("its meta-dir has acknowledged changes that the other NameNodes have lost in a rollback; do not wipe it")
 		}
 		return false, err
 	}
 	meta, readErr := metadir.ReadIdentity(dir)
-	// After a restore or a recovery, an earlier member may have changes that the new group never had.
-	sameHistory := meta.ClusterID == "" || string(meta.ClusterID) == group.ClusterID && meta.Generation == group.Generation
+	hasState := meta.ClusterID != ""
+	running := v.node != nil
+	noMetaDir := errors.Is(readErr, fs.ErrNotExist) && !running
+
+	// A restore or a recovery begins a new generation. A meta-dir of an earlier one may have changes that the new group
+	// never had.
+	sameGeneration := string(meta.ClusterID) == group.ClusterID && meta.Generation == group.Generation
+	sameHistory := !hasState || sameGeneration
+
+	// A former member is kept out, unless the leader itself has replaced it. A NameNode that runs with state, but is
+	// not listed, is a former member that has not learnt of its removal yet.
+	wasMember := meta.Removed || !sameHistory || (running && hasState)
 	mayReturn := sameHistory && group.HasReplaced(v.record.NameNodeID)
-	isFormer := meta.Removed || !sameHistory || v.node != nil && meta.ClusterID != ""
-	v.staysOut.Store(!listed && isFormer && !mayReturn)
-	lost := errors.Is(readErr, fs.ErrNotExist) && v.node == nil
+	keptOut := wasMember && !listed && !mayReturn
+	v.keptOut.Store(keptOut)
+
 	switch {
-	case lost && !listed: // a spare
+	case noMetaDir && !listed: // a spare
 		v.clearFailure()
 		return true, nil
-	case lost && v.record.Welcomed: // failed -> spare
+	case noMetaDir && v.record.Welcomed: // failed -> spare
 		v.report("its meta-dir is lost")
 		return false, v.rejoin(ctx, listed)
-	case v.staysOut.Load() && group.Readmits(v.record.DataNodeID): // kept out -> spare
+	case keptOut && group.Readmits(v.record.DataNodeID): // kept out -> spare
 		return false, v.comeBack()
-	case meta.Removed && (v.node != nil || listed):
+	case meta.Removed && (running || listed):
 		return false, nil // the NameNode is just ending, or group was read before the removal
 	case meta.Removed && mayReturn: // removed -> spare
 		v.clearFailure()
@@ -107,17 +121,21 @@ func (v *voter) reconcileMetaDir(ctx context.Context, group entry.Group) (ready 
 		return false, nil
 	case v.trouble.failure == nil: // invited, or a member
 		return true, nil
-	// failed -> spare, at most once in rejoinPause. Any other failure is left to voter.restart.
-	case v.trouble.unusable && sameHistory && (v.trouble.rejoined.IsZero() || time.Since(v.trouble.rejoined) > rejoinPause):
+	case v.trouble.unusable && sameHistory && v.trouble.rejoinPauseIsOver(): // failed -> spare
 		return false, v.rejoin(ctx, listed)
 	}
-	return false, nil
+	return false, nil // any other failure is left to voter.restart
 }
 
+func (t *trouble) rejoinPauseIsOver() bool {
+	return t.rejoined.IsZero() || time.Since(t.rejoined) > rejoinPause
+}
+
+// stayOut clears the failure of a NameNode that is kept out, and logs once how the operator can readmit it.
 func (v *voter) stayOut() {
 	v.clearFailure()
-	if !v.toldStaysOut {
-		v.toldStaysOut = true
+	if !v.loggedKeptOut {
+		v.loggedKeptOut = true
 		v.logger.Info("this server continues without a NameNode; to let it vote again, run 'dfs admin join "+string(v.record.DataNodeID)+"'", "meta_dir", v.plan.nameNode.MetaDir)
 	}
 }
@@ -132,7 +150,7 @@ func (v *voter) comeBack() error {
 		return err
 	}
 	v.clearFailure()
-	v.toldStaysOut = false
+	v.loggedKeptOut = false
 	return nil
 }
 
@@ -168,7 +186,7 @@ func (v *voter) rejoin(ctx context.Context, listed bool) error {
 	return nil
 }
 
-// setAside renames the meta-dir, if there is one.
+// setAside renames the meta-dir to DIR.old-TIME, unless it is missing or empty.
 func (v *voter) setAside() error {
 	dir := filepath.Clean(v.plan.nameNode.MetaDir)
 	info, err := os.Lstat(dir)

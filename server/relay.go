@@ -28,7 +28,7 @@ type portRelay struct {
 	dir     *serverdir.Dir
 	plan    *serverPlan
 	members func() []string // base URLs
-	leader  func() string   // its base URL; "" if none is known
+	leader  func() string   // the base URL of the leader; "" if none is known
 	logger  hclog.Logger
 
 	certificate atomic.Pointer[tls.Certificate]
@@ -95,11 +95,14 @@ func (p *portRelay) issue() error {
 	if err != nil {
 		return err
 	}
-	// After a rotation of the secret, the relay must add the cluster's first CA to its chain. Browsers have that CA
-	// in a file, but access keys contain only its fingerprint.
-	text, _ := owner.ReadFile(p.dir.File(serverdir.ChainEnd), maxChainEnd) // if missing, older keys use other servers
-	if end, err := base64.StdEncoding.DecodeString(string(text)); err == nil && len(gateway.Certificate) > 1 && isCertificate(end) {
-		gateway.Certificate = append(gateway.Certificate, end)
+	// After a rotation of the secret, the gateway's certificate comes with a chain to earlier CAs. The relay must also
+	// send the CA at the end of that chain: browsers have that CA in a file, but access keys contain only its
+	// fingerprint. If the file ChainEnd is missing or damaged, clients with such older keys use other servers.
+	hasChain := len(gateway.Certificate) > 1
+	text, _ := owner.ReadFile(p.dir.File(serverdir.ChainEnd), maxChainEnd)
+	firstCA, err := base64.StdEncoding.DecodeString(string(text))
+	if err == nil && hasChain && isCertificate(firstCA) {
+		gateway.Certificate = append(gateway.Certificate, firstCA)
 	}
 	certificate, err := relay.Issue(secrets.All, &gateway, p.plan.dataNode.Now())
 	if err == nil {
@@ -118,7 +121,7 @@ func (p *portRelay) stop() error {
 	return running.Close()
 }
 
-// isCertificate keeps a damaged file from spoiling every handshake.
+// isCertificate tells whether der can be parsed. A damaged certificate in a chain would spoil every handshake.
 func isCertificate(der []byte) bool {
 	_, err := x509.ParseCertificate(der)
 	return err == nil

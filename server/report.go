@@ -17,8 +17,8 @@ import (
 
 const (
 	reportPause = 2 * time.Second
-	// gatewayGrace is how long a gateway may fail before that is reported: it outlasts a start and
-	// an election, which the new leader would hear of only when they are over.
+	// gatewayGrace is how long a gateway may fail before that is reported. It is longer than a start or an election.
+	// A failure during an election would reach the new leader only when it is over.
 	gatewayGrace = 8 * time.Second
 	// overloadMemory is how long a gateway is reported as full after it has last turned a client away.
 	overloadMemory = 5 * time.Minute
@@ -34,7 +34,7 @@ type reporter struct {
 	nameNodeID string
 	voters     int // --voters; 0 keeps this server from voting
 
-	overload overload // belongs to whoever reports
+	overload overload // only report uses it, and is never called concurrently
 
 	latest  atomic.Pointer[health.Server]   // replaced, never changed
 	gateway atomic.Pointer[gateway.Gateway] // nil until the gateway has started
@@ -43,21 +43,21 @@ type reporter struct {
 // overload tracks how many clients a gateway has turned away in the present overload. An overload ends when the
 // gateway's total has not grown for overloadMemory.
 type overload struct {
-	before, last int64     // the count before the present overload, and at the last look
-	grown        time.Time // when it last grew
+	before, last int64     // the total before the present overload, and at the last call of recent
+	grown        time.Time // when the total last grew
 }
 
-// recent records count, the gateway's total, and returns how many of them belong to the present overload; 0 when
-// there is none.
-func (o *overload) recent(count int64) int64 {
-	if count != o.last {
-		o.last = count
+// recent takes the total of clients that the gateway has turned away, and returns how many of them belong to the
+// present overload; 0 when there is none.
+func (o *overload) recent(total int64) int64 {
+	if total != o.last {
+		o.last = total
 		o.grown = time.Now()
 	}
 	if time.Since(o.grown) >= overloadMemory {
-		o.before = count
+		o.before = total
 	}
-	return count - o.before
+	return total - o.before
 }
 
 // run renews the report until ctx ends.
@@ -65,8 +65,8 @@ func (r *reporter) run(ctx context.Context) {
 	worked := time.Now()
 	for dfs.Sleep(ctx, reportPause) == nil {
 		problem := "it has not started; the log of the server says why"
-		if gateway := r.gateway.Load(); gateway != nil {
-			problem = gateway.Problem()
+		if gw := r.gateway.Load(); gw != nil {
+			problem = gw.Problem()
 		}
 		if problem == "" {
 			worked = time.Now()
@@ -88,7 +88,7 @@ func (r *reporter) report(problem string) {
 	if r.voter.loading.Load() || r.voter.running.Load() != nil {
 		report.NameNode = r.nameNodeID
 	}
-	if r.voter.staysOut.Load() {
+	if r.voter.keptOut.Load() { // Voters stays 0, and KeptOut says whether the server would take a vote
 		report.KeptOut = r.voters > 0
 	} else {
 		report.Voters = r.voters
@@ -96,9 +96,9 @@ func (r *reporter) report(problem string) {
 	if failure := r.voter.problem.Load(); failure != nil {
 		report.NameNodeProblem = *failure
 	}
-	if gateway := r.gateway.Load(); gateway != nil {
-		report.S3 = new(gateway.S3Requests())
-		report.TurnedAway = r.overload.recent(gateway.TurnedAway())
+	if gw := r.gateway.Load(); gw != nil {
+		report.S3 = new(gw.S3Requests())
+		report.TurnedAway = r.overload.recent(gw.TurnedAway())
 	}
 	g := &r.plan.gateway
 	report.Gateways = []health.Gateway{{Protocol: "s3", URL: r.plan.s3Endpoint, Region: r.config.S3().Region, Problem: problem}}
@@ -113,14 +113,14 @@ func (r *reporter) report(problem string) {
 
 // urlAt returns where users reach an address that this server listens on.
 func (r *reporter) urlAt(scheme, listen string) string {
-	host, port, _ := net.SplitHostPort(listen) // checkListen has seen it
+	host, port, _ := net.SplitHostPort(listen) // the loader has checked the address
 	if host == "" || net.ParseIP(host).IsUnspecified() {
 		host = r.plan.self.Host
 	}
 	return scheme + "://" + net.JoinHostPort(host, port)
 }
 
-// certificates describes those that users are shown.
+// certificates describes the certificate that the gateway shows to users.
 func (r *reporter) certificates() []health.Certificate {
 	certFile, keyFile := r.plan.gateway.Gateway.CertFile, r.plan.gateway.Gateway.KeyFile
 	managed := certFile == "" // the server issues it, not the operator
@@ -132,7 +132,7 @@ func (r *reporter) certificates() []health.Certificate {
 		return []health.Certificate{{File: certFile, NotAfter: pair.Leaf.NotAfter, Managed: managed}}
 	}
 	if last := r.latest.Load(); last != nil {
-		return last.Certificates // the gateway keeps it too, and logs why
+		return last.Certificates // the gateway too keeps its last good certificate, and logs the error
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ const (
 // if the server ends by a fault, or if the cluster has not accepted it as the server of its name.
 func (s *server) announceRestart(ctx context.Context) {
 	select {
-	case <-s.done:
+	case <-s.done: // before Close has finished, only a fault closes it
 		return
 	default:
 	}

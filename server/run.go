@@ -13,7 +13,8 @@ import (
 
 // Run runs a server until ctx ends. The flags must have passed Check.
 func Run(ctx context.Context, c *daemon.Console, flags *Config) (err error) {
-	if err := cmp.Or(daemon.KeepPrivate(ctx, true), c.OpenLogs()); err != nil {
+	const hasSecrets = true
+	if err := cmp.Or(daemon.KeepPrivate(ctx, hasSecrets), c.OpenLogs()); err != nil {
 		return err
 	}
 	if err := flags.refuseMinIOData(); err != nil {
@@ -30,8 +31,9 @@ func Run(ctx context.Context, c *daemon.Console, flags *Config) (err error) {
 	if flags.stored != nil {
 		defer func() { err = explainStored(err, inspected) }()
 	}
-	dir, err := serverdir.Open(flags.dir, flags.enters())
-	if errors.Is(err, fs.ErrNotExist) && !flags.enters() {
+	create := flags.hasEntryFlag()
+	dir, err := serverdir.Open(flags.dir, create)
+	if errors.Is(err, fs.ErrNotExist) && !create {
 		return flags.notAServer()
 	} else if err != nil {
 		return err
@@ -46,7 +48,8 @@ func Run(ctx context.Context, c *daemon.Console, flags *Config) (err error) {
 		logger.Warn("these flags of the command line apply again at the next start; remove them there", "flags", flags.overridden)
 	}
 	s := &server{console: c, flags: flags, dir: dir, logger: logger, next: storedFlags{dir, flags.stored}, done: make(chan struct{})}
-	defer daemon.HeedSignals(ctx, logger, s.reload, keyring)()
+	stopSignals := daemon.HeedSignals(ctx, logger, s.reload, keyring)
+	defer stopSignals()
 	if s.record, s.plan, err = setUp(ctx, c, flags, dir, logger); err != nil {
 		return err
 	}

@@ -23,21 +23,23 @@ type secretFollower struct {
 	dir     *serverdir.Dir
 	file    string // the path of the secret file
 	client  *client.Client
-	changed func() // is told when the certificate and the keys must be looked at again
+	changed func() // is called when the secrets have changed, so that the certificate and the env file are renewed
 
 	report entry.SecretReport // for the next round
-	leader entry.SecretReply  // the leader's last reply, without the text of a new secret
+	reply  entry.SecretReply  // the leader's last reply, without the text of a new secret
 	heard  bool               // a leader has responded since the start
 }
 
-// follow reports on the secret file, and changes it as the leader says. The NameNode may be nil.
+// follow tells the leader what the secret file holds, and changes the file as the leader replies. The leader learns the
+// outcome of that change from the next round's report. nameNode may be nil.
 func (f *secretFollower) follow(ctx context.Context, r *serverdir.Record, nameNode *namenode.NameNode) error {
 	report := &f.report
-	report.ID, report.NameNode = r.DataNodeID, ""
+	report.ID = r.DataNodeID
+	report.NameNode = ""
 	if nameNode != nil {
 		report.NameNode = r.NameNodeID
 	}
-	file, err := serverdir.ReadSecretFile(f.file)
+	file, err := serverdir.ReadSecretFile(f.file) // in every round, since the operator may have edited it
 	if err == nil {
 		err = f.load(file, nameNode)
 	}
@@ -48,23 +50,25 @@ func (f *secretFollower) follow(ctx context.Context, r *serverdir.Record, nameNo
 	if err != nil {
 		return err
 	}
-	if !slices.Equal(reply.Active, f.leader.Active) {
+	if !slices.Equal(reply.Active, f.reply.Active) {
 		f.changed()
 	}
 	file, err = f.dir.FollowRotation(f.file, reply)
 	if err == nil {
 		err = f.load(file, nameNode)
 	}
-	f.leader, f.heard = reply, true
-	f.leader.NextText = ""
-	report.Next, report.Problem = reply.Next, ""
+	f.reply, f.heard = reply, true
+	f.reply.NextText = ""
+	report.Next = reply.Next
+	report.Problem = ""
 	if err != nil {
 		report.Problem = err.Error()
 	}
 	return err
 }
 
-// load has the roles work by a secret file that was just read. Clients follow it by themselves.
+// load puts a secret file that was just read into use: if its secrets have changed, the NameNode reloads them. It
+// notes them in the next report. Clients follow the file by themselves.
 func (f *secretFollower) load(file serverdir.SecretFile, nameNode *namenode.NameNode) error {
 	if held := file.Fingerprints(); !slices.Equal(held, f.report.Held) {
 		if nameNode != nil {
@@ -84,32 +88,34 @@ func (f *secretFollower) load(file serverdir.SecretFile, nameNode *namenode.Name
 // use.
 func (f *secretFollower) writeCertificates(hosts []string, now time.Time, reload func() error) error {
 	if _, err := os.Stat(f.dir.File(serverdir.Certificate)); err == nil && !f.heard {
-		return dfs.Errorf(dfs.Unavailable, "the leader has not said which secret is in use") // so keep the existing file and its chain
+		// Keep the existing certificate: without the leader's reply, a new one would lack the chain.
+		return dfs.Errorf(dfs.Unavailable, "the leader has not said which secret is in use")
 	}
 	file, err := serverdir.ReadSecretFile(f.file)
 	if err != nil {
 		return err
 	}
-	issuer := credential.Issuer{Now: now, ClusterTime: f.leader.Time}
+	issuer := credential.Issuer{Now: now, ClusterTime: f.reply.Time}
+	active := f.reply.Active // the first is in use; empty until a leader has replied
 	for _, secret := range file.All {
-		name := secret.Fingerprint()
-		if slices.Index(f.leader.Active, name) == 0 { // the secret in use goes first, and signs
+		fingerprint := secret.Fingerprint()
+		if len(active) > 0 && fingerprint == active[0] { // the secret in use goes first, and signs
 			issuer.Secrets = slices.Insert(issuer.Secrets, 0, secret)
-		} else if !slices.Contains(f.leader.Dropped, name) {
+		} else if !slices.Contains(f.reply.Dropped, fingerprint) {
 			issuer.Secrets = append(issuer.Secrets, secret)
 		}
 	}
-	if len(f.leader.Active) > 0 && !slices.Contains(file.Fingerprints(), f.leader.Active[0]) {
-		return fmt.Errorf("%s lacks secret %s, which the cluster uses; copy the secret file from another server", f.file, f.leader.Active[0].Short())
+	if len(active) > 0 && !slices.Contains(file.Fingerprints(), active[0]) {
+		return fmt.Errorf("%s lacks secret %s, which the cluster uses; copy the secret file from another server", f.file, active[0].Short())
 	}
-	for _, text := range f.leader.Chain {
+	for _, text := range f.reply.Chain {
 		der, err := base64.StdEncoding.DecodeString(text)
 		if err != nil {
 			return errors.New("the leader's chain of CAs cannot be read")
 		}
 		issuer.Lineage = append(issuer.Lineage, der)
 	}
-	if end := f.leader.ChainEnd; end != "" {
+	if end := f.reply.ChainEnd; end != "" { // for portRelay.issue
 		if err := f.dir.Write(serverdir.ChainEnd, []byte(end)); err != nil {
 			return err
 		}

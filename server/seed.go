@@ -28,14 +28,14 @@ const (
 	publicVariable    = seedPrefix + "PUBLIC_BUCKETS"
 	maxSeedFile       = 4 << 10 // bytes
 
-	// markerVariable names a file outside the directory, which exists once a server has run on this
-	// machine. The unit of the package sets the variable and makes the file.
+	// markerVariable names a file outside the server's directory, which exists once a server has run on this
+	// machine. The packaged systemd unit sets the variable and makes the file.
 	markerVariable = "DFS_SERVER_MARKER"
 )
 
 // seed is what the environment asks a new cluster to have.
 type seed struct {
-	credential admin.SecretCredential // stands for firstKey in S3; zero for none
+	credential admin.SecretCredential // an S3 credential that acts as firstKey; zero for none
 	buckets    []string
 	public     []string // buckets from which everybody may download
 }
@@ -48,7 +48,8 @@ func (s *serverSetup) checkFirstStart() error {
 	return s.refuseSecondCluster()
 }
 
-// checkFounding does the same for --peers, which founds a cluster only if it finds none.
+// checkFounding refuses a founder on a machine that has had a server. It is for --peers, with which a server knows
+// only after its search for a cluster whether it is a founder.
 func (s *serverSetup) checkFounding() error {
 	if !s.record.Founder {
 		return nil
@@ -56,6 +57,8 @@ func (s *serverSetup) checkFounding() error {
 	return s.refuseSecondCluster()
 }
 
+// refuseSecondCluster fails if the marker file exists. The server's directory is then likely to be empty only because
+// its disk is not mounted.
 func (s *serverSetup) refuseSecondCluster() error {
 	marker := arguments.EnvOr(markerVariable, "") // "" does not exist, so nothing is refused
 	_, err := os.Lstat(marker)
@@ -68,8 +71,8 @@ func (s *serverSetup) refuseSecondCluster() error {
 	return fmt.Errorf("%s is empty although this machine has had a server, so a second cluster is not founded; mount its disk; if that is lost, start with --join-file, or with --peers while the others run; for a new cluster, remove %s", s.dir.Path, marker)
 }
 
-// readSeed reads the variables until the first start of a founder is complete, so that a start
-// after a kill applies them too.
+// readSeed sets s.seed from the DFS_INIT_ variables, at every start of a founder until it is welcomed. So they are
+// applied even if the first start was killed. Any other server only logs that it ignores them.
 func (s *serverSetup) readSeed() (err error) {
 	if s.record.Founder && !s.record.Welcomed {
 		warnOfMinIOVariables(s.logger)
@@ -145,7 +148,8 @@ func seedValue(variable string, check func(string) error) (string, error) {
 	if value == "" {
 		return "", arguments.Empty("$" + variable)
 	}
-	if strings.ContainsAny(value[:1], `"'`) && strings.HasSuffix(value, value[:1]) { // docker --env-file keeps them
+	quoted := strings.ContainsAny(value[:1], `"'`) && strings.HasSuffix(value, value[:1])
+	if quoted { // docker --env-file keeps quotes
 		return "", arguments.Errorf("$%s: the quotes would become part of the value; remove them", variable)
 	}
 	if err := check(value); err != nil {
@@ -165,7 +169,7 @@ func (s *server) applySeed(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.works(&status); err != nil { // fails until this server is a full part of its cluster
+	if err := s.checkWorking(&status); err != nil {
 		return err
 	}
 	if err := s.initCluster(ctx, &status); err != nil {

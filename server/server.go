@@ -47,13 +47,13 @@ type server struct {
 	plan    *serverPlan
 
 	client   *client.Client
-	members  atomic.Pointer[[]string]          // base URLs, as last seen
-	leader   atomic.Pointer[string]            // its base URL in the last round; "" if that found none
+	members  atomic.Pointer[[]string]          // the base URLs of the NameNodes, as last seen
+	leader   atomic.Pointer[string]            // the leader's base URL in the last round; "" if that found none
 	dataNode atomic.Pointer[datanode.DataNode] // nil until it is open
 	reporter *reporter                         // set by Open
 	config   *gatewayConfig                    // set by Open
 
-	mu           sync.Mutex     // held by Open, by a round and by reload; guards the record and what follows
+	mu           sync.Mutex     // held by Open, Close, reload and each round; guards the record and this block
 	daemon.Group                // the DataNode, then the gateway
 	voter        voter          // the NameNode, if any
 	relay        portRelay      // on the port of the NameNode while there is none
@@ -69,7 +69,7 @@ type server struct {
 	watchers   sync.WaitGroup // one for each role
 	ending     sync.Once
 	done       chan struct{} // closed by end
-	fault      error         // set before that
+	fault      error         // why the server has ended; set before done is closed
 }
 
 // Open implements daemon.Daemon.
@@ -80,11 +80,13 @@ func (s *server) Open(ctx context.Context) (err error) {
 	s.woken = make(chan struct{}, 1)
 	s.config = newGatewayConfig(s.dir, s.plan, string(s.record.DataNodeID), s.logger)
 	s.reporter = &reporter{dir: s.dir, plan: s.plan, config: s.config, voter: &s.voter, nameNodeID: string(s.record.NameNodeID), voters: s.record.Voters}
-	tlsNames := s.record.TLSNames
+	tlsNames := s.record.TLSNames // the NameNode calls the function without mu, so it must not read the record
 	s.plan.nameNode.TLSNames = func() []string { return slices.Concat(tlsNames, s.config.Addresses()) }
 	s.plan.nameNode.OwnDataNode = s.record.DataNodeID
-	roles.WithDashboard(&s.plan.nameNode, s.openReplica, roles.OwnGateway{Endpoint: s.plan.s3Endpoint, OwnCertificate: s.plan.gateway.Gateway.CertFile != ""})
-	s.plan.nameNode.MembersChanged = s.wake // a lone voter knows no other server until a round has saved the members
+	ownGateway := roles.OwnGateway{Endpoint: s.plan.s3Endpoint, OwnCertificate: s.plan.gateway.Gateway.CertFile != ""}
+	roles.WithDashboard(&s.plan.nameNode, s.openReplica, ownGateway)
+	// Have a round save a new member at once: until then, a lone voter knows of no other server.
+	s.plan.nameNode.MembersChanged = s.wake
 	s.shareAddresses()
 	s.restoreNames() // the saved addresses of other servers, in case DNS is down
 	s.leader.Store(new(""))
@@ -107,12 +109,14 @@ func (s *server) Open(ctx context.Context) (err error) {
 	return nil
 }
 
+// openRoles starts the NameNode or else the relay, and then the DataNode. The gateway is started by a round.
 func (s *server) openRoles(ctx context.Context) error {
 	urls := slices.Concat(members.Read(s.dir.File(serverdir.Members)), s.flags.peerURLs())
-	if s.plan.hasNameNode(s.record) {
+	if s.plan.startsWithNameNode(s.record) {
 		urls = append(urls, s.plan.self.URL())
 	}
-	if urls = slices.Compact(slices.Sorted(slices.Values(urls))); len(urls) == 0 {
+	urls = sortedUnique(urls)
+	if len(urls) == 0 {
 		return fmt.Errorf("%s is missing, so this server does not know where its cluster is; start it once with --peers", s.dir.File(serverdir.Members))
 	}
 	s.members.Store(&urls)
@@ -135,7 +139,7 @@ func (s *server) openRoles(ctx context.Context) error {
 	if err := s.startRelay(ctx); err != nil {
 		s.logRetry(err)
 	}
-	s.reporter.report("")
+	s.reporter.report("") // so that the first heartbeat has a report
 	s.plan.dataNode.Server = s.reporter.latest.Load
 	s.plan.dataNode.HostCertificate = s.access.certificate.Load
 	s.plan.dataNode.DoubtsLeader = s.voter.doubtsLeader
@@ -150,7 +154,7 @@ func (s *server) openRoles(ctx context.Context) error {
 	}
 	s.dataNode.Store(node)
 	s.record.HasStore = true
-	return s.dir.Save(s.record) // it writes only when a flag has changed
+	return s.dir.Save(s.record) // the flags of this start have worked, so they are remembered from now on
 }
 
 // openReplica is the byterange.LocalOpener of the gateway and the dashboard, which may serve before the DataNode is open.
@@ -162,15 +166,17 @@ func (s *server) openReplica(ctx context.Context, id dfs.ChunkID, proof string) 
 	return node.OpenReplica(ctx, id, proof)
 }
 
-// clientConfig adds where the cluster is, and its secret.
+// clientConfig returns config with the addresses of the NameNodes and the cluster's secret added.
 func (s *server) clientConfig(config client.Config) (_ client.Config, err error) {
-	config.NameNodes, config.Remembered = *s.members.Load(), func() []string { return *s.members.Load() }
+	config.NameNodes = *s.members.Load()
+	config.Remembered = func() []string { return *s.members.Load() }
 	config.SecretFile = s.plan.secretFile
 	config.Network = s.plan.nameNode.Network
 	config.Credential, err = credential.ReadPrivate(config.SecretFile)
 	return config, err
 }
 
+// startRole opens a role, and ends the whole server if that role fails later.
 func (s *server) startRole(ctx context.Context, name string, role daemon.Daemon) error {
 	if err := s.Start(ctx, name, role); err != nil {
 		return err
@@ -221,7 +227,9 @@ func (s *server) closeRoles(ctx context.Context) error {
 // run repeats rounds until ctx ends, and tells systemd when the server is ready. It logs an error once, not in
 // every round. It does not log unresponsive peers before readyAfter, because they may be starting too.
 func (s *server) run(ctx context.Context) {
-	began, ready, logged := time.Now(), false, ""
+	began := time.Now()
+	ready := false // systemd was told that the server is ready
+	logged := ""   // the error that was logged last
 	for {
 		wait, err := s.round(ctx)
 		overdue := time.Since(began) > readyAfter
@@ -230,19 +238,22 @@ func (s *server) run(ctx context.Context) {
 		case err == nil:
 			logged = ""
 		case loading && isUnresponsivePeer(err): // the NameNode logs its progress, and a leader may depend on it
-		case ctx.Err() == nil && (overdue || !isUnresponsivePeer(err)) && err.Error() != logged:
+		case !overdue && isUnresponsivePeer(err): // the peers may be starting too
+		case ctx.Err() == nil && err.Error() != logged:
 			logged = err.Error()
 			s.logRetry(err)
 		}
 		switch {
-		case ready: // systemd was told already
-		case loading: // whoever restarts one server after another relies on its vote; the NameNode ends a load that stalls
+		case ready:
+		case loading:
+			// A rolling restart relies on this server's vote once it is ready, so ask for more time instead. That
+			// cannot go on for ever, because the NameNode ends a load that stalls.
 			s.notify(daemon.NotifyExtend)
 		case wait > startingPause || overdue: // round returns a longer pause once the server works
 			ready = true
 			s.notify(daemon.NotifyReady)
 		}
-		if overdue {
+		if overdue { // a start that takes long is not worth the fast rounds of startingPause
 			wait = max(wait, growingPause)
 		}
 		select {
@@ -272,7 +283,7 @@ func (s *server) logRetry(err error) {
 	}
 }
 
-// leaderless is why a round has found no leader.
+// leaderless marks the error of a round that has found no leader. logRetry adds a hint on addresses to it.
 type leaderless struct{ error }
 
 func (l leaderless) Unwrap() error { return l.error }
@@ -300,13 +311,15 @@ func (s *server) round(ctx context.Context) (time.Duration, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err = errors.Join(s.voter.reap(), err); err == nil {
+	err = errors.Join(s.voter.reap(), err)
+	if err == nil {
 		err = s.follow(ctx, group)
 	}
 	s.voter.restart(ctx)
 	err = errors.Join(err, s.serveFront(ctx, err))
+	started := s.serving && s.access.keyKnown && s.record.Welcomed
 	switch {
-	case !s.serving || !s.access.known || !s.record.Welcomed || s.secret.leader.Rotating:
+	case !started, s.secret.reply.Rotating: // a rotation of the secret waits for this server's reports
 		return startingPause, err
 	case s.voter.expectsChange(group):
 		return growingPause, err
@@ -330,7 +343,8 @@ func (s *server) follow(ctx context.Context, group entry.Group) error {
 	}
 	urls := members.Update(*s.members.Load(), group.Group)
 	s.members.Store(&urls)
-	configErr := s.config.follow(ctx, s.client, group.ConfigVersion()) // before a port is opened
+	// The settings come first, because the ports that are opened below also listen on the shared addresses.
+	configErr := s.config.follow(ctx, s.client, group.ConfigVersion())
 	s.shareAddresses()
 	accepted, err := s.checkAccepted(entry.ByItself(ctx), group.Group)
 	if accepted {
@@ -343,24 +357,31 @@ func (s *server) follow(ctx context.Context, group entry.Group) error {
 		s.secret.follow(ctx, r, s.voter.current()),
 		configErr,
 		s.access.renew(ctx, r.Settings, &s.secret, s.reporter.gateway.Load()),
-		s.startGateway(ctx, true))
+		s.startGateway(ctx, withLeader))
 	if accepted || r.Welcomed {
 		err = errors.Join(err, s.publish(entry.ByItself(ctx)))
 	}
-	knownHere := !s.voter.hasNameNode() || slices.ContainsFunc(group.Members, func(m admin.Member) bool { return m.URL == s.plan.self.URL() })
-	if accepted && r.Welcomed && s.serving && knownHere { // the stored flags have worked, and can go
+	// The stored flags can go once they have worked. They may have changed the server's address, so the Raft group must
+	// also list its NameNode, if any, at the present one.
+	working := accepted && r.Welcomed && s.serving
+	atThisAddress := func(m admin.Member) bool { return m.URL == s.plan.self.URL() }
+	addressKnown := !s.voter.hasNameNode() || slices.ContainsFunc(group.Members, atThisAddress)
+	if working && addressKnown {
 		err = errors.Join(err, s.next.finish(r))
 	}
 	return err
 }
 
-// startGateway starts the gateway unless it runs. If it cannot be opened, and not for lack of a response, the
-// server ends.
+// The values of startGateway's hasLeader.
+const withLeader, withoutLeader = true, false
+
+// startGateway starts the gateway unless it runs. If the gateway cannot be opened because the cluster does not
+// respond, a later round retries. Any other failure to open it ends the server.
 func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 	if s.serving {
 		return nil
 	}
-	if !s.record.Welcomed && !s.config.heard {
+	if !s.record.Welcomed && !s.config.fetched {
 		return dfs.Errorf(dfs.Unavailable, "the leader has not told the settings of the cluster yet")
 	}
 	if err := s.applySeed(entry.ByItself(ctx)); err != nil {
@@ -371,33 +392,37 @@ func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 			return fmt.Errorf("fetch the host key for SFTP: %w", err)
 		}
 	}
-	gateway := s.plan.gateway
-	gateway.Gateway.Secured = !hasLeader
-	gateway.Gateway.Starting = s.voter.loading.Load
-	gateway.Gateway.Client.LocalDataNode = string(s.record.DataNodeID)
-	gateway.Gateway.Client.LocalReplicas = clientcore.NewHandle[byterange.LocalOpener](s.openReplica)
-	gateway.Gateway.Client.LocalConnect = s.dataNode.Load().Connect // it was opened before the first round
-	if gateway.Gateway.CertFile == "" {
-		gateway.Gateway.CertFile, gateway.Gateway.KeyFile = s.dir.File(serverdir.Certificate), s.dir.File(serverdir.Certificate)
+	protocols := s.plan.gateway // a copy
+	gateway := &protocols.Gateway
+	gateway.Secured = !hasLeader // so that it opens without asking a leader whether the cluster is secured
+	gateway.Starting = s.voter.loading.Load
+	gateway.Client.LocalDataNode = string(s.record.DataNodeID)
+	gateway.Client.LocalReplicas = clientcore.NewHandle[byterange.LocalOpener](s.openReplica)
+	gateway.Client.LocalConnect = s.dataNode.Load().Connect // it was opened before the first round
+	if gateway.CertFile == "" {
+		gateway.CertFile, gateway.KeyFile = s.dir.File(serverdir.Certificate), s.dir.File(serverdir.Certificate)
 	}
-	if gateway.Gateway.Client, err = s.clientConfig(gateway.Gateway.Client); err == nil {
-		err = s.config.prepare(&gateway)
+	gateway.Client, err = s.clientConfig(gateway.Client)
+	if err == nil {
+		err = s.config.prepare(&protocols)
 	}
 	if err == nil {
-		err = s.startRole(ctx, "the gateway", &gateway)
+		err = s.startRole(ctx, "the gateway", &protocols)
 	}
-	s.serving = err == nil
-	if s.serving {
-		s.reporter.gateway.Store(gateway.Opened)
-		s.config.protocols = &gateway
+	if err != nil {
+		if !dfs.Unanswered(err) && ctx.Err() == nil {
+			s.end(err)
+		}
+		return err
 	}
-	if err != nil && !dfs.Unanswered(err) && ctx.Err() == nil {
-		s.end(err)
-	}
-	return err
+	s.serving = true
+	s.reporter.gateway.Store(protocols.Opened)
+	s.config.protocols = &protocols
+	return nil
 }
 
-// reload is what SIGHUP does.
+// reload handles SIGHUP: it reads the config file and the secret file again, and has the next round renew the
+// certificate. It returns only the error of the secret file.
 func (s *server) reload() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -411,14 +436,14 @@ func (s *server) reload() error {
 	if node := s.voter.current(); node != nil {
 		return node.ReloadSecrets()
 	}
-	_, err := credential.ReadSecrets(s.plan.secretFile)
+	_, err := credential.ReadSecrets(s.plan.secretFile) // only a check: the other roles follow the file by themselves
 	return err
 }
 
 // keepAlive feeds the watchdog of systemd as long as the DataNode's port responds at all. The watchdog is only for
 // a process that hangs: each role reports its own problems.
 func (s *server) keepAlive(ctx context.Context, within time.Duration) {
-	host, port, _ := net.SplitHostPort(s.plan.dataNode.Addr) // checkListen has seen it
+	host, port, _ := net.SplitHostPort(s.plan.dataNode.Addr) // the loader has checked the address
 	if host == "" || net.ParseIP(host).IsUnspecified() {
 		host = "127.0.0.1"
 	}

@@ -61,12 +61,13 @@ func setUp(ctx context.Context, c *daemon.Console, flags *Config, dir *serverdir
 
 // prepare sets up a first start, or calls resume if the directory has a record.
 func (s *serverSetup) prepare(ctx context.Context) (err error) {
-	switch s.record, err = s.dir.Load(); {
+	s.record, err = s.dir.Load()
+	switch {
 	case err != nil:
 		return err
 	case s.record != nil:
 		return s.resume(ctx)
-	case !s.flags.enters(): // none of --init, --join, --join-file and --peers
+	case !s.flags.hasEntryFlag():
 		return s.flags.notAServer()
 	}
 	s.record = &serverdir.Record{Settings: s.flags.Settings, Backups: true}
@@ -94,7 +95,8 @@ func (s *serverSetup) prepare(ctx context.Context) (err error) {
 	return s.settle(ctx, secrets, found)
 }
 
-// resume prepares a later start. The server saves changed flags when they have worked.
+// resume prepares a later start: it applies the flags to the record, makes the plan, and checks the addresses. The
+// record is saved later, once the changed flags have worked.
 func (s *serverSetup) resume(ctx context.Context) error {
 	f, r, before := s.flags, s.record, s.record.Settings
 	if err := s.unlockRoleDirs(before); err != nil {
@@ -112,7 +114,7 @@ func (s *serverSetup) resume(ctx context.Context) error {
 	if err := f.checkID(s.dir, r); err != nil {
 		return err
 	}
-	r.Settings = f.over(before)
+	r.Settings = f.applyTo(before)
 	if err := s.readSeed(); err != nil {
 		return err
 	}
@@ -122,7 +124,9 @@ func (s *serverSetup) resume(ctx context.Context) error {
 	if r.Host == before.Host && r.Bind == before.Bind {
 		return s.explainBind(s.checkAddress(ctx))
 	}
-	if err := checkNotShared(r.Host, newGatewayConfig(s.dir, s.plan, string(r.DataNodeID), s.logger).Addresses()); err != nil {
+	// The address has changed. It must not be a shared one, by the saved settings of the cluster, and must lead here.
+	shared := newGatewayConfig(s.dir, s.plan, string(r.DataNodeID), s.logger).Addresses()
+	if err := checkNotShared(r.Host, shared); err != nil {
 		return err
 	}
 	secrets, err := credential.ReadSecrets(s.secretFile())
@@ -132,7 +136,7 @@ func (s *serverSetup) resume(ctx context.Context) error {
 	return s.explainBind(entry.CheckReached(ctx, s.plan.ports, secrets, nil))
 }
 
-// explainBind adds to a rejection of the ports that they are open on one address.
+// explainBind adds a hint at --bind to a failed check of the ports, if the server listens on only one address.
 func (s *serverSetup) explainBind(rejection error) error {
 	if rejection == nil || s.record.Bind == "" {
 		return rejection
@@ -144,21 +148,24 @@ func (s *serverSetup) otherCluster(id dfs.ClusterID) error {
 	return fmt.Errorf("%s belongs to another cluster (%s, not %s); nothing was changed; choose another --dir", s.dir.Path, cmp.Or(s.record.ClusterID, "a new one"), id)
 }
 
-// adoptDirectories takes the IDs from directories that separate daemons have used.
+// adoptDirectories copies the node IDs and the cluster ID into the record, from a meta-dir and data directories that
+// separate daemons have used. It refuses such directories with --init, or if they are of different clusters.
 func (s *serverSetup) adoptDirectories() error {
 	r := s.record
-	adopt := func(dir string, id *dfs.NodeID, node dfs.NodeID, of dfs.ClusterID, err error) error {
+	// adopt takes the result of reading the identity of dir, and stores its node ID in *into.
+	adopt := func(dir string, into *dfs.NodeID, node dfs.NodeID, clusterID dfs.ClusterID, readErr error) error {
 		switch {
-		case errors.Is(err, fs.ErrNotExist):
+		case errors.Is(readErr, fs.ErrNotExist):
 			return nil
-		case err != nil:
-			return err
+		case readErr != nil:
+			return readErr
 		case s.flags.init:
 			return fmt.Errorf("%s belongs to %s of another cluster; nothing was changed; choose another directory, or take it over with --peers and --secret-file", dir, node)
-		case of != "" && r.ClusterID != "" && of != r.ClusterID:
+		case clusterID != "" && r.ClusterID != "" && clusterID != r.ClusterID:
 			return fmt.Errorf("%s belongs to another cluster than the other directories; nothing was changed", dir)
 		}
-		*id, r.ClusterID = node, cmp.Or(r.ClusterID, of)
+		*into = node
+		r.ClusterID = cmp.Or(r.ClusterID, clusterID)
 		return nil
 	}
 	meta, err := metadir.ReadIdentity(s.dir.File(serverdir.Meta))
@@ -174,14 +181,20 @@ func (s *serverSetup) adoptDirectories() error {
 	return s.adoptDisks()
 }
 
-// obtainSecrets reads, makes or fetches the secret. It writes nothing.
+// obtainSecrets returns the cluster's secrets. It reads them from the secret file, makes a new one for --init, or
+// fetches one with the token. It writes nothing.
 func (s *serverSetup) obtainSecrets(ctx context.Context) (credential.Secrets, error) {
 	f := s.flags
-	_, statErr := os.Lstat(s.secretFile()) // nil: the file exists
-	if f.init && statErr == nil && f.SecretFile == "" && len(members.Read(s.dir.File(serverdir.Members))) > 0 {
+	_, statErr := os.Lstat(s.secretFile())
+	fileExists := statErr == nil
+	// Without --secret-file, an existing file was left by a killed first start. That start was a join if it has also
+	// left members.
+	leftOver := fileExists && f.SecretFile == ""
+	if f.init && leftOver && len(members.Read(s.dir.File(serverdir.Members))) > 0 {
 		return credential.Secrets{}, fmt.Errorf("%s has the secret of another cluster, from a --join that was interrupted; repeat that, or choose another --dir", s.dir.Path)
 	}
-	if f.SecretFile != "" || statErr == nil && f.token == nil && f.joinFile == "" { // as a killed --init leaves it
+	usesToken := f.token != nil || f.joinFile != ""
+	if f.SecretFile != "" || (leftOver && !usesToken) {
 		secrets, err := credential.ReadSecrets(s.secretFile())
 		if err == nil && len(secrets.All) == 0 {
 			err = arguments.Errorf("%s has a DataNode token; a server needs the secret itself", s.secretFile())
@@ -200,7 +213,9 @@ func (s *serverSetup) obtainSecrets(ctx context.Context) (credential.Secrets, er
 	if known := s.record.ClusterID; known != "" && known != f.token.Cluster {
 		return credential.Secrets{}, s.otherCluster(f.token.Cluster)
 	}
-	if there, err := credential.ReadSecrets(s.secretFile()); statErr == nil && (err != nil || !slices.Contains(there.Fingerprints(), f.token.CA)) {
+	existing, err := credential.ReadSecrets(s.secretFile())
+	fitsToken := err == nil && slices.Contains(existing.Fingerprints(), f.token.CA)
+	if fileExists && !fitsToken {
 		return credential.Secrets{}, fmt.Errorf("%s is not the secret of the token's cluster; nothing was changed; remove it, or choose another --dir", s.secretFile())
 	}
 	secret, err := entry.Redeem(ctx, *f.token)
@@ -221,8 +236,9 @@ func readToken(file string) (credential.Token, error) {
 	return credential.ParseToken(string(content))
 }
 
+// awaitToken waits for the file of --join-file, and sets s.flags.token, unless --join has set it.
 func (s *serverSetup) awaitToken(ctx context.Context) error {
-	for told := false; s.flags.token == nil; told = true {
+	for first := true; s.flags.token == nil; first = false {
 		token, err := readToken(s.flags.joinFile)
 		switch {
 		case err == nil:
@@ -230,7 +246,7 @@ func (s *serverSetup) awaitToken(ctx context.Context) error {
 			return nil
 		case !errors.Is(err, fs.ErrNotExist):
 			return arguments.Errorf("--join-file: %s", credential.Redact([]byte(err.Error())))
-		case !told:
+		case first: // the name is redacted, in case it is the token itself
 			s.logger.Info("waiting for the token", "file", string(credential.Redact([]byte(s.flags.joinFile))))
 		}
 		if dfs.Sleep(ctx, setupPause) != nil {
@@ -250,22 +266,26 @@ func (s *serverSetup) findCluster(ctx context.Context, secrets credential.Secret
 	} else if f.token != nil {
 		urls = entry.URLs(*f.token)
 	}
-	for began, told := time.Now(), false; ; told = true {
+	byPeers := f.token == nil
+	known := s.record.ClusterID // from adopted directories; "" without any
+	adoptedMetaDir := known != "" && s.record.NameNodeID != ""
+	began := time.Now()
+	for first := true; ; first = false {
 		found, err := entry.Survey(ctx, urls, secrets)
-		switch known := s.record.ClusterID; {
+		switch {
 		case err != nil:
 			return nil, fmt.Errorf("this machine cannot join: %w", err)
 		case known != "" && found.ClusterID != "" && found.ClusterID != string(known):
 			return nil, s.otherCluster(dfs.ClusterID(found.ClusterID))
 		case found.Leader != nil:
 			return found, nil
-		case f.token == nil && known != "" && s.record.NameNodeID != "": // it has adopted a meta-dir
+		case byPeers && adoptedMetaDir:
 			return found, nil
-		case f.token == nil && known == "" && found.ClusterID == "" && s.isPeer(): // it may found the cluster
+		case byPeers && s.mayFound(found):
 			return found, nil
-		case f.token != nil && time.Since(began) > leaderWait:
+		case !byPeers && time.Since(began) > leaderWait:
 			return nil, errors.New("this machine cannot join: the cluster has no leader; see 'dfs status'")
-		case !told:
+		case first:
 			s.logger.Info("waiting for the cluster; to found it, --advertise must be one of --peers", "namenodes", urls)
 		}
 		if dfs.Sleep(ctx, setupPause) != nil {
@@ -274,12 +294,18 @@ func (s *serverSetup) findCluster(ctx context.Context, secrets credential.Secret
 	}
 }
 
-// isPeer tells whether this server is one of --peers.
-func (s *serverSetup) isPeer() bool {
-	return slices.Contains(s.flags.peers, entry.Peer{Host: cmp.Or(s.record.Host, entry.DefaultHost()), Port: entry.PortsAt(s.record.PortBase).HTTP})
+// mayFound tells whether this server may be a founder: there is no sign of an existing cluster, and the server is
+// one of --peers.
+func (s *serverSetup) mayFound(found *entry.Cluster) bool {
+	if s.record.ClusterID != "" || found.ClusterID != "" {
+		return false
+	}
+	self := entry.Peer{Host: cmp.Or(s.record.Host, entry.DefaultHost()), Port: entry.PortsAt(s.record.PortBase).HTTP}
+	return slices.Contains(s.flags.peers, self)
 }
 
-// settle chooses addresses and IDs, checks them, and writes the directory.
+// settle completes the set-up of a first start. It chooses addresses and IDs, checks them, and writes the members, the
+// secret and the record.
 func (s *serverSetup) settle(ctx context.Context, secrets credential.Secrets, found *entry.Cluster) error {
 	r := s.record
 	if err := cmp.Or(s.chooseRequirement(found), s.chooseHost(found)); err != nil {
@@ -292,10 +318,11 @@ func (s *serverSetup) settle(ctx context.Context, secrets credential.Secrets, fo
 		return err
 	}
 	// The other working members test whether they reach this machine's ports.
-	witnesses := slices.DeleteFunc(slices.Clone(found.Members), func(m admin.Member) bool {
-		return m.ID == string(r.NameNodeID) || m.URL == s.plan.self.URL() || m.Problem != ""
+	probers := slices.DeleteFunc(slices.Clone(found.Members), func(m admin.Member) bool {
+		isSelf := m.ID == string(r.NameNodeID) || m.URL == s.plan.self.URL()
+		return isSelf || m.Problem != ""
 	})
-	if err := entry.CheckReached(ctx, s.plan.ports, secrets, witnesses); err != nil {
+	if err := entry.CheckReached(ctx, s.plan.ports, secrets, probers); err != nil {
 		return s.explainBind(err)
 	}
 	if err := s.chooseIDs(ctx, found); err != nil {
@@ -306,13 +333,15 @@ func (s *serverSetup) settle(ctx context.Context, secrets credential.Secrets, fo
 	}
 	urls := s.flags.peerURLs()
 	if found.Leader != nil {
-		r.ClusterID, urls = dfs.ClusterID(found.ClusterID), members.Update(urls, found.Group)
+		r.ClusterID = dfs.ClusterID(found.ClusterID)
+		urls = members.Update(urls, found.Group)
 	}
 	r.Founder = r.ClusterID == ""
 	if err := cmp.Or(s.checkFounding(), s.readSeed()); err != nil {
 		return err
 	}
-	if err := s.dir.Write(serverdir.Members, members.Format(urls)); err != nil { // before the secret: see obtainSecrets
+	// The members are written before the secret, so that obtainSecrets recognizes the secret of a killed join by them.
+	if err := s.dir.Write(serverdir.Members, members.Format(urls)); err != nil {
 		return err
 	}
 	if _, err := os.Lstat(s.secretFile()); err != nil {
@@ -329,11 +358,11 @@ func (s *serverSetup) settle(ctx context.Context, secrets credential.Secrets, fo
 // chooseHost sets the host under which others reach this server, and refuses a shared address.
 func (s *serverSetup) chooseHost(found *entry.Cluster) (err error) {
 	r := s.record
-	node := slices.IndexFunc(found.DataNodes, func(n admin.Node) bool { return n.ID == string(r.DataNodeID) })
+	adopted := slices.IndexFunc(found.DataNodes, func(n admin.Node) bool { return n.ID == string(r.DataNodeID) })
 	switch {
 	case r.Host != "": // by --advertise or --bind
-	case node >= 0: // an adopted DataNode keeps its host
-		r.Host = dfs.HostOf(found.DataNodes[node].URL)
+	case adopted >= 0: // an adopted DataNode keeps its host
+		r.Host = dfs.HostOf(found.DataNodes[adopted].URL)
 	case found.Leader != nil:
 		r.Host, err = entry.HostTowards(found.Leader.URL)
 		r.Host = avoidShared(r.Host, found.Addresses)
@@ -347,11 +376,13 @@ func (s *serverSetup) chooseHost(found *entry.Cluster) (err error) {
 
 // checkAdopted refuses to take over a DataNode without the settings that protect its chunks.
 func (s *serverSetup) checkAdopted(found *entry.Cluster) error {
-	planned, advice := &s.plan.dataNode, "in the section datanode of "+cmp.Or(s.record.Config, s.dir.File("config.yaml"))
+	planned := &s.plan.dataNode
+	advice := "in the section datanode of " + cmp.Or(s.record.Config, s.dir.File("config.yaml"))
 	for _, n := range found.DataNodes {
+		hasOwnTLS := !found.Encrypted && strings.HasPrefix(n.URL, "https:") // by its own setting, not the cluster's
 		switch {
 		case n.ID != string(s.record.DataNodeID): // another DataNode
-		case !found.Encrypted && strings.HasPrefix(n.URL, "https:") && !strings.HasPrefix(planned.Self, "https:"):
+		case hasOwnTLS && !strings.HasPrefix(planned.Self, "https:"):
 			return arguments.Errorf("DataNode %s encrypts its chunk traffic; to keep that, set 'self: %s' %s", n.ID, n.URL, advice)
 		case n.Rack != "" && planned.Rack == "":
 			return arguments.Errorf("DataNode %s is in a rack; to keep that, set 'rack: %s' %s", n.ID, n.Rack, advice)
@@ -360,7 +391,7 @@ func (s *serverSetup) checkAdopted(found *entry.Cluster) error {
 	return nil
 }
 
-// choosePeers notes the Raft group that a founder begins with.
+// choosePeers sets Record.Peers, the Raft group that a founder with --peers begins with.
 func (s *serverSetup) choosePeers() error {
 	if !s.record.Founder || len(s.flags.peers) == 0 {
 		return nil
@@ -377,7 +408,8 @@ func (s *serverSetup) choosePeers() error {
 	return err
 }
 
-// checkRoles finds what the roles would refuse in their directories and in the secret file.
+// checkRoles returns what the DataNode or the NameNode would refuse in their directories and in the secret file. It
+// skips the directory of a removed NameNode, which is not started.
 func (s *serverSetup) checkRoles() error {
 	urls := []string{s.plan.self.URL()}
 	d, err := datanode.New(s.plan.dataNodeConfig(s.record, urls))

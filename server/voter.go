@@ -31,6 +31,9 @@ const (
 
 // voter owns the NameNode of a server: it starts and stops it, and has it join the Raft
 // group when the leader invites it. rejoin.go lists its states. The server's lock guards all but the atomic fields.
+//
+// A NameNode first loads (start sets load), then runs (finishLoad clears load and sets node), and is then closed (stop
+// clears node). A load that ends, or a NameNode that fails, is noticed by the next round, in reapLoad or reap.
 type voter struct {
 	dir      *serverdir.Dir
 	plan     *serverPlan
@@ -44,49 +47,52 @@ type voter struct {
 
 	load     *pendingLoad       // nil unless a NameNode is being opened; node is nil then
 	node     *namenode.NameNode // nil while this machine has none
-	close    func() error       // of node; it may be called again
-	ended    chan error         // gets why node has ended, once it is closed
-	watching sync.WaitGroup
+	close    func() error       // closes node; it may be called more than once
+	ended    chan error         // receives the failure of node, after node was closed
+	watching sync.WaitGroup     // the goroutine that waits for that failure
 
-	trouble      trouble // why the NameNode does not run
-	toldStaysOut bool    // the log says that it stays out
-	retired      bool    // its backups were moved aside since it last had a NameNode
+	trouble        trouble // why the NameNode does not run
+	loggedKeptOut  bool    // stayOut has logged its advice
+	backupsRetired bool    // retireBackups has run since the server last had a NameNode
 
-	running  atomic.Pointer[namenode.NameNode] // node, for those without the lock
-	loading  atomic.Bool                       // there is a load
-	staysOut atomic.Bool                       // an operator, a recovery or a restore has removed it from the group
-	problem  atomic.Pointer[string]            // for the status; nil for none
+	// For readers without the lock.
+	running atomic.Pointer[namenode.NameNode] // the same as node
+	loading atomic.Bool                       // there is a load
+	keptOut atomic.Bool                       // an operator, a recovery or a restore has removed it from the group
+	problem atomic.Pointer[string]            // for the status; nil for none
 }
 
 // open starts the NameNode with the server. A damaged meta-dir does not keep the other roles from
 // starting; a wrong setting does.
 func (v *voter) open(ctx context.Context) error {
-	v.staysOut.Store(v.plan.wasRemoved())
-	if !v.plan.hasNameNode(v.record) {
+	v.keptOut.Store(v.plan.wasRemoved())
+	if !v.plan.startsWithNameNode(v.record) {
 		v.rescueAuditLogs()
-		if v.plan.wasRemoved() {
+		if v.plan.wasRemoved() { // only then is there a meta-dir to put the link in
 			v.linkAuditLog()
 		}
 		return nil
 	}
 	err := v.start(ctx)
 	if v.load != nil {
-		v.load.first = true // reapLoad then passes its failure to evaluateStart
+		v.load.first = true // the load goes on; if it fails, reapLoad calls evaluateStart
 	}
 	return v.evaluateStart(err)
 }
 
-// evaluateStart returns the failure of the first start if the server must end for it. A corrupt meta-dir is only
-// recorded, unless the NameNode is indispensable.
+// evaluateStart judges the result of the NameNode's start in open, and returns the failure if the server must end
+// for it. A corrupt meta-dir is only recorded, unless the NameNode is indispensable.
 func (v *voter) evaluateStart(failure error) error {
 	if dfs.CodeOf(failure) != dfs.Corrupt || v.indispensable() {
 		return failure
 	}
-	v.recordFailure(failure, true)
+	const unusable = true
+	v.recordFailure(failure, unusable)
 	return nil
 }
 
-// indispensable tells whether the server is of no use without its NameNode.
+// indispensable tells whether the server is of no use without its NameNode: its first start is not complete, or it
+// knows of no other NameNode.
 func (v *voter) indispensable() bool {
 	return !v.record.Welcomed || slices.Equal(v.members(), []string{v.plan.self.URL()})
 }
@@ -108,7 +114,7 @@ func (v *voter) start(ctx context.Context) error {
 	case <-v.load.done:
 		return v.finishLoad()
 	case <-time.After(loadTimeout):
-		v.problem.Store(nil)
+		v.problem.Store(nil) // the status shows no earlier failure while the NameNode loads
 		return nil
 	}
 }
@@ -126,7 +132,8 @@ func (v *voter) finishLoad() error {
 	return nil
 }
 
-// adopt takes over a NameNode that is open.
+// adopt takes over a NameNode that is open. If the NameNode fails later, a goroutine closes it, and passes the failure
+// to reap.
 func (v *voter) adopt(ctx context.Context, node *namenode.NameNode) {
 	v.linkAuditLog()
 	closeOnce := sync.OnceValue(func() error {
@@ -134,7 +141,9 @@ func (v *voter) adopt(ctx context.Context, node *namenode.NameNode) {
 		defer cancel()
 		return node.Close(ctx)
 	})
-	var closing iolock.Mutex // a second caller that waits inside closeOnce would stop a virtual clock
+	// A second caller waits on this lock, not on the sync.Mutex inside closeOnce, because a goroutine that waits on a
+	// sync.Mutex stops the virtual clock of a simulation (testing/synctest).
+	var closing iolock.Mutex
 	closeNode := func() error {
 		closing.Lock()
 		defer closing.Unlock()
@@ -142,7 +151,7 @@ func (v *voter) adopt(ctx context.Context, node *namenode.NameNode) {
 	}
 	ended := make(chan error, 1)
 	v.node, v.close, v.ended = node, closeNode, ended
-	v.retired = false
+	v.backupsRetired = false
 	v.clearFailure()
 	v.running.Store(node)
 	v.watching.Go(func() {
@@ -159,8 +168,8 @@ func (v *voter) adopt(ctx context.Context, node *namenode.NameNode) {
 	})
 }
 
-// doubtsLeader is datanode.Config.DoubtsLeader. A NameNode that loads has not compared its log with
-// the leader's yet.
+// doubtsLeader tells the DataNode whether the leader's state may have been rolled back. That is so until the NameNode
+// has compared its log with the leader's, and so also while it loads.
 func (v *voter) doubtsLeader() bool {
 	if v.loading.Load() {
 		return true
@@ -169,6 +178,7 @@ func (v *voter) doubtsLeader() bool {
 	return node != nil && node.DoubtsLeader()
 }
 
+// stop cancels a load, and closes the NameNode, if there is one.
 func (v *voter) stop() error {
 	if v.load != nil {
 		v.load.cancel()
@@ -186,7 +196,7 @@ func (v *voter) stop() error {
 	return err
 }
 
-// reapLoad takes note of a load that has ended.
+// reapLoad handles a load that has ended. It takes over the NameNode, or records the failure, or ends the server.
 func (v *voter) reapLoad() {
 	if v.load == nil || !v.load.hasEnded() {
 		return
@@ -194,27 +204,34 @@ func (v *voter) reapLoad() {
 	first := v.load.first
 	err := v.finishLoad()
 	switch {
-	case err == nil, errors.Is(err, context.Canceled): // the server stops
-	case !first:
+	case err == nil:
+	case errors.Is(err, context.Canceled): // the server stops
+	case first:
+		if fatal := v.evaluateStart(err); fatal != nil {
+			v.end(fatal)
+		}
+	default:
 		v.recordFailure(err, dfs.CodeOf(err) == dfs.Corrupt)
-	case v.evaluateStart(err) != nil:
-		v.end(err)
 	}
 }
 
-// reap takes note of a NameNode that has ended by itself. It needs no leader.
+// reap cleans up after a NameNode that has ended by itself, and records the failure or ends the server. It returns
+// only the error of closing the NameNode. It needs no leader.
 func (v *voter) reap() error {
 	select {
 	case failure := <-v.ended:
 		err := v.stop()
 		switch code := dfs.CodeOf(failure); {
 		case v.plan.wasRemoved(): // no failure: it was removed from the group
-		case v.record.Peers != "" && code == dfs.Conflict: // an older cluster has refused it: see learnCluster
-			v.recordFailure(failure, false)
+		case v.record.Peers != "" && code == dfs.Conflict:
+			// This founder was refused by a cluster that exists already. learnCluster makes it join that cluster.
+			const unusable = false
+			v.recordFailure(failure, unusable)
 		case v.indispensable():
 			v.end(fmt.Errorf("the NameNode: %w", failure))
 		default:
-			v.recordFailure(failure, code == dfs.Conflict || code == dfs.Corrupt)
+			unusable := code == dfs.Conflict || code == dfs.Corrupt
+			v.recordFailure(failure, unusable)
 		}
 		return err
 	default:
@@ -222,9 +239,11 @@ func (v *voter) reap() error {
 	}
 }
 
-// restart tries a NameNode again that has failed. It needs no leader, as the quorum may depend on it.
+// restart starts a failed NameNode again, after restartPause. It does not wait for a leader, because the quorum may
+// depend on this NameNode.
 func (v *voter) restart(ctx context.Context) {
-	if v.load != nil || v.trouble.failure == nil || time.Since(v.trouble.at) < restartPause || !v.plan.hasNameNode(v.record) {
+	due := v.trouble.failure != nil && time.Since(v.trouble.at) >= restartPause
+	if !due || v.load != nil || !v.plan.startsWithNameNode(v.record) {
 		return
 	}
 	if err := v.start(ctx); err != nil {
@@ -232,7 +251,8 @@ func (v *voter) restart(ctx context.Context) {
 	}
 }
 
-// rescueAuditLogs only logs a failure: a full disk must not keep the NameNode from voting.
+// rescueAuditLogs moves audit logs out of meta-dirs, which an operator may delete. It only logs a failure: a full disk
+// must not keep the NameNode from voting.
 func (v *voter) rescueAuditLogs() {
 	if err := v.dir.RescueAuditLogs(v.plan.nameNode.AuditFile); err != nil {
 		v.logger.Warn("an audit log cannot be moved out of a meta-dir; do not delete that directory", "error", err)
@@ -266,7 +286,8 @@ func (v *voter) isInvited(group entry.Group) bool {
 
 // expectsChange tells whether this server may soon have to start or stop its NameNode.
 func (v *voter) expectsChange(group entry.Group) bool {
-	return v.isInvited(group) || len(group.Members) < group.Plan.Voters && !v.isListed(group)
+	mayBeInvited := len(group.Members) < group.Plan.Voters && !v.isListed(group)
+	return v.isInvited(group) || mayBeInvited
 }
 
 // follow acts on the Raft group as its leader describes it.
@@ -274,8 +295,8 @@ func (v *voter) follow(ctx context.Context, group entry.Group) error {
 	if v.load != nil {
 		return nil
 	}
-	ready, err := v.reconcileMetaDir(ctx, group)
-	if ready {
+	mayJoin, err := v.reconcileMetaDir(ctx, group)
+	if mayJoin {
 		err = v.join(ctx, group)
 	}
 	if !v.hasNameNode() && !v.isListed(group) {
@@ -284,11 +305,13 @@ func (v *voter) follow(ctx context.Context, group entry.Group) error {
 	return err
 }
 
-// join starts a NameNode and asks for it to be added, if the leader has invited this server.
+// join starts the NameNode of a server that is invited or listed, and asks the leader to add it unless it is listed.
+// On any other server, it stops a NameNode that still waits to be added.
 func (v *voter) join(ctx context.Context, group entry.Group) error {
 	meta, _ := metadir.ReadIdentity(v.plan.nameNode.MetaDir) // the NameNode explains an error
-	if meta.Removed || v.node != nil && meta.ClusterID != "" {
-		return nil // it is a member, or finds out by itself that it is none any more
+	runsWithState := v.node != nil && meta.ClusterID != ""
+	if meta.Removed || runsWithState {
+		return nil // the NameNode is a member, or was one and learns of its removal by itself
 	}
 	listed := v.isListed(group)
 	if !listed && !v.isInvited(group) {
@@ -305,7 +328,8 @@ func (v *voter) join(ctx context.Context, group entry.Group) error {
 		return nil
 	}
 	self := admin.Address{ID: string(v.record.NameNodeID), RaftAddr: v.plan.nameNode.RaftAdvertise, URL: v.plan.self.URL()}
-	err := entry.Volunteer(ctx, v.client, self, max(v.record.Voters, len(group.Members)+1))
+	maxMembers := max(v.record.Voters, len(group.Members)+1) // it is not added if others have filled the group by now
+	err := entry.Volunteer(ctx, v.client, self, maxMembers)
 	if dfs.CodeOf(err) == dfs.Forbidden { // this meta-dir was removed before it got any state
 		return errors.Join(v.stop(), v.setAside())
 	}
@@ -316,7 +340,7 @@ func (v *voter) join(ctx context.Context, group entry.Group) error {
 // ones.
 func (v *voter) retireBackups() error {
 	dir := v.plan.nameNode.BackupDir
-	if v.retired || dir == "" || bucket.IsURL(dir) { // a bucket has those of all voters
+	if v.backupsRetired || dir == "" || bucket.IsURL(dir) { // a bucket is shared with the voters, who keep it current
 		return nil
 	}
 	cluster, id := v.record.ClusterID, v.record.NameNodeID
@@ -336,6 +360,6 @@ func (v *voter) retireBackups() error {
 	case <-time.After(roundTimeout):
 		v.logger.Warn("the backup-dir does not respond, so outdated backups may still be there", "path", dir)
 	}
-	v.retired = true
+	v.backupsRetired = true
 	return nil
 }

@@ -27,7 +27,7 @@ const (
 // publish keeps the env file up to date. At the first start it fails until the server works. Then it initializes a
 // new cluster, prints the welcome message, and sets Record.Welcomed.
 func (s *server) publish(ctx context.Context) error {
-	if !s.serving || !s.access.known { // the gateway or the key is not there yet
+	if !s.serving || !s.access.keyKnown {
 		return nil
 	}
 	if s.record.Welcomed {
@@ -37,7 +37,7 @@ func (s *server) publish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.works(&status); err != nil {
+	if err := s.checkWorking(&status); err != nil {
 		return err
 	}
 	if s.record.Founder {
@@ -60,23 +60,36 @@ func (s *server) publish(ctx context.Context) error {
 	return s.dir.Save(s.record)
 }
 
-// works returns nil if this server is a full part of its cluster, and otherwise an error that says what is missing.
-func (s *server) works(status *health.Status) error {
+// checkWorking returns nil if this server is a full part of its cluster, and otherwise an error that says what is
+// missing.
+func (s *server) checkWorking(status *health.Status) error {
 	r := s.record
-	// The DataNode must be up. It must also be writable, or out of service, or give a reason other than "reading".
-	stores := func(n health.DataNode) bool {
-		return n.ID == string(r.DataNodeID) && n.State != admin.StateDown && n.State != admin.StateSuspect && (n.Writable || n.Reason != "" && n.Reason != "reading" || n.Service != admin.InService)
-	}
-	votes := func(n health.NameNode) bool { return n.ID == string(r.NameNodeID) && n.Role != admin.RoleNonvoter }
+	hasDataNode := slices.ContainsFunc(status.DataNodes, func(n health.DataNode) bool {
+		return n.ID == string(r.DataNodeID) && hasStarted(n)
+	})
+	hasVote := slices.ContainsFunc(status.NameNodes, func(n health.NameNode) bool {
+		return n.ID == string(r.NameNodeID) && n.Role != admin.RoleNonvoter
+	})
 	switch {
-	case !slices.ContainsFunc(status.DataNodes, stores):
+	case !hasDataNode:
 		return dfs.Errorf(dfs.Unavailable, "the DataNode is not in service yet")
-	case s.voter.hasNameNode() && !slices.ContainsFunc(status.NameNodes, votes):
+	case hasVote:
+		return nil
+	case s.voter.hasNameNode():
 		return dfs.Errorf(dfs.Unavailable, "the NameNode is not a voter yet")
-	case r.Voters > 0 && !slices.ContainsFunc(status.NameNodes, votes) && isFillingVacancy(status):
+	case r.Voters > 0 && isFillingVacancy(status):
 		return dfs.Errorf(dfs.Unavailable, "the leader is still choosing its voters")
 	}
 	return nil
+}
+
+// hasStarted tells whether a DataNode is up, and either takes writes or has a reason not to that waiting will not cure.
+func hasStarted(n health.DataNode) bool {
+	if n.State == admin.StateDown || n.State == admin.StateSuspect {
+		return false
+	}
+	hasLastingReason := n.Reason != "" && n.Reason != "reading" // "reading": it is still starting
+	return n.Writable || hasLastingReason || n.Service != admin.InService
 }
 
 // isFillingVacancy tells whether the Raft group has too few voters, and a server is on its way to a vote.
@@ -88,14 +101,18 @@ func isFillingVacancy(status *health.Status) bool {
 		}
 	}
 	joining := slices.ContainsFunc(status.NameNodes, func(n health.NameNode) bool { return n.Role == admin.RoleNonvoter && n.Reachable })
-	return status.Votes != nil && voters < status.Votes.Wanted && (status.Votes.Invited != "" || joining)
+	if status.Votes == nil || voters >= status.Votes.Wanted {
+		return false
+	}
+	return status.Votes.Invited != "" || joining
 }
 
 // initCluster finalizes a new cluster's feature level, and creates its first key and its first bucket. It can be
 // repeated.
 func (s *server) initCluster(ctx context.Context, status *health.Status) error {
 	operator := admin.New(s.client)
-	if status.Level < fsm.MaxLevel { // a NameNode that was restarted does not know that its cluster is new
+	// A NameNode finalizes a new cluster by itself, but after a restart it no longer knows that the cluster is new.
+	if status.Level < fsm.MaxLevel {
 		if _, err := operator.Finalize(ctx); err != nil {
 			return err
 		}
@@ -109,7 +126,8 @@ func (s *server) initCluster(ctx context.Context, status *health.Status) error {
 	if err := s.applyEncryptTraffic(ctx, status); err != nil {
 		return err
 	}
-	if _, err := operator.AddKey(ctx, admin.Key{ID: firstKey, Grants: []string{"admin"}}); err != nil && !errors.Is(err, client.ErrExists) {
+	_, err := operator.AddKey(ctx, admin.Key{ID: firstKey, Grants: []string{"admin"}})
+	if err != nil && !errors.Is(err, client.ErrExists) {
 		return err
 	}
 	return s.makeBucket(ctx, firstBucket)
@@ -119,7 +137,8 @@ func (s *server) makeBucket(ctx context.Context, name string) error {
 	return s.client.MkdirAll(ctx, path.Join(s.config.S3().Root, name))
 }
 
-// firstToken creates the join token that --init prints. On any other server it returns a zero token.
+// firstToken creates the join token that --init prints, and saves it in the directory. On any other server it returns
+// a zero token.
 func (s *server) firstToken(ctx context.Context) (admin.Token, error) {
 	if !s.record.Founder || len(s.flags.peers) > 0 {
 		return admin.Token{}, nil
@@ -133,7 +152,8 @@ func (s *server) firstToken(ctx context.Context) (admin.Token, error) {
 
 // welcome tells the operator, once, how to go on. Only the founder prints credentials.
 func (s *server) welcome(status *health.Status, token admin.Token) {
-	env, dashboard := dfs.ShellQuote(s.dir.File(serverdir.Env)), s.plan.self.URL()
+	env := dfs.ShellQuote(s.dir.File(serverdir.Env))
+	dashboard := s.plan.self.URL()
 	if s.flags.quiet {
 		s.logger.Info("this server is ready", "id", s.record.DataNodeID, "s3", s.plan.s3Endpoint, "dashboard", dashboard+"/", "env", s.dir.File(serverdir.Env))
 		return
