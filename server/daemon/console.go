@@ -17,11 +17,11 @@ type Console struct {
 	Version        string
 	ClientFlags    func(*pflag.FlagSet) roles.Connect // see roles.Loader
 
-	sinks []*LogSink
-	undo  func() // restores the output of the standard package log; may be nil
+	sinks []*LogSink // of Stdout and Stderr, in that order; set by OpenLogs
+	undo  func()     // restores the output of the standard package log; may be nil
 }
 
-// Loader returns what reads the settings of the roles. It prints where the Console does now.
+// Loader returns a reader of the roles' settings, which prints to the present Stdout.
 func (c *Console) Loader() *roles.Loader {
 	return &roles.Loader{Stdout: *c.Stdout, Version: c.Version, Logger: c.Logger, ClientFlags: c.ClientFlags}
 }
@@ -34,7 +34,7 @@ func (c *Console) OpenLogs() error {
 		if err != nil {
 			return fmt.Errorf("the log cannot be written: %w", err)
 		}
-		if *output == io.Writer(os.Stderr) { // this run is the process
+		if *output == io.Writer(os.Stderr) { // the standard package log writes there too, and could block
 			c.undo = sink.TakeStandardLog()
 		}
 		c.sinks = append(c.sinks, sink)
@@ -53,7 +53,7 @@ func (c *Console) Logger(name, level, format string) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.LevelFromString(level), JSONFormat: json, Output: *c.Stderr})
 }
 
-// CloseLogs writes what is still to be written, if somebody reads it.
+// CloseLogs closes the sinks. It waits up to flushTimeout for each to write its queued lines.
 func (c *Console) CloseLogs() {
 	if c.undo != nil {
 		c.undo()
@@ -63,7 +63,7 @@ func (c *Console) CloseLogs() {
 	}
 }
 
-// DroppedLines counts the lines of the log that nobody has read in time.
+// DroppedLines returns how many lines the sinks have dropped, because nobody has read them in time.
 func (c *Console) DroppedLines() (lines uint64) {
 	for _, sink := range c.sinks {
 		lines += sink.Dropped()
@@ -71,5 +71,5 @@ func (c *Console) DroppedLines() (lines uint64) {
 	return lines
 }
 
-// RecentLines returns the latest lines of the log, which goes to Stderr. OpenLogs comes first.
+// RecentLines returns the latest lines of the log, which goes to Stderr. OpenLogs must have been called.
 func (c *Console) RecentLines() []byte { return c.sinks[len(c.sinks)-1].Recent() }

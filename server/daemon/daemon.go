@@ -29,9 +29,8 @@ type Daemon interface {
 	Close(ctx context.Context) error
 }
 
-// ballast is how many bytes of memory are reserved, but never touched, so that
-// the garbage collector runs when there is some garbage, not each time a small
-// heap has doubled.
+// ballast is how many bytes Serve allocates and never touches. They make the heap look larger, so that the garbage
+// collector does not run each time a small heap has doubled.
 const ballast = 32 << 20
 
 // Serve runs a daemon until ctx ends or it cannot go on. From the moment that
@@ -43,7 +42,7 @@ func Serve(ctx context.Context, d Daemon, logger hclog.Logger) error {
 		return err
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- d.Wait() }() // Close ends it
+	go func() { ended <- d.Wait() }() // Wait returns at the latest after Close
 	select {
 	case <-ctx.Done():
 	case fault := <-ended:

@@ -30,9 +30,11 @@ func (c *Console) DataNode(ctx context.Context, args []string) error {
 		return flags.Locate(err)
 	}
 	LimitMemory(ctx, config.Memory)
-	if err := KeepPrivate(ctx, config.SecretFile != "" || config.Keyring.Master() != nil); err != nil {
+	hasSecrets := config.SecretFile != "" || config.Keyring.Master() != nil
+	if err := KeepPrivate(ctx, hasSecrets); err != nil {
 		return err
 	}
-	defer HeedSignals(ctx, config.Logger, nil, config.Keyring)()
+	stopSignals := HeedSignals(ctx, config.Logger, nil, config.Keyring)
+	defer stopSignals()
 	return Serve(ctx, d, config.Logger)
 }

@@ -35,11 +35,12 @@ func (f DevConfig) check() error {
 		return arguments.Errorf("--dir: %s", err)
 	}
 	for _, ports := range []struct {
-		name        string
-		first, many int
+		name         string
+		first, count int
 	}{{"--http-port", f.HTTPPort, f.NameNodes}, {"--raft-port", f.RaftPort, f.NameNodes}, {"--data-port", f.DataPort, f.DataNodes}} {
-		if last := 1<<16 - ports.many; ports.first < 1 || ports.first > last {
-			return arguments.Errorf("%s is %d and must be from 1 to %d", ports.name, ports.first, last)
+		maxFirst := 1<<16 - ports.count
+		if ports.first < 1 || ports.first > maxFirst {
+			return arguments.Errorf("%s is %d and must be from 1 to %d", ports.name, ports.first, maxFirst)
 		}
 	}
 	return roles.CheckLogFormat("--log-format", f.LogFormat)
@@ -59,15 +60,16 @@ func (c *Console) Dev(ctx context.Context, flags DevConfig, verbose bool) (err e
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(flags.Dir)) }()
 	}
-	own := c.Logger("dev", "info", flags.LogFormat)
-	logger := hclog.NewNullLogger() // at shutdown, the nodes would log errors about each other
+	logger := c.Logger("dev", "info", flags.LogFormat)
+	nodeLogger := hclog.NewNullLogger() // at shutdown, the nodes would log errors about each other
 	if verbose {
-		logger = own
+		nodeLogger = logger
 	}
-	defer HeedSignals(ctx, own, nil, nil)()
+	stopSignals := HeedSignals(ctx, logger, nil, nil)
+	defer stopSignals()
 	starting, cancel := context.WithTimeout(ctx, devStart)
 	defer cancel()
-	cluster := &devCluster{console: c, flags: flags, logger: logger}
+	cluster := &devCluster{console: c, flags: flags, logger: nodeLogger}
 	if err := cluster.open(starting); err != nil {
 		return errors.Join(err, cluster.Stop(ctx))
 	}

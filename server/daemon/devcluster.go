@@ -44,12 +44,17 @@ func (d *devCluster) open(ctx context.Context) error {
 	if err := d.awaitDataNodes(ctx); err != nil {
 		return err
 	}
-	d.gateway = &roles.Protocols{S3: localPort(d.flags.DataPort + 100), WebDAV: localPort(d.flags.DataPort + 101)}
-	d.gateway.Gateway.Client.NameNodes, d.gateway.Gateway.Logger = d.urls, d.logger
+	d.gateway = &roles.Protocols{ // its ports lie beyond those of the at most 99 DataNodes
+		S3:     loopbackOrAny(d.flags.DataPort + 100),
+		WebDAV: loopbackOrAny(d.flags.DataPort + 101),
+	}
+	d.gateway.Gateway.Client.NameNodes = d.urls
+	d.gateway.Gateway.Logger = d.logger
 	return d.Start(ctx, "the gateway", d.gateway)
 }
 
-// source gives a node the defaults of a separate daemon, and its variables, except for the addresses (Owned).
+// source returns where a node takes its settings from: the defaults and the environment, like a separate daemon. Only
+// the addresses are Owned by 'dfs dev', and cannot be set that way.
 func (d *devCluster) source(id string) roles.Source {
 	return roles.Source{Host: "dfs dev", Logger: d.logger.Named(id), Owned: []string{"addr", "raft-addr", "self"}}
 }
@@ -108,8 +113,8 @@ func (d *devCluster) startDataNodes(ctx context.Context) error {
 	return nil
 }
 
-// awaitDataNodes waits until the leader lists all DataNodes as up, and as writable unless they are full.
-// After a restart the leader lists what the last run had said, so each must also have reached it.
+// awaitDataNodes waits until the leader lists all DataNodes as up, and as writable unless they are full. After a
+// restart that list may still be the one of the last run, so each DataNode must also say that it is accepted.
 func (d *devCluster) awaitDataNodes(ctx context.Context) error {
 	c, err := client.New(client.Config{NameNodes: d.urls, Logger: d.logger.Named("client")})
 	if err != nil {
@@ -120,12 +125,14 @@ func (d *devCluster) awaitDataNodes(ctx context.Context) error {
 		nodes, err := admin.New(c).Nodes(ctx)
 		up := 0
 		for _, node := range nodes {
-			if node.State == "up" && (node.Writable || node.Free < dfs.DefaultChunkSize) {
+			full := node.Free < dfs.DefaultChunkSize
+			if node.State == "up" && (node.Writable || full) {
 				up++
 			}
 		}
-		unaccepted := slices.ContainsFunc(d.dataNodes, func(n *datanode.DataNode) bool { return !n.Standing().Accepted })
-		if err == nil && up >= d.flags.DataNodes && !unaccepted {
+		isPending := func(n *datanode.DataNode) bool { return !n.Standing().Accepted }
+		allAccepted := !slices.ContainsFunc(d.dataNodes, isPending)
+		if err == nil && up >= d.flags.DataNodes && allAccepted {
 			return nil
 		}
 		select {
@@ -138,9 +145,9 @@ func (d *devCluster) awaitDataNodes(ctx context.Context) error {
 
 func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
-// localPort returns the address of a port on this machine, or of any port if that one is taken:
+// loopbackOrAny returns the loopback address with port, or with port 0 (any free port) if port is taken:
 // 'dfs dev' must not fail because of a gateway that nobody has asked for.
-func localPort(port int) string {
+func loopbackOrAny(port int) string {
 	if l, err := net.Listen("tcp", loopback(port)); err != nil || l.Close() != nil {
 		return loopback(0)
 	}

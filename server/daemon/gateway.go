@@ -9,16 +9,17 @@ import (
 	"github.com/dfs-go/dfs-go/server/roles"
 )
 
-// What a gateway needs besides the buffers of its transfers, in bytes. Beyond that, the garbage
-// collector works harder.
+// What a gateway needs besides the buffers of its transfers, in bytes. Both count towards the soft memory limit of the
+// garbage collector.
 const (
 	gatewayMemory  = 8 << 20
-	transferMemory = 64 << 10 // the connection and the goroutines of each
+	transferMemory = 64 << 10 // for the connection and the goroutines of each transfer
 )
 
 // Gateway runs a gateway until ctx ends. Its settings must have passed Connect.
 func (c *Console) Gateway(ctx context.Context, g *roles.Gateway) error {
-	if err := KeepPrivate(ctx, true); err != nil { // it sees the keys of users
+	const hasSecrets = true // a gateway sees the keys of users
+	if err := KeepPrivate(ctx, hasSecrets); err != nil {
 		return err
 	}
 	if err := c.OpenLogs(); err != nil {
@@ -26,11 +27,14 @@ func (c *Console) Gateway(ctx context.Context, g *roles.Gateway) error {
 	}
 	logger := c.Loader().GatewayLogger(g)
 	g.Protocols.Gateway.Logger, g.Protocols.Gateway.Client.Logger = logger, logger.Named("client")
-	defer HeedSignals(ctx, logger, nil, nil)()
+	stopSignals := HeedSignals(ctx, logger, nil, nil)
+	defer stopSignals()
 	memory := admission.DefaultMemory()
 	g.Protocols.Gateway.Memory = memory
 	if ownsProcess(ctx) && os.Getenv("GOMEMLIMIT") == "" {
-		defer debug.SetMemoryLimit(debug.SetMemoryLimit(gatewayMemory + memory.AllTransfers() + int64(memory.TransferCount())*transferMemory))
+		limit := gatewayMemory + memory.AllTransfers() + int64(memory.TransferCount())*transferMemory
+		previous := debug.SetMemoryLimit(limit)
+		defer debug.SetMemoryLimit(previous)
 	}
 	return Serve(ctx, &g.Protocols, logger)
 }

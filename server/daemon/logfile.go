@@ -24,7 +24,8 @@ func ownDescriptor(out io.Writer) (io.Writer, io.Closer, error) {
 	}
 	var own int
 	var failed error
-	err = raw.Control(func(fd uintptr) { // not Fd, which would make it a blocking one for all who share it
+	// file.Fd would put the descriptor into blocking mode, for all who share it. The duplicate gets a number from 3 up.
+	err = raw.Control(func(fd uintptr) {
 		own, failed = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 3)
 	})
 	if err := errors.Join(err, failed); err != nil {

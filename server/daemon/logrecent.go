@@ -15,9 +15,12 @@ type recentLog struct {
 func (r *recentLog) add(line []byte) {
 	fits := min(len(line), RecentLogLimit-len(r.ring))
 	r.ring = append(r.ring, line[:fits]...)
-	for line = line[fits:]; len(line) > 0; r.wrapped = true {
-		n := copy(r.ring[r.oldest:], line)
-		line, r.oldest = line[n:], (r.oldest+n)%RecentLogLimit
+	rest := line[fits:]
+	for len(rest) > 0 { // the ring is full, so overwrite its oldest bytes
+		n := copy(r.ring[r.oldest:], rest)
+		rest = rest[n:]
+		r.oldest = (r.oldest + n) % RecentLogLimit
+		r.wrapped = true
 	}
 }
 
@@ -29,7 +32,7 @@ func (s *LogSink) Recent() []byte {
 	r := &s.recent
 	lines := append(bytes.Clone(r.ring[r.oldest:]), r.ring[:r.oldest]...)
 	if r.wrapped {
-		_, lines, _ = bytes.Cut(lines, []byte{'\n'}) // its beginning is gone
+		_, lines, _ = bytes.Cut(lines, []byte{'\n'}) // drop the first line, whose beginning may be overwritten
 	}
 	return lines
 }

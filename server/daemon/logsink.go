@@ -24,8 +24,7 @@ const (
 	// logBatchSize is how much is written at a time: what a pipe takes at once.
 	logBatchSize = 64 << 10
 
-	// logRetryPause is how long a LogSink waits before it tries again what the output
-	// has refused.
+	// logRetryPause is how long a LogSink waits before it repeats a failed write.
 	logRetryPause = 250 * time.Millisecond
 )
 
@@ -34,7 +33,7 @@ const (
 // concurrently.
 type LogSink struct {
 	out   io.Writer
-	own   io.Closer    // of out, if that is the sink's own descriptor
+	own   io.Closer    // closes out if that is the sink's own descriptor, and otherwise does nothing
 	crash *crashOutput // keeps a crash from hanging on a stalled out; may be nil
 	limit int          // the most bytes that may wait in lines
 
@@ -45,19 +44,18 @@ type LogSink struct {
 	once    sync.Once     // of Close
 
 	mu      sync.Mutex
-	lines   [][]byte // that wait, the oldest first
+	lines   [][]byte // the queue, the oldest first
 	size    int      // of lines, in bytes
-	missing uint64   // lines dropped and not said yet: they came before those in lines
+	missing uint64   // lines dropped since the last warning about dropped lines
 	dropped uint64   // lines dropped in all
 	closed  bool
 	json    bool      // see UseJSON
 	recent  recentLog // the latest lines, for a debug bundle
 }
 
-// NewLogSink returns a LogSink in front of out, which may block and fail as it likes and
-// stays the caller's. At most limit bytes of lines wait for it; a line that is
-// longer is dropped. It fails only when there are no file descriptors left. The
-// caller calls Close.
+// NewLogSink returns a LogSink in front of out, which may block or fail. The sink queues at most limit bytes, and
+// drops a line that is longer. NewLogSink fails only when there are no file descriptors left. The caller must call
+// Close, which leaves out open.
 func NewLogSink(out io.Writer, limit int) (*LogSink, error) {
 	duplicate, own, err := ownDescriptor(out)
 	if err != nil {
@@ -71,8 +69,8 @@ func NewLogSink(out io.Writer, limit int) (*LogSink, error) {
 	return s, nil
 }
 
-// Write takes a line. It always says that all is well: nobody who logs could do
-// anything about it.
+// Write queues a line, and drops the oldest lines if the queue is full. It always reports success, because a caller
+// could do nothing about a dropped line.
 func (s *LogSink) Write(line []byte) (int, error) {
 	if len(line) == 0 {
 		return 0, nil
@@ -160,7 +158,7 @@ func (s *LogSink) Close(timeout time.Duration) {
 // run writes lines until the sink is closed and all lines are written, or until Close gives up.
 func (s *LogSink) run() {
 	defer close(s.ended)
-	defer s.own.Close() // nothing is to be done about it
+	defer s.own.Close() // an error could not be logged anywhere
 	for {
 		batch := s.take()
 		if batch == nil {
@@ -169,7 +167,8 @@ func (s *LogSink) run() {
 				continue
 			case <-s.closing:
 			}
-			if batch = s.take(); batch == nil {
+			batch = s.take() // lines may have come just before Close
+			if batch == nil {
 				return
 			}
 		}
@@ -186,7 +185,7 @@ func (s *LogSink) take() []byte {
 	defer s.mu.Unlock()
 	var batch []byte
 	if s.missing > 0 {
-		message := counted(s.missing) + " dropped while nobody read it"
+		message := linesWere(s.missing) + " dropped while nobody read it"
 		if s.json {
 			batch = jsonLine(hclog.Warn, message)
 		} else {
@@ -194,16 +193,21 @@ func (s *LogSink) take() []byte {
 		}
 		s.missing = 0
 	}
-	for len(s.lines) > 0 && (batch == nil || len(batch)+len(s.lines[0]) <= logBatchSize) {
+	for len(s.lines) > 0 {
+		fits := len(batch)+len(s.lines[0]) <= logBatchSize
+		if !fits && batch != nil { // an empty batch takes a line of any length
+			break
+		}
 		batch = append(batch, s.pop()...)
 	}
 	if len(s.lines) == 0 {
-		s.lines = nil // or the array of a storm of lines would stay for ever
+		s.lines = nil // free the array, which a burst of lines may have made large
 	}
 	return batch
 }
 
-func counted(lines uint64) string {
+// linesWere returns the beginning of the warning about dropped lines.
+func linesWere(lines uint64) string {
 	if lines == 1 {
 		return "1 line of the log was"
 	}
@@ -217,7 +221,8 @@ func (s *LogSink) deliver(batch []byte) bool {
 		ended := s.crash.writing()
 		n, err := s.out.Write(batch)
 		ended()
-		batch = batch[min(max(n, 0), len(batch)):]
+		written := min(max(n, 0), len(batch)) // a faulty writer may return any count
+		batch = batch[written:]
 		if len(batch) == 0 {
 			return true
 		}

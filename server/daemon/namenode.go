@@ -10,8 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/server/roles"
 )
 
-// NameNode runs a NameNode until ctx ends or it cannot go on, or makes the meta-dir of
-// one anew: args are those behind `dfs namenode`.
+// NameNode is `dfs namenode` with args. It runs a NameNode until ctx ends or the NameNode cannot go on. With the
+// subcommand restore or recover, it rebuilds a meta-dir instead.
 func (c *Console) NameNode(ctx context.Context, args []string) error {
 	if len(args) > 0 {
 		switch args[0] {
@@ -48,7 +48,8 @@ func (c *Console) NameNode(ctx context.Context, args []string) error {
 	if config.SecretFile != "" {
 		reload = n.ReloadSecrets
 	}
-	defer HeedSignals(ctx, config.Logger, reload, config.Keyring)()
+	stopSignals := HeedSignals(ctx, config.Logger, reload, config.Keyring)
+	defer stopSignals()
 	err = Serve(ctx, n, config.Logger)
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) { // it was stopped while it loaded
 		return nil

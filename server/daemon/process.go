@@ -34,9 +34,10 @@ func HeedSignals(ctx context.Context, logger hclog.Logger, reload func() error, 
 		return func() {}
 	}
 	hasMasterKey := keyring != nil && keyring.Master() != nil
+	canReload := reload != nil || hasMasterKey
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGPIPE)
-	if reload != nil || hasMasterKey || !signal.Ignored(syscall.SIGHUP) {
+	if canReload || !signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(signals, syscall.SIGHUP)
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -48,11 +49,17 @@ func HeedSignals(ctx context.Context, logger hclog.Logger, reload func() error, 
 		for {
 			select {
 			case s := <-signals:
-				if s == syscall.SIGHUP && hasMasterKey {
+				if s != syscall.SIGHUP { // SIGPIPE is only swallowed
+					continue
+				}
+				if hasMasterKey {
 					reloadMasterKey(logger, keyring)
 				}
-				if s == syscall.SIGHUP && (reload != nil || !hasMasterKey) { // without anything to reload, hangUp says so
-					hangUp(logger, reload)
+				if reload != nil {
+					reloadSecrets(logger, reload)
+				}
+				if !canReload {
+					logger.Warn("SIGHUP changes nothing: no file is reopened and no setting is reloaded; SIGTERM stops this process")
 				}
 			case <-ctx.Done():
 				return
@@ -66,10 +73,8 @@ func HeedSignals(ctx context.Context, logger hclog.Logger, reload func() error, 
 	}
 }
 
-func hangUp(logger hclog.Logger, reload func() error) {
-	if reload == nil {
-		logger.Warn("SIGHUP changes nothing: no file is reopened and no setting is reloaded; SIGTERM stops this process")
-	} else if err := reload(); err != nil {
+func reloadSecrets(logger hclog.Logger, reload func() error) {
+	if err := reload(); err != nil {
 		logger.Error("the secret file could not be reloaded; the previous secrets stay in use", "error", err)
 	} else {
 		logger.Info("the secret file was reloaded")
@@ -84,8 +89,8 @@ func reloadMasterKey(logger hclog.Logger, keyring *encryption.Keyring) {
 	}
 }
 
-// KeepPrivate keeps the secrets of a daemon, if it has any, out of core files, and other
-// users out of the files that its libraries make.
+// KeepPrivate protects the secrets of a daemon, if it has any. It turns core files off, and sets a umask that keeps
+// other users out of the files that libraries create.
 func KeepPrivate(ctx context.Context, hasSecrets bool) error {
 	if !hasSecrets || !ownsProcess(ctx) {
 		return nil

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -55,12 +56,16 @@ lost. All of its own entries take effect, including those that may not have been
 committed. The old log is kept beside the new one. If recovery is interrupted, run
 it again.`
 
-// parseRenewal reads the flags of restore or recover, and returns its
-// arguments, which may stand before, between or behind them. There must be exactly positional of those.
-func (c *Console) parseRenewal(f *flag.FlagSet, synopsis string, args []string, positional int) (rest []string, err error) {
-	f.SetOutput(io.Discard) // what is wrong is told below
-	for err = f.Parse(args); err == nil && f.NArg() > 0; err = f.Parse(f.Args()[1:]) {
+// parseRenewal parses the flags of restore or recover, and returns the positional arguments, of which there must be
+// wantArgs. They may stand before, between or behind the flags. For -help it prints the help, and returns flag.ErrHelp.
+func (c *Console) parseRenewal(
+	f *flag.FlagSet, synopsis string, args []string, wantArgs int,
+) (rest []string, err error) {
+	f.SetOutput(io.Discard) // errors are returned, not printed
+	err = f.Parse(args)
+	for err == nil && f.NArg() > 0 { // Parse stops at each positional argument
 		rest = append(rest, f.Arg(0))
+		err = f.Parse(f.Args()[1:])
 	}
 	switch {
 	case errors.Is(err, flag.ErrHelp):
@@ -70,13 +75,14 @@ func (c *Console) parseRenewal(f *flag.FlagSet, synopsis string, args []string, 
 		return nil, err
 	case err != nil:
 		return nil, arguments.Errorf("%s; -help lists the flags", arguments.PlainError(err))
-	case len(rest) != positional:
-		return nil, arguments.Errorf("expected %d arguments besides the flags, not %d; see -help", positional, len(rest))
+	case len(rest) != wantArgs:
+		return nil, arguments.Errorf("expected %d arguments besides the flags, not %d; see -help", wantArgs, len(rest))
 	case slices.Contains(rest, ""):
 		return nil, arguments.Errorf("FILE is empty: name a backup")
 	}
 	f.Visit(func(given *flag.Flag) {
-		if _, text := given.Value.(flag.Getter); text && strings.TrimSpace(given.Value.String()) == "" {
+		_, keepsValue := given.Value.(flag.Getter) // false for a flag of f.Func, whose String is always empty
+		if keepsValue && strings.TrimSpace(given.Value.String()) == "" {
 			err = arguments.Empty("-" + given.Name)
 		}
 	})
@@ -85,7 +91,7 @@ func (c *Console) parseRenewal(f *flag.FlagSet, synopsis string, args []string, 
 
 func (c *Console) restoreNameNode(ctx context.Context, args []string) error {
 	var config renewal.RestoreConfig
-	var reach bucket.Options
+	var bucketOptions bucket.Options
 	var target renewalTarget
 	defer target.close()
 	f := flag.NewFlagSet("namenode restore", flag.ContinueOnError)
@@ -95,7 +101,7 @@ func (c *Console) restoreNameNode(ctx context.Context, args []string) error {
 	f.StringVar(&config.RaftAddr, "raft-addr", "", "`host:port` at which other NameNodes will reach it (default: from the backup)")
 	f.StringVar(&config.URL, "advertise", "", "base `URL` at which others will reach it (default: from the backup)")
 	f.StringVar(&target.masterKey, "master-key", "", "`file` with the key that decrypts the backup, and unlocks or encrypts the directory; the default is $"+arguments.MasterKeyVariable)
-	f.BoolVar(&reach.AllowLinkLocal, "allow-link-local", false, "for a bucket: ask the instance metadata service for the role of the machine")
+	f.BoolVar(&bucketOptions.AllowLinkLocal, "allow-link-local", false, "for a bucket: ask the instance metadata service for the role of the machine")
 	rest, err := c.parseRenewal(f, restoreSynopsis, args, 1)
 	if err != nil {
 		return unlessHelp(err)
@@ -110,8 +116,9 @@ func (c *Console) restoreNameNode(ctx context.Context, args []string) error {
 	if target.record != nil {
 		config.Cluster = target.record.ClusterID
 	}
-	config.Prepare, reach.Keyring = target.prepare, target.keyring
-	if err := c.chooseBackup(ctx, &config, reach); err != nil {
+	config.Prepare = target.prepare
+	bucketOptions.Keyring = target.keyring
+	if err := c.chooseBackup(ctx, &config, bucketOptions); err != nil {
 		return err
 	}
 	renewed, err := renewal.Restore(ctx, config)
@@ -127,15 +134,16 @@ func (c *Console) restoreNameNode(ctx context.Context, args []string) error {
 	return c.printNext(&target, renewed)
 }
 
-// chooseBackup finds the backup that is meant, if config.File is a bucket or a directory of backups.
-// A shelf is a place that holds backups: a directory or a bucket. backup.WithKey makes one decrypt them.
-func (c *Console) chooseBackup(ctx context.Context, config *renewal.RestoreConfig, reach bucket.Options) error {
+// chooseBackup makes config.File name a single backup, if it names a bucket or a directory of backups. For a backup
+// that is in a bucket or encrypted, it also sets config.Shelf, which reads and decrypts it; config.File is then the
+// name on that shelf. The master key comes from bucketOptions, also for a local file.
+func (c *Console) chooseBackup(ctx context.Context, config *renewal.RestoreConfig, bucketOptions bucket.Options) error {
 	if bucket.IsURL(config.File) {
-		shelf, name, err := c.findInBucket(ctx, reach, config.File)
+		shelf, name, err := c.findInBucket(ctx, bucketOptions, config.File)
 		if err != nil {
 			return err
 		}
-		config.Shelf, config.File = backup.WithKey(shelf, reach.Keyring.Master), name
+		config.Shelf, config.File = backup.WithKey(shelf, bucketOptions.Keyring.Master), name
 		fmt.Fprintf(*c.Stdout, "Reading %s\n", dfs.Printable(shelf.URL(name)))
 		return nil
 	}
@@ -143,7 +151,8 @@ func (c *Console) chooseBackup(ctx context.Context, config *renewal.RestoreConfi
 	hasBackups := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return backup.IsName(e.Name()) })
 	hasSnapshot := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == snapshot.Files })
 	if hasBackups && !hasSnapshot {
-		name, err := c.latestBackup(ctx, backup.WithKey(backup.Directory(config.File), reach.Keyring.Master))
+		shelf := backup.WithKey(backup.Directory(config.File), bucketOptions.Keyring.Master)
+		name, err := c.latestBackup(ctx, shelf)
 		if err != nil {
 			return fmt.Errorf("%s: %w", config.File, err)
 		}
@@ -151,22 +160,25 @@ func (c *Console) chooseBackup(ctx context.Context, config *renewal.RestoreConfi
 		fmt.Fprintf(*c.Stdout, "Reading %s\n", dfs.Printable(config.File))
 	}
 	if strings.HasSuffix(config.File, backup.EncryptedSuffix) && !isPlainBackup(config.File) {
-		config.Shelf = backup.WithKey(backup.Directory(filepath.Dir(config.File)), reach.Keyring.Master)
+		dir := backup.Directory(filepath.Dir(config.File))
+		config.Shelf = backup.WithKey(dir, bucketOptions.Keyring.Master)
 		config.File = filepath.Base(config.File)
 	}
 	return nil
 }
 
 // findInBucket returns the bucket and the name of the backup at url, or of the newest good one if url is a prefix.
-func (c *Console) findInBucket(ctx context.Context, reach bucket.Options, url string) (*bucket.Bucket, string, error) {
+func (c *Console) findInBucket(
+	ctx context.Context, bucketOptions bucket.Options, url string,
+) (*bucket.Bucket, string, error) {
 	if backup.IsName(path.Base(url)) {
-		return reach.Find(ctx, url)
+		return bucketOptions.Find(ctx, url)
 	}
-	shelf, err := reach.Open(ctx, url)
+	shelf, err := bucketOptions.Open(ctx, url)
 	if err != nil {
 		return nil, "", err
 	}
-	name, err := c.latestBackup(ctx, backup.WithKey(shelf, reach.Keyring.Master))
+	name, err := c.latestBackup(ctx, backup.WithKey(shelf, bucketOptions.Keyring.Master))
 	return shelf, name, err
 }
 
@@ -180,8 +192,8 @@ func (c *Console) latestBackup(ctx context.Context, shelf backup.Shelf) (string,
 }
 
 // isPlainBackup tells by its content whether a backup is unencrypted: 'dfs admin backup' writes one under any name.
-func isPlainBackup(path string) bool {
-	file, err := os.Open(path)
+func isPlainBackup(name string) bool {
+	file, err := os.Open(name)
 	if err != nil {
 		return false // Restore explains it
 	}
@@ -261,6 +273,7 @@ check 'dfs admin key ls' and 'dfs admin secure status'.
 	return err
 }
 
+// nextForDaemon returns the next steps for a separate NameNode.
 func (t *renewalTarget) nextForDaemon(renewed renewal.Renewed) string {
 	own := renewed.Member
 	var b strings.Builder
@@ -275,13 +288,14 @@ Next:
      Keep those or move them away, and start each NameNode with an empty -meta-dir:
 `, removedText(renewed.Removed))
 		for _, m := range renewed.Removed {
-			fmt.Fprintf(&b, "       dfs namenode -id %s -meta-dir EMPTY_DIR -join %s ...\n       dfs admin join %s %s %s\n", m.ID, orText(own.URL, "URL"), m.ID, orText(m.RaftAddr, "HOST:PORT"), orText(m.URL, "URL"))
+			fmt.Fprintf(&b, "       dfs namenode -id %s -meta-dir EMPTY_DIR -join %s ...\n       dfs admin join %s %s %s\n", m.ID, cmp.Or(own.URL, "URL"), m.ID, cmp.Or(m.RaftAddr, "HOST:PORT"), cmp.Or(m.URL, "URL"))
 		}
 		b.WriteString("     With 'dfs server', move its directory meta away and start it: it joins again by itself.\n")
 	}
 	return b.String()
 }
 
+// removedText returns the beginning of a sentence about members, like "nn2 is" or "nn2, nn3 are".
 func removedText(members []backup.Member) string {
 	ids := make([]string, len(members))
 	for i, m := range members {
@@ -291,11 +305,4 @@ func removedText(members []backup.Member) string {
 		return ids[0] + " is"
 	}
 	return strings.Join(ids, ", ") + " are"
-}
-
-func orText(text, fallback string) string {
-	if text == "" {
-		return fallback
-	}
-	return text
 }

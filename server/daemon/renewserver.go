@@ -22,7 +22,8 @@ type renewalTarget struct {
 	record  *serverdir.Record // nil also for a server that has lost its directory
 }
 
-// open checks the flags. For a server it locks the directory, and fills in what follows from it.
+// open checks the flags, and unlocks the encryption of the directory. For a server, it also takes the directory's lock,
+// and sets server, record, metaDir and id.
 func (t *renewalTarget) open() error {
 	if t.dir != "" && t.metaDir != "" {
 		return arguments.Errorf("-dir is for a server and -meta-dir for a separate NameNode; give only one")
@@ -36,13 +37,14 @@ func (t *renewalTarget) open() error {
 	if err := t.unlock(); err != nil {
 		return err
 	}
-	if t.dir == "" {
+	if t.dir == "" { // -meta-dir may name the meta-dir of a server
 		t.dir = serverOf(t.metaDir)
 	}
-	if t.dir == "" {
+	if t.dir == "" { // a separate NameNode
 		return nil
 	}
-	server, err := serverdir.Open(t.dir, false)
+	const create = false
+	server, err := serverdir.Open(t.dir, create)
 	if err != nil {
 		return err
 	}
@@ -83,22 +85,22 @@ func (t *renewalTarget) unlock() (err error) {
 	return t.keyring.Unlock(filepath.Join(t.dir, serverdir.Meta))
 }
 
-// prepare encrypts what a restore makes anew: the meta-dir of a separate NameNode, or the
-// directory of a server that has lost it.
+// prepare encrypts the directory that a restore creates, if there is a master key. A server that still has its
+// directory keeps it as it is, and is refused if that lacks a required encryption.
 func (t *renewalTarget) prepare(requiresEncryption bool) error {
 	if requiresEncryption {
 		t.keyring.SetRequired()
 	}
 	switch {
-	case t.server == nil:
+	case t.server == nil: // a separate NameNode
 		return t.keyring.Prepare(t.metaDir)
-	case t.record == nil:
+	case t.record == nil: // a server that has lost its directory
 		return t.keyring.Prepare(t.server.Path)
 	}
 	if err := t.keyring.Unlock(t.metaDir); err != nil {
 		return err
 	}
-	return t.keyring.CheckRequired(t.metaDir) // a server that still has its directory
+	return t.keyring.CheckRequired(t.metaDir)
 }
 
 func (t *renewalTarget) close() {
@@ -107,7 +109,7 @@ func (t *renewalTarget) close() {
 	}
 }
 
-// serverOf returns the directory of the server that has a meta-dir, "" if it is of none.
+// serverOf returns the directory of the server to which metaDir belongs, or "" if it belongs to no server.
 func serverOf(metaDir string) string {
 	dir, name := filepath.Split(filepath.Clean(metaDir))
 	dir = filepath.Clean(dir)
