@@ -16,8 +16,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/network"
 )
 
-// addresses checks that S3 and the dashboard are ready under each shared address, as a user would reach them. Those
-// are the names in the setting address, which lead to any one of the servers.
+// addresses checks that S3 and the dashboard are ready under each shared address, as a user would reach them. The
+// shared addresses are the hosts in the cluster-wide setting "address"; each leads to any one of the servers.
 func (e *exam) addresses(ctx context.Context) {
 	if e.Status == nil || len(e.Status.Addresses) == 0 {
 		return
@@ -26,19 +26,20 @@ func (e *exam) addresses(ctx context.Context) {
 	if server == nil {
 		return // the status says why
 	}
-	// managed means that the cluster issues the certificates. Only then is the issuer checked: that of the
-	// operator's own certificate may be one that only the clients trust.
+	// managed means that the cluster issues all the certificates. Only then is the issuer checked, because an
+	// operator's own certificate may come from a CA that only the clients trust.
 	managed := !slices.ContainsFunc(server.Certificates, func(c health.Certificate) bool { return !c.Managed })
 	for _, host := range e.Status.Addresses {
 		before := len(e.found)
-		e.address(ctx, "S3", withHost(gateway.URL, host)+"/minio/health/ready", managed)
-		e.address(ctx, "The dashboard", withHost(e.Status.NameNodes[0].URL, host)+"/ready", managed)
+		e.probe(ctx, "S3", withHost(gateway.URL, host)+"/minio/health/ready", managed)
+		e.probe(ctx, "The dashboard", withHost(e.Status.NameNodes[0].URL, host)+"/ready", managed)
 		if len(e.found) == before {
 			e.ok("address", "S3 and the dashboard are ready at %s, with a certificate for it.", host)
 		}
 	}
 }
 
+// withHost returns the https URL with host and the port of baseURL.
 func withHost(baseURL, host string) string {
 	port := "443"
 	if u, err := url.Parse(baseURL); err == nil && u.Port() != "" {
@@ -49,7 +50,8 @@ func withHost(baseURL, host string) string {
 
 var errCertificate = errors.New("its certificate is not valid")
 
-func (e *exam) address(ctx context.Context, what, target string, managed bool) {
+// probe adds a finding unless the URL target responds with 200. what names the service in that finding.
+func (e *exam) probe(ctx context.Context, what, target string, managed bool) {
 	status, err := e.get(ctx, target, managed)
 	switch {
 	case errors.Is(err, errCertificate):
@@ -93,10 +95,15 @@ func (e *exam) get(ctx context.Context, target string, managed bool) (status int
 	return response.StatusCode, response.Body.Close()
 }
 
-// verify checks the name and the dates of a certificate, and its issuer if that is the cluster and is known.
+// verify checks the host name and the dates of a certificate. It checks the issuer only if the certificate is managed
+// by the cluster, and the cluster's CA is known.
 func (e *exam) verify(chain []*x509.Certificate, host string, managed bool) error {
 	roots, intermediates := x509.NewCertPool(), x509.NewCertPool()
-	if !managed || !roots.AppendCertsFromPEM([]byte(e.CA)) {
+	hasCA := false
+	if managed {
+		hasCA = roots.AppendCertsFromPEM([]byte(e.CA))
+	}
+	if !hasCA {
 		roots.AddCert(chain[0]) // it is its own root, so any issuer passes
 	}
 	for _, certificate := range chain[1:] {

@@ -15,12 +15,13 @@ import (
 
 const (
 	maxOffset = time.Second // between this machine's clock and the NameNode's
-	dials     = 32          // at a time
+	maxDials  = 32          // at a time
 )
 
 // peer is a daemon that the cluster hears from.
 type peer struct{ name, address string }
 
+// peers returns the daemons that the cluster hears from, each with its HOST:PORT.
 func (e *exam) peers() (peers []peer) {
 	if e.Status == nil {
 		return nil
@@ -47,9 +48,7 @@ func (e *exam) peers() (peers []peer) {
 	return peers
 }
 
-// cluster checks the network and the clock, and then reports the findings of the cluster's status. Each group in
-// the table takes the findings with its causes, or reports its text "well" if there are none. The last group has
-// nil causes, and takes all remaining findings.
+// cluster checks the network and this machine's clock, and then reports the findings of the cluster's status.
 func (e *exam) cluster(ctx context.Context) {
 	s := e.Status
 	if s == nil {
@@ -58,55 +57,70 @@ func (e *exam) cluster(ctx context.Context) {
 	}
 	e.reach(ctx)
 	// If the clocks agree, the time of the status lies between the request and the response.
-	if ahead, behind := e.Asked.Sub(s.Time), s.Time.Sub(e.Answered); max(ahead, behind) > maxOffset {
-		e.add("clocks", Failed, fmt.Sprintf("The clock of this machine is %s off that of the NameNode that responded.", health.Span(max(ahead, behind).Seconds())),
+	ahead, behind := e.Asked.Sub(s.Time), s.Time.Sub(e.Answered)
+	if offset := max(ahead, behind); offset > maxOffset {
+		e.add("clocks", Failed, fmt.Sprintf("The clock of this machine is %s off that of the NameNode that responded.", health.Span(offset.Seconds())),
 			"Enable time synchronization on both: `timedatectl set-ntp true`.")
 	}
-	rest := s.MainFindings()
-	for _, group := range []struct {
-		check, well string
-		causes      []health.Cause
+	e.statusFindings(s)
+}
+
+// statusFindings reports each main finding of the cluster's status under the check that its cause belongs to.
+func (e *exam) statusFindings(s *health.Status) {
+	newestSnapshot := newest(s, "snapshot", func(n *health.NameNode) time.Time { return n.SnapshotAt })
+	newestBackup := newest(s, "backup", func(n *health.NameNode) time.Time { return n.Backup.At })
+	groups := []struct {
+		check     string
+		okMessage string         // is reported if the group has no finding
+		causes    []health.Cause // nil takes all findings that no earlier group has taken
 	}{
 		{"leadership", fmt.Sprintf("%s is the leader. Unplanned elections in the last ten minutes: %d.", s.Leader, s.Elections), []health.Cause{health.MajorityDown, health.NoElection, health.LeaderUnstable}},
 		{"clocks", "The clocks of all daemons agree within a second.", []health.Cause{health.ClockWrong}},
 		{"versions", fmt.Sprintf("All daemons run the same version, at feature level %d.", s.Level), []health.Cause{health.VersionRefused, health.MixedVersions, health.UpgradeOpen}},
 		{"latency", "No NameNode reports slow fsyncs of its Raft log.", []health.Cause{health.MetaDirSlow}},
-		{"snapshots", "No snapshot is overdue. " + newest(s, "snapshot", func(n *health.NameNode) time.Time { return n.SnapshotAt }), []health.Cause{health.SnapshotOverdue}},
-		{"backups", "No backup is failing. " + newest(s, "backup", func(n *health.NameNode) time.Time { return n.Backup.At }), []health.Cause{health.BackupFailing, health.BackupOld, health.NoBackups}},
+		{"snapshots", "No snapshot is overdue. " + newestSnapshot, []health.Cause{health.SnapshotOverdue}},
+		{"backups", "No backup is failing. " + newestBackup, []health.Cause{health.BackupFailing, health.BackupOld, health.NoBackups}},
 		{"cluster", "Every file has all its replicas, and the cluster has " + s.Capacity.Room() + ".", nil},
-	} {
+	}
+	pending := s.MainFindings()
+	for _, group := range groups {
 		before := len(e.found)
-		rest = slices.DeleteFunc(rest, func(f health.Finding) bool {
+		var others []health.Finding
+		for _, f := range pending {
 			if group.causes != nil && !slices.Contains(group.causes, f.Cause) {
-				return false
+				others = append(others, f)
+				continue
 			}
 			result := Warning
 			if f.State == health.AtRisk || f.State == health.NoQuorum {
 				result = Failed
 			}
 			e.add(group.check, result, f.Reason, f.Advice...)
-			return true
-		})
-		if len(e.found) == before && s.Leader != "" { // without one, nothing else was evaluated
-			e.ok(group.check, "%s", group.well)
+		}
+		pending = others
+		// Without a leader the status has evaluated nothing else, so the lack of a finding proves nothing.
+		if len(e.found) == before && s.Leader != "" {
+			e.ok(group.check, "%s", group.okMessage)
 		}
 	}
 }
 
 // newest says how old the newest snapshot or backup of any NameNode is, correcting for each one's clock offset.
-func newest(s *health.Status, what string, of func(*health.NameNode) time.Time) string {
+func newest(s *health.Status, what string, writtenAt func(*health.NameNode) time.Time) string {
 	var at time.Time
 	for i := range s.NameNodes {
 		n := &s.NameNodes[i]
-		t := of(n).Add(-time.Duration(n.ClockOffset * float64(time.Second)))
-		if !of(n).IsZero() && t.After(at) {
-			at = t
+		offset := time.Duration(n.ClockOffset * float64(time.Second))
+		corrected := writtenAt(n).Add(-offset)
+		if !writtenAt(n).IsZero() && corrected.After(at) {
+			at = corrected
 		}
 	}
 	if at.IsZero() {
 		return "None has been written yet."
 	}
-	return fmt.Sprintf("The newest %s is %s old.", what, health.Span(max(0, s.Time.Sub(at).Seconds())))
+	age := max(0, s.Time.Sub(at).Seconds())
+	return fmt.Sprintf("The newest %s is %s old.", what, health.Span(age))
 }
 
 // reach dials every daemon from here: a client needs them all.
@@ -114,9 +128,12 @@ func (e *exam) reach(ctx context.Context) {
 	peers := e.peers()
 	failures := make([]error, len(peers))
 	var dialling errgroup.Group
-	dialling.SetLimit(dials)
+	dialling.SetLimit(maxDials)
 	for i, p := range peers {
-		dialling.Go(func() error { failures[i] = dial(ctx, p.address); return failures[i] })
+		dialling.Go(func() error {
+			failures[i] = dial(ctx, p.address)
+			return failures[i]
+		})
 	}
 	if dialling.Wait() == nil {
 		e.ok("network", "This machine reaches all %d running daemons.", len(peers))

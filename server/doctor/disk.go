@@ -18,16 +18,18 @@ import (
 
 const (
 	diskTimeout = 30 * time.Second       // for the check of one directory
-	syncs       = 9                      // that trySync times
+	syncs       = 9                      // how many fsyncs trySync measures
 	slowSync    = 100 * time.Millisecond // at which every change is noticeably slow
-	// fastestRotation is less than a platter needs to come round: 4 ms at 15,000 turns a minute.
+	// fastestRotation is a lower bound for a real fsync on a spinning disk, whose platter needs 4 ms for one turn
+	// even at 15,000 rpm.
 	fastestRotation = 2 * time.Millisecond
 	leastFree       = 128 << 20 // bytes; the default reserve is this or 1 % of the disk, whichever is more
 )
 
 // disks checks the directories of all daemons, and warns if two of one daemon share a file system.
 func (e *exam) disks(ctx context.Context) {
-	for _, d := range append(slices.Clone(e.Daemons), Daemon{Dirs: e.Dirs}) {
+	daemons := append(slices.Clone(e.Daemons), Daemon{Dirs: e.Dirs}) // the extra directories count as one more daemon
+	for _, d := range daemons {
 		taken := make(map[string]string) // directories by device
 		for _, dir := range d.Dirs {
 			part := &exam{Exam: e.Exam} // its own findings, since the goroutine may outlive the timeout
@@ -56,23 +58,24 @@ func (e *exam) directory(dir string, reserve int64) (device string) {
 		e.add("encryption", Failed, err.Error()+".", "See docs/encryption.md.")
 		return ""
 	}
-	there, wanted, err := mounts.Existing(dir) // there is its nearest directory that exists
+	// dir may not exist yet, so the checks use existing: dir itself, or else its nearest ancestor that exists.
+	existing, resolved, err := mounts.Existing(dir)
 	if err != nil {
 		e.add("disks", Failed, fmt.Sprintf("%s cannot be a directory: %s", dir, err), "Correct its path, or the permissions of its parent directories.")
 		return ""
 	}
 	tables := mounts.Tables(e.ReadFile)
-	m := tables.Of(there)
-	if point := tables.Unmounted(wanted, m.Point); point != "" {
+	m := tables.Of(existing)
+	if point := tables.Unmounted(resolved, m.Point); point != "" {
 		e.add("disks", Failed, fmt.Sprintf("/etc/fstab has a disk for %s, which is not mounted; %s would be stored on %s.", point, dir, m.Point), "Run `mount "+point+"`.")
 		return ""
 	}
-	took, err := trySync(there)
+	took, err := trySync(existing)
 	if err != nil {
-		e.add("disks", Failed, fmt.Sprintf("%s cannot be written: %s", dir, err), "Give it to the user of the daemon with `chown`, and check with `findmnt -T "+there+"` that it is mounted read-write.")
+		e.add("disks", Failed, fmt.Sprintf("%s cannot be written: %s", dir, err), "Give it to the user of the daemon with `chown`, and check with `findmnt -T "+existing+"` that it is mounted read-write.")
 		return m.Device
 	}
-	e.freeSpace(dir, there, reserve)
+	e.freeSpace(dir, existing, reserve)
 	e.checkFsync(dir, &m, took)
 	e.encryption(dir, m.Device, keyring.Report(dir))
 	return m.Device
@@ -103,15 +106,18 @@ func trySync(dir string) (median time.Duration, err error) {
 	return times[syncs/2], nil
 }
 
-func (e *exam) freeSpace(dir, there string, reserve int64) {
+// freeSpace checks that the disk of dir has more free space than reserve, where 0 stands for the default. existing is
+// dir or its nearest ancestor that exists.
+func (e *exam) freeSpace(dir, existing string, reserve int64) {
 	var figures syscall.Statfs_t
-	if err := syscall.Statfs(there, &figures); err != nil {
+	if err := syscall.Statfs(existing, &figures); err != nil {
 		e.add("disks", Failed, fmt.Sprintf("The disk of %s does not report its free space: %s", dir, err), "Check `dmesg`.")
 		return
 	}
 	free, size := int64(figures.Bavail)*int64(figures.Bsize), int64(figures.Blocks)*int64(figures.Bsize)
-	if reserve = cmp.Or(reserve, max(leastFree, size/100)); free <= reserve {
-		e.add("disks", Failed, fmt.Sprintf("%s has %s free, no more than its reserve of %s.", dir, health.Size(free), health.Size(reserve)), "Free some space; `df -h "+there+"` shows the disk.")
+	reserve = cmp.Or(reserve, max(leastFree, size/100))
+	if free <= reserve {
+		e.add("disks", Failed, fmt.Sprintf("%s has %s free, no more than its reserve of %s.", dir, health.Size(free), health.Size(reserve)), "Free some space; `df -h "+existing+"` shows the disk.")
 		return
 	}
 	e.ok("disks", "%s can be written, and has %s free beyond a reserve of %s.", dir, health.Size(free-reserve), health.Size(reserve))
@@ -119,16 +125,16 @@ func (e *exam) freeSpace(dir, there string, reserve int64) {
 
 // checkFsync looks for signs that an fsync does not reach the disk. Only a power cut proves that it does.
 func (e *exam) checkFsync(dir string, m *mounts.Mount, took time.Duration) {
-	lax := slices.IndexFunc(m.Options, func(o string) bool {
+	unsafeOption := slices.IndexFunc(m.Options, func(o string) bool {
 		return slices.Contains([]string{"nobarrier", "barrier=0", "volatile", "fsync=volatile", "fsync_mode=nobarrier"}, o)
 	})
 	took = took.Round(10 * time.Microsecond)
 	switch {
 	case m.Kind == "tmpfs" || m.Kind == "ramfs":
 		e.add("fsync", Failed, dir+" is stored in memory: a power cut loses all of it.", "Choose a directory on a disk.")
-	case lax >= 0:
-		e.add("fsync", Failed, fmt.Sprintf("%s is mounted with %s: an fsync does not reach the disk.", m.Point, m.Options[lax]), "Remove that option from /etc/fstab, and remount.")
-	case strings.HasPrefix(m.Kind, "nfs") || strings.HasPrefix(m.Kind, "fuse") || m.Kind == "cifs" || m.Kind == "9p" || m.Kind == "overlay":
+	case unsafeOption >= 0:
+		e.add("fsync", Failed, fmt.Sprintf("%s is mounted with %s: an fsync does not reach the disk.", m.Point, m.Options[unsafeOption]), "Remove that option from /etc/fstab, and remount.")
+	case isRemoteOrLayered(m.Kind):
 		e.add("fsync", Warning, fmt.Sprintf("%s is stored on %s, where an fsync may not be durable.", dir, m.Kind), "Choose a directory on a local disk; in a container, a volume.")
 	case took < fastestRotation && e.spins(m.Device):
 		e.add("fsync", Warning, fmt.Sprintf("An fsync in %s takes %s, too fast for the spinning disk that the kernel reports.", dir, took),
@@ -140,7 +146,13 @@ func (e *exam) checkFsync(dir string, m *mounts.Mount, took time.Duration) {
 	}
 }
 
-// spins asks the kernel about a disk, or about that of a partition.
+// isRemoteOrLayered tells whether a type of file system passes its writes to a server or to another file system.
+func isRemoteOrLayered(kind string) bool {
+	return strings.HasPrefix(kind, "nfs") || strings.HasPrefix(kind, "fuse") ||
+		kind == "cifs" || kind == "9p" || kind == "overlay"
+}
+
+// spins tells whether the kernel reports a device as rotational. For a partition, it looks at the parent disk.
 func (e *exam) spins(device string) bool {
 	for _, queue := range []string{"/queue/rotational", "/../queue/rotational"} {
 		if content, err := e.ReadFile("/sys/dev/block/" + device + queue); err == nil {

@@ -34,9 +34,9 @@ type Daemon struct {
 	Name       string   // like "namenode nn1"
 	ID         string   // "" for a separate gateway
 	Listen     []string // [HOST]:PORT
-	Addresses  []string // base URLs or HOST:PORT: its own for others, and those that it calls
+	Addresses  []string // base URLs or HOST:PORT: those that it advertises, and those that it calls
 	Dirs       []string
-	Reserve    int64 // bytes that stay free on each disk; 0 when it has none of its own
+	Reserve    int64 // bytes that stay free on each disk; 0 for the default
 	SecretFile string
 	// Check validates its settings as a start would, and reads its secret file.
 	Check func() error
@@ -52,8 +52,8 @@ type Resolver interface {
 type Exam struct {
 	Daemons []Daemon
 	Dirs    []string // more directories, of no daemon yet
-	// Status is that of the cluster, requested at Asked and received at Answered; nil when it could
-	// not be had, and NoStatus says why.
+	// Status is the cluster's status, requested at Asked and received at Answered. It is nil if the request has failed,
+	// and NoStatus is then the error.
 	Status          *health.Status
 	NoStatus        error
 	Asked, Answered time.Time
@@ -67,15 +67,15 @@ type Exam struct {
 // timeout is for one lookup or one connection.
 const timeout = 3 * time.Second
 
-// exam collects findings.
+// exam is one run of the checks of an Exam. Each check appends its findings to found.
 type exam struct {
 	Exam
 	found []Finding
 }
 
 // Run makes all checks. A disk that hangs ends it after half a minute, with a finding.
-func Run(ctx context.Context, what Exam) []Finding {
-	e := &exam{Exam: what}
+func Run(ctx context.Context, subject Exam) []Finding {
+	e := &exam{Exam: subject}
 	if e.Resolver == nil {
 		e.Resolver = net.DefaultResolver
 	}

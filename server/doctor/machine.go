@@ -15,9 +15,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/network"
 )
 
-// wantedFiles is what a daemon needs for all its 10,000 connections: it takes half of its files for them.
+// wantedFiles is the limit of open files at which a daemon accepts its maximum of 10,000 connections. A daemon uses at
+// most half of the limit for connections.
 const wantedFiles = 20_000
 
+// settings checks that a daemon would start with its settings, and that it has a secret file.
 func (e *exam) settings(d *Daemon) {
 	switch err := d.Check(); {
 	case err != nil:
@@ -36,12 +38,9 @@ func (e *exam) ports(ctx context.Context, d *Daemon) {
 	for _, address := range d.Listen {
 		host, port, err := net.SplitHostPort(address)
 		if err == nil {
-			var listener net.Listener
-			if listener, err = network.Listen(ctx, network.FromContext(ctx), net.JoinHostPort(host, "0")); err == nil {
-				err = listener.Close()
-			}
+			err = tryListen(ctx, host)
 		}
-		who := "`ss -ltnp sport = :" + port + "` shows which process uses it. Stop that, or choose another port."
+		inUseAdvice := "`ss -ltnp sport = :" + port + "` shows which process uses it. Stop that, or choose another port."
 		switch {
 		case err != nil:
 			e.add("ports", Failed, fmt.Sprintf("%s cannot listen on %s: %s", d.Name, address, err), "Choose an address of this machine; `ip address` lists them.")
@@ -50,11 +49,20 @@ func (e *exam) ports(ctx context.Context, d *Daemon) {
 		case e.runs(d.ID):
 			e.ok("ports", "%s is in use, and %s is running.", address, d.Name)
 		case e.Status == nil || d.ID == "": // no way to tell whether it is the daemon
-			e.add("ports", Warning, fmt.Sprintf("%s is in use, which is expected only if %s is running.", address, d.Name), who)
+			e.add("ports", Warning, fmt.Sprintf("%s is in use, which is expected only if %s is running.", address, d.Name), inUseAdvice)
 		default:
-			e.add("ports", Failed, fmt.Sprintf("%s is in use, and the cluster has no contact with %s.", address, d.Name), who)
+			e.add("ports", Failed, fmt.Sprintf("%s is in use, and the cluster has no contact with %s.", address, d.Name), inUseAdvice)
 		}
 	}
+}
+
+// tryListen listens on any free port of host, and closes it again.
+func tryListen(ctx context.Context, host string) error {
+	listener, err := network.Listen(ctx, network.FromContext(ctx), net.JoinHostPort(host, "0"))
+	if err != nil {
+		return err
+	}
+	return listener.Close()
 }
 
 func dial(ctx context.Context, address string) error {
@@ -67,11 +75,15 @@ func dial(ctx context.Context, address string) error {
 
 // runs tells whether the cluster hears from a daemon.
 func (e *exam) runs(id string) bool {
-	return e.Status != nil && (slices.ContainsFunc(e.Status.NameNodes, func(n health.NameNode) bool { return n.ID == id && n.Reachable }) ||
-		slices.ContainsFunc(e.Status.DataNodes, func(n health.DataNode) bool { return n.ID == id && n.State != "down" }))
+	if e.Status == nil {
+		return false
+	}
+	isNameNode := func(n health.NameNode) bool { return n.ID == id && n.Reachable }
+	isDataNode := func(n health.DataNode) bool { return n.ID == id && n.State != "down" }
+	return slices.ContainsFunc(e.Status.NameNodes, isNameNode) || slices.ContainsFunc(e.Status.DataNodes, isDataNode)
 }
 
-// openFiles looks at the hard limit, to which a Go program raises its own.
+// openFiles checks the hard limit of open files, because a Go program raises its soft limit to that.
 func (e *exam) openFiles() {
 	var limit syscall.Rlimit
 	switch err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); {
@@ -85,7 +97,7 @@ func (e *exam) openFiles() {
 	}
 }
 
-// hosts are those of all daemons that are known.
+// hosts returns the hosts in the addresses of this machine's daemons and of the cluster's, sorted and each once.
 func (e *exam) hosts() []string {
 	hosts := make(map[string]bool)
 	for _, d := range e.Daemons {
@@ -100,12 +112,12 @@ func (e *exam) hosts() []string {
 	return slices.Sorted(maps.Keys(hosts))
 }
 
-// lookup is what is known of a host, both ways.
+// lookup is the result of the forward and the reverse DNS lookup of a host.
 type lookup struct {
 	addresses []string
 	err       error
-	local     bool // all addresses are those of loopback
-	back      bool // one of them has a name that leads to it again
+	loopback  bool // all addresses are loopback addresses
+	reverseOK bool // one of the addresses has a reverse entry that resolves to that address again
 }
 
 func (e *exam) lookUp(ctx context.Context, host string) (l lookup) {
@@ -114,18 +126,22 @@ func (e *exam) lookUp(ctx context.Context, host string) (l lookup) {
 	if l.addresses, l.err = e.Resolver.LookupHost(ctx, host); l.err != nil {
 		return l
 	}
-	l.local = true
+	l.loopback = true
 	for _, address := range l.addresses {
 		ip, _ := netip.ParseAddr(address) // the zero Addr is no loopback
-		l.local = l.local && ip.IsLoopback()
-		if address == host { // it is no name, so no entry of it can be stale
-			l.back = true
+		if !ip.IsLoopback() {
+			l.loopback = false
+		}
+		if address == host { // the host is an IP address, so it has no DNS entry that could be stale
+			l.reverseOK = true
 			continue
 		}
-		names, _ := e.Resolver.LookupAddr(ctx, address) // without any there is no way back
+		names, _ := e.Resolver.LookupAddr(ctx, address) // an error counts as no reverse entry
 		for _, name := range names {
 			again, _ := e.Resolver.LookupHost(ctx, name)
-			l.back = l.back || slices.Contains(again, address)
+			if slices.Contains(again, address) {
+				l.reverseOK = true
+			}
 		}
 	}
 	return l
@@ -140,17 +156,16 @@ func (e *exam) names(ctx context.Context) {
 		looking.Go(func() { lookups[i] = e.lookUp(ctx, host) })
 	}
 	looking.Wait()
-	// spread means that some host is not loopback, so that the cluster spans machines.
-	spread := slices.ContainsFunc(lookups, func(l lookup) bool { return l.err == nil && !l.local })
+	spansMachines := slices.ContainsFunc(lookups, func(l lookup) bool { return l.err == nil && !l.loopback })
 	before := len(e.found)
 	for i, l := range lookups {
 		switch host := hosts[i]; {
 		case l.err != nil:
 			e.add("names", Failed, fmt.Sprintf("%s does not resolve on this machine: %s", host, l.err), "Add it to DNS or /etc/hosts; `getent hosts "+host+"` tests it.")
-		case l.local && spread:
+		case l.loopback && spansMachines:
 			e.add("names", Warning, fmt.Sprintf("%s is %s here, which other machines cannot use.", host, l.addresses[0]),
 				"Give it the address of this machine in /etc/hosts; otherwise a daemon that listens on that name is unreachable.")
-		case !l.back && !l.local:
+		case !l.reverseOK && !l.loopback:
 			e.add("names", Warning, fmt.Sprintf("%s, the address of %s, has no matching reverse DNS entry.", l.addresses[0], host),
 				"DFS-Go needs none, but it may be a stale entry: compare `getent hosts "+l.addresses[0]+"` with `getent hosts "+host+"`.")
 		}
