@@ -32,7 +32,7 @@ func (d *Destination) restoreAccess(ctx context.Context, point *archive.Point, f
 	}
 	d.Warn(fmt.Sprintf("keys, grants and S3 credentials that were revoked after %s are valid again: check 'dfs admin key ls' and 'dfs admin credential ls'", point.Time.UTC().Format(time.RFC3339)))
 	r := accessRestore{Destination: d, admin: admin.New(d.Client), restored: make(map[dfs.KeyID]bool)}
-	note := func(what, name string, err error) {
+	reportIfFailed := func(what, name string, err error) {
 		if err != nil {
 			failed(dfs.Errorf(dfs.CodeOf(err), "%s %.128q is not restored: %w", what, name, err))
 		}
@@ -41,13 +41,16 @@ func (d *Destination) restoreAccess(ctx context.Context, point *archive.Point, f
 	if err := call(ctx, d.Client, protocol.GetLevel, leader.Request{Out: &level}); err != nil {
 		return err
 	}
-	// The keys of an archive from before private files need the grant AllUsers to keep their access. A cluster
-	// below Level012 adds that grant itself when its upgrade is finalized.
-	upgrades := !point.Access.Private && level.Level >= dfs.Level012
-	makersFirst := func(a, b dfs.ArchivedKey) int { return cmp.Compare(a.Maker, b.Maker) } // an empty Maker sorts first
-	missingUser := make(map[string]dfs.KeyID)                                              // by provider
+	// From Level012 on, a key needs the grant AllUsers to access the private files of other users. Keys that were
+	// archived below that level get the grant, so that they keep their access. If this cluster is below Level012
+	// too, it adds the grant itself when its upgrade is finalized.
+	addAllUsers := !point.Access.Private && level.Level >= dfs.Level012
+	// A key can be restored only after the key that made it. Keys without a Maker sort first.
+	makersFirst := func(a, b dfs.ArchivedKey) int { return cmp.Compare(a.Maker, b.Maker) }
+	missingUser := make(map[string]dfs.KeyID) // for each identity provider, a user whose key is not restored
 	for _, key := range slices.SortedStableFunc(slices.Values(point.Access.Keys), makersFirst) {
-		if upgrades && key.User == nil && dfs.NeedsAllUsers(key.ID, key.Grants) {
+		fromProvider := key.User != nil // such a key gets its grants from the provider's rules
+		if addAllUsers && !fromProvider && dfs.NeedsAllUsers(key.ID, key.Grants) {
 			key.Grants = append(slices.Clip(key.Grants), dfs.AllUsers.String())
 		}
 		err := r.key(ctx, key)
@@ -55,8 +58,8 @@ func (d *Destination) restoreAccess(ctx context.Context, point *archive.Point, f
 			err = r.unixUser(ctx, key)
 		}
 		r.restored[key.ID] = err == nil
-		note("key", string(key.ID), err)
-		if err != nil && key.User != nil {
+		reportIfFailed("key", string(key.ID), err)
+		if err != nil && fromProvider {
 			missingUser[key.User.Provider] = key.ID
 		}
 	}
@@ -65,13 +68,14 @@ func (d *Destination) restoreAccess(ctx context.Context, point *archive.Point, f
 	// statements of bucket policies do not know. So the provider of such a user is left out.
 	for _, p := range point.Access.Providers {
 		if user, missing := missingUser[p.Name]; missing {
-			note("identity provider", p.Name, dfs.Errorf(dfs.NotFound, "its user %.80q is not restored, and could sign in without their restrictions; fix that, and repeat the restore", user))
+			err := dfs.Errorf(dfs.NotFound, "its user %.80q is not restored, and could sign in without their restrictions; fix that, and repeat the restore", user)
+			reportIfFailed("identity provider", p.Name, err)
 			continue
 		}
-		note("identity provider", p.Name, r.provider(ctx, p, upgrades))
+		reportIfFailed("identity provider", p.Name, r.provider(ctx, p, addAllUsers))
 	}
 	for _, pair := range point.Access.Credentials {
-		note("S3 credential", pair.ID, r.credential(ctx, pair))
+		reportIfFailed("S3 credential", pair.ID, r.credential(ctx, pair))
 	}
 	present, err := r.admin.Webhooks(ctx)
 	if err != nil {
@@ -80,7 +84,7 @@ func (d *Destination) restoreAccess(ctx context.Context, point *archive.Point, f
 	for _, w := range point.Access.Webhooks {
 		if !slices.ContainsFunc(present, func(p admin.Webhook) bool { return p.Name == w.Name }) {
 			_, err := r.admin.AddWebhook(ctx, w.Name, w.URL, w.Token)
-			note("webhook", w.Name, err)
+			reportIfFailed("webhook", w.Name, err)
 		}
 	}
 	return nil
@@ -107,12 +111,15 @@ func (r *accessRestore) key(ctx context.Context, key dfs.ArchivedKey) error {
 		return dfs.Errorf(dfs.NotFound, "the key %.80q, which made it, is not restored", key.Maker)
 	}
 	err := call(ctx, r.Client, protocol.RestoreKey, leader.Request{Body: key})
-	switch {
-	case dfs.CodeOf(err) != dfs.Exists: // restored, or failed; the rest deals with a name that is taken
+	if dfs.CodeOf(err) != dfs.Exists {
 		return err
+	}
+	// The cluster has a key of this name already.
+	isHostKey := key.ID == dfs.SFTPHostKey && len(key.Grants) == 0 && key.Maker == ""
+	switch {
 	case key.User != nil: // of a user of an identity provider
 		return r.sameUser(ctx, key, err)
-	case key.ID == dfs.SFTPHostKey && len(key.Grants) == 0 && key.Maker == "":
+	case isHostKey:
 		return r.keepHostKey(ctx, key)
 	}
 	return r.resolveNameClash(ctx, key)
@@ -145,41 +152,54 @@ func (r *accessRestore) provider(ctx context.Context, p dfs.ArchivedProvider, al
 	} else if present[i].Issuer != p.Issuer { // the rules would be for other people
 		err = dfs.Errorf(dfs.Exists, "the cluster has a provider of this name with another issuer; remove that, and repeat the restore")
 	}
-	for i := 0; i < len(p.Rules) && err == nil; i++ {
-		rule := admin.Rule(p.Rules[i])
+	if err != nil {
+		return err
+	}
+	for _, archived := range p.Rules {
+		rule := admin.Rule(archived)
 		if allUsers {
 			rule.Grants = append(slices.Clip(rule.Grants), dfs.AllUsers.String())
 		}
-		_, err = r.admin.GrantRule(ctx, p.Name, rule)
+		if _, err := r.admin.GrantRule(ctx, p.Name, rule); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
-// sameUser handles a user's key whose name exists in the cluster. It returns the error taken unless both keys have
-// the same issuer and subject. If they do, the user has signed in before the restore: their key is disabled if the
+// sameUser handles a user's key whose name exists in the cluster. It returns errExists unless both keys have the
+// same issuer and subject. If they do, the user has signed in before the restore: their key is disabled if the
 // archived key was, and gets the archived policy unless it has a policy.
-func (r *accessRestore) sameUser(ctx context.Context, key dfs.ArchivedKey, taken error) (err error) {
+func (r *accessRestore) sameUser(ctx context.Context, key dfs.ArchivedKey, errExists error) (err error) {
 	if r.keys == nil {
 		if r.keys, err = r.admin.Keys(ctx); err != nil {
 			return err
 		}
 	}
 	i := slices.IndexFunc(r.keys, func(k admin.Key) bool {
-		return k.ID == string(key.ID) && k.User != nil && k.User.Issuer == key.User.Issuer && k.User.Subject == key.User.Subject
+		if k.ID != string(key.ID) || k.User == nil {
+			return false
+		}
+		return k.User.Issuer == key.User.Issuer && k.User.Subject == key.User.Subject
 	})
 	if i < 0 {
-		return taken
+		return errExists
 	}
-	if key.Disabled && !r.keys[i].Disabled {
-		_, err = r.admin.DisableKey(ctx, string(key.ID), false)
+	present := r.keys[i]
+	if key.Disabled && !present.Disabled {
+		const waitForDataNodes = false
+		if _, err := r.admin.DisableKey(ctx, string(key.ID), waitForDataNodes); err != nil {
+			return err
+		}
 	}
-	if err == nil && key.Policy != "" && !r.keys[i].Policy {
+	if key.Policy != "" && !present.Policy {
 		_, err = r.admin.ImportKey(ctx, admin.KeyImport{ID: string(key.ID), Buckets: key.Buckets, Policy: &key.Policy})
 	}
 	return err
 }
 
-// keepHostKey accepts the key that the new servers have made for SFTP, which they serve already.
+// keepHostKey keeps the SFTP host key that the new servers have made, because they serve it already. It warns if the
+// archived host key is another one.
 func (r *accessRestore) keepHostKey(ctx context.Context, key dfs.ArchivedKey) error {
 	same, err := r.hasSecretOf(ctx, key)
 	if err == nil && !same {
@@ -216,13 +236,14 @@ func (r *accessRestore) resolveNameClash(ctx context.Context, key dfs.ArchivedKe
 		return err
 	}
 	isEqualAdmin := func(k admin.Key) bool {
-		return k.ID == id && k.Root == key.Root && slices.Contains(k.Grants, "admin") && slices.Contains(key.Grants, "admin")
+		bothAdmins := slices.Contains(k.Grants, "admin") && slices.Contains(key.Grants, "admin")
+		return k.ID == id && k.Root == key.Root && bothAdmins
 	}
 	if key.Disabled || !slices.ContainsFunc(all, isEqualAdmin) {
 		return dfs.Errorf(dfs.Exists, "the cluster has another key of this name; remove that, and repeat the restore")
 	}
 	r.Warn(fmt.Sprintf("key %s keeps its new secret; the archived one works for S3 until 'dfs admin credential rm %[1]s'", id))
-	r.restored[key.ID] = true
+	r.restored[key.ID] = true // r.credential requires that
 	return r.credential(ctx, dfs.ArchivedCredential{ID: id, Key: key.ID, Secret: key.Texts[0]})
 }
 

@@ -30,7 +30,7 @@ type directory struct {
 
 	// In a bucket whose versions are restored:
 	bucket       string            // its path
-	stagedPolicy dfs.StoragePolicy // what directories below the bucket have set
+	stagedPolicy dfs.StoragePolicy // the policy of the stage: what is set between the bucket and this directory
 	stage        string            // where files are written before they become versions
 	keepsUploads bool              // uploads stay in the stage, so that dedup finds them; see Destination.stage
 }
@@ -39,7 +39,8 @@ type directory struct {
 // versions.
 const stagePrefix = "dfs-restore-"
 
-// parentDirOf returns the deepest restored directory above an entry.
+// parentDirOf returns the deepest restored directory above an entry. For a noncurrent version, it goes by the path
+// that the version's key would have as a current file.
 func (d *Destination) parentDirOf(e *archive.Entry) directory {
 	dir := e.Parent()
 	if e.Noncurrent() {
@@ -50,18 +51,22 @@ func (d *Destination) parentDirOf(e *archive.Entry) directory {
 		if found, ok := d.dirs.Load(dir); ok {
 			return found.(directory)
 		}
-		if dir == "" {
+		if dir == "" { // no directory is recorded: the entry is the top of the restore, or a single file
 			return directory{floor: d.floor}
 		}
 	}
 }
 
+// parentOf is Entry.Parent for a path in a point.
 func parentOf(name string) string { return (&archive.Entry{Path: name}).Parent() }
+
+// hadVersioning tells whether an entry is a bucket in which versioning was enabled or suspended.
+func hadVersioning(e *archive.Entry) bool { return e.Bucket != nil && e.Bucket.Config.Versioning != "" }
 
 // prepare creates a directory with all settings that must be in force before its data arrives, and records in
 // d.dirs what its entries inherit. Most implicit directories are not created here, but with their first entry.
 func (d *Destination) prepare(ctx context.Context, name string, e *archive.Entry) (err error) {
-	dir := d.parentDirOf(e)
+	dir := d.parentDirOf(e) // a copy of the parent's record, which becomes the record of this directory
 	if dir.floor, err = d.floorAt(ctx, name, e, dir.floor); err != nil {
 		return err
 	}
@@ -77,14 +82,16 @@ func (d *Destination) prepare(ctx context.Context, name string, e *archive.Entry
 		}
 	}
 	versioned, err := d.restoreBucket(ctx, name, e)
+	if err != nil {
+		return err
+	}
 	switch {
-	case err != nil:
 	case versioned: // a bucket that takes versions
 		dir.bucket = name
 		err = d.makeStage(ctx, &dir)
-	case e.Bucket != nil && e.Bucket.Config.Versioning != "": // it had versions, and comes without them
+	case hadVersioning(e): // a bucket that is restored without its versions
 		d.unversioned.Store(e.Path, true)
-	case dir.bucket != "" && len(own) > 0: // in such a bucket, another policy needs another stage
+	case dir.bucket != "" && len(own) > 0: // within a versioned bucket, a directory with a policy needs its own stage
 		dir.stagedPolicy = own.Over(dir.stagedPolicy)
 		err = d.makeStage(ctx, &dir)
 	}
@@ -97,13 +104,14 @@ func (d *Destination) prepare(ctx context.Context, name string, e *archive.Entry
 // Foresee is part of offsite.Cluster. It replaces prepare in a dry run: it creates nothing, and records only what
 // Find and a rehearsal (freespace.go) need to know of the directory.
 func (d *Destination) Foresee(e *archive.Entry) {
-	dir, name := d.parentDirOf(e), path.Join(d.Path, e.Path)
+	dir := d.parentDirOf(e)
+	name := path.Join(d.Path, e.Path)
 	own, _ := e.Attributes.StoragePolicy() // an invalid policy counts as none
 	dir.policy = own.Over(dir.policy)
 	if isCreatedBeforeEntries(e) {
 		dir.anchor = name
 	}
-	if e.Bucket != nil && e.Bucket.Config.Versioning != "" && d.limited == "" && name != "/" {
+	if hadVersioning(e) && d.restoresBucketSettings(name) {
 		dir.bucket = name
 	}
 	if e.Quota != (dfs.Quota{}) {
@@ -119,15 +127,16 @@ func (d *Destination) makeStage(ctx context.Context, dir *directory) error {
 	dir.stage = path.Join(dir.bucket, dfs.MultipartDir, fmt.Sprintf("%s%.8x", stagePrefix, sha256.Sum256([]byte(policy))))
 	dir.keepsUploads = false
 	if dir.policy.Dedup() {
-		limited, err := d.underQuota(ctx, dir.bucket) // a quota would count both the kept upload and the version
+		hasQuota, err := d.underQuota(ctx, dir.bucket) // a quota would count both the kept upload and the version
 		if err != nil {
 			return err
 		}
-		dir.keepsUploads = !limited
-		if limited {
+		dir.keepsUploads = !hasQuota
+		if hasQuota {
 			d.Warn(dir.bucket + " is under a quota already, so its restored versions may not be deduplicated")
 		}
 	}
+	// A stage has no entry in the archive, and no floor of its own.
 	return d.mkdir(ctx, dir.stage, &archive.Entry{}, dir.stagedPolicy, nil)
 }
 
@@ -135,9 +144,9 @@ func (d *Destination) makeStage(ctx context.Context, dir *directory) error {
 func (d *Destination) underQuota(ctx context.Context, dir string) (bool, error) {
 	for ; ; dir = path.Dir(dir) {
 		usage, err := d.Client.Usage(ctx, dir)
-		limited := usage.Quota != client.Quota{}
-		if err != nil || limited || dir == "/" {
-			return limited, err
+		hasQuota := usage.Quota != client.Quota{}
+		if err != nil || hasQuota || dir == "/" {
+			return hasQuota, err
 		}
 	}
 }
@@ -153,11 +162,15 @@ func (d *Destination) removeStages(ctx context.Context, bucket string) error {
 			return err
 		}
 	}
-	if err := d.Client.Remove(ctx, uploads); dfs.CodeOf(err) != dfs.NotEmpty {
-		return err
+	err := d.Client.Remove(ctx, uploads)
+	if dfs.CodeOf(err) == dfs.NotEmpty { // it also holds the multipart uploads of S3 clients
+		return nil
 	}
-	return nil
+	return err
 }
+
+// restoresBucketSettings tells whether a bucket at name gets its settings and versions. The root is never a bucket.
+func (d *Destination) restoresBucketSettings(name string) bool { return d.limited == "" && name != "/" }
 
 // restoreBucket restores the settings of a bucket, except for the notifications, which would announce each restored
 // object. It tells whether versions can now be restored into the directory.
@@ -165,7 +178,7 @@ func (d *Destination) restoreBucket(ctx context.Context, name string, e *archive
 	if e.Bucket == nil {
 		return false, nil
 	}
-	if d.limited != "" || name == "/" {
+	if !d.restoresBucketSettings(name) {
 		return false, d.restorePolicy(ctx, name, e.Bucket)
 	}
 	bucket := *e.Bucket
@@ -173,7 +186,7 @@ func (d *Destination) restoreBucket(ctx context.Context, name string, e *archive
 	if err := d.restoreSettings(ctx, protocol.RestoreSettingsRequest{Path: name, Bucket: bucket}); err != nil {
 		return false, dfs.Errorf(dfs.CodeOf(err), "%w; --files-only restores a bucket without its settings", err)
 	}
-	if bucket.Owner != "" {
+	if bucket.Owner != "" { // check that the owner was set; its key may be missing in this cluster
 		now, err := admin.New(d.Client).BucketAccess(ctx, name, "")
 		if err != nil {
 			return false, err
@@ -189,9 +202,9 @@ func isSetting(name iam.Setting) func(dfs.ArchivedSetting) bool {
 	return func(s dfs.ArchivedSetting) bool { return s.Name == string(name) }
 }
 
-// restorePolicy replaces restoreBucket where the settings of a bucket cannot be restored. It uses only requests
-// that any user may send, and sets the bucket policy if that has a deny statement: no data may arrive without its
-// denies, unless --files-only was given.
+// restorePolicy is the fallback for a bucket whose settings cannot be restored. It warns of that, and sets only the
+// bucket policy, and only if the policy has a deny statement: data must not arrive without the denies that protected
+// it, unless --files-only was given. It needs no admin, and keeps a policy that the bucket has already.
 func (d *Destination) restorePolicy(ctx context.Context, name string, bucket *dfs.ArchivedBucket) error {
 	why := cmp.Or(d.limited, "the root is no bucket")
 	d.Warn(fmt.Sprintf("%s comes without its owner, access settings, ACLs, versions and locks: %s", name, why))
@@ -232,13 +245,14 @@ func (d *Destination) aclOf(e *archive.Entry) string {
 // modification time, the bucket's notifications, and the snapshot schedule.
 func (d *Destination) finishSettings(ctx context.Context, name string, e *archive.Entry) error {
 	request := protocol.RestoreSettingsRequest{Path: name, ACL: d.aclOf(e), Modified: e.Modified}
-	if e.Implicit { // it gets no attribute mtime
+	if e.Implicit { // Finish sets no attributes on an implicit directory, so its time has to be set here
 		request.Modified = cmp.Or(e.Modified, e.MTime.UnixMilli())
 	}
 	if e.Bucket != nil && name != "/" {
 		request.Bucket = *e.Bucket
 	}
-	if d.limited == "" && (request.ACL != "" || request.Modified != 0 || e.Bucket != nil) {
+	hasSettings := request.ACL != "" || request.Modified != 0 || e.Bucket != nil
+	if hasSettings && d.limited == "" {
 		if err := d.restoreSettings(ctx, request); err != nil {
 			return err
 		}
@@ -247,7 +261,8 @@ func (d *Destination) finishSettings(ctx context.Context, name string, e *archiv
 		return nil
 	}
 	present, err := d.Client.Settings(ctx, name)
-	if err == nil && (d.Force || present.Schedule == client.Schedule{}) {
+	hasSchedule := present.Schedule != client.Schedule{}
+	if err == nil && (d.Force || !hasSchedule) {
 		err = d.Client.ScheduleSnapshots(ctx, name, client.Schedule(e.Schedule))
 	}
 	if dfs.CodeOf(err) == dfs.Forbidden {

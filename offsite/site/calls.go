@@ -17,16 +17,19 @@ func call(ctx context.Context, c *client.Client, route protocol.Route, request l
 	return s.Result(s.Call(ctx, route, request))
 }
 
-// refused tells whether the cluster has answered that one item cannot be read.
+// refused tells whether the cluster has rejected one request for a reason of its own, such as a missing right or
+// item. Unlike after an outage, other requests may still succeed.
 func refused(err error) bool {
 	return slices.Contains([]dfs.Code{dfs.Forbidden, dfs.NotFound, dfs.NoSuchBucket, dfs.Invalid, dfs.TooLarge, dfs.Conflict}, dfs.CodeOf(err))
 }
 
-// packed converts attributes, which are valid and come in order.
+// packed converts attributes to their stored form: each name and each value, followed by a NUL. The client's
+// attributes are valid and sorted already.
 func packed(attributes client.Attributes) dfs.Attributes {
 	var all []byte
 	for name, value := range attributes.All() {
-		all = append(append(append(append(all, name...), 0), value...), 0)
+		all = append(append(all, name...), 0)
+		all = append(append(all, value...), 0)
 	}
 	return dfs.Attributes(all)
 }

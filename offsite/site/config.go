@@ -48,11 +48,12 @@ func (d *Destination) restoreConfig(ctx context.Context, values map[string]strin
 		if !archived || value == s.Value {
 			continue
 		}
-		if s.Cluster != "" {
+		if s.Cluster != "" { // a value is set for the whole cluster already
 			d.Warn(fmt.Sprintf("the setting %s stays %s; it was %s", s.Key, s.Cluster, dfs.Printable(value)))
 			continue
 		}
-		_, err := operator.SetConfig(ctx, s.Key, value, false)
+		const overrideFiles = false
+		_, err := operator.SetConfig(ctx, s.Key, value, overrideFiles)
 		if refused(err) {
 			d.Warn(fmt.Sprintf("the setting %s, which was %s, is not restored: %s", s.Key, dfs.Printable(value), err))
 		} else if err != nil {

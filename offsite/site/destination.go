@@ -32,7 +32,7 @@ type Destination struct {
 	Client      *client.Client
 	Path        string // in the cluster
 	Replication *int   // of all files; nil for their own
-	FilesOnly   bool   // no keys, bucket settings, versions, locks or schedules
+	FilesOnly   bool   // restore no keys, bucket settings, versions, locks or schedules
 	Force       bool   // replace settings
 	DryRun      bool   // Start and Begin change nothing
 	AllowWeaker bool   // lower the redundancy that is set at Path
@@ -46,13 +46,13 @@ type Destination struct {
 	unversioned sync.Map          // the Entry.Path of each bucket that comes without its versions
 
 	empty   bool     // Begin has found the directory at Path empty
-	limited string   // why only files are restored; "" if all is
-	dirs    sync.Map // of directory, by Entry.Path
+	limited string   // why only files are restored; "" if everything is restored
+	dirs    sync.Map // what each restored directory passes on to its entries: a directory, by Entry.Path
 	quotas  sync.Map // in a dry run, the archived client.Quota of each directory, by its path in the cluster
 	refused sync.Map // the replication factors for which the cluster has too few DataNodes
-	lost    sync.Map // each *lostVersion by its bucket and key
+	lost    sync.Map // the current versions that could not be written: a *lostVersion, by bucket and key
 
-	undated sync.Once           // warns once that times cannot be set; see date
+	undated sync.Once           // warns once that times cannot be set; see setLastModified
 	writers *semaphore.Weighted // a write takes 1; a write that must run alone takes allWriters
 }
 
@@ -71,17 +71,22 @@ func (d *Destination) findLimits(ctx context.Context) error {
 	return nil
 }
 
-// Start is part of offsite.Cluster.
+// Start is part of offsite.Cluster. It finds out what may be restored. If the whole point is restored, it also
+// restores what belongs to no directory: the cluster's settings and the access keys.
 func (d *Destination) Start(ctx context.Context, point *archive.Point, whole bool, failed func(error)) error {
 	d.point = point
 	d.writers = semaphore.NewWeighted(allWriters)
 	if err := d.refuseUnencrypted(ctx, point); err != nil {
 		return err
 	}
-	if err := d.findLimits(ctx); err != nil || !whole || d.DryRun { // the rest needs a real restore of the whole point
+	if err := d.findLimits(ctx); err != nil {
 		return err
 	}
-	if d.Path == "/" && d.limited == "" && d.Client.ClusterID() != point.Cluster {
+	if !whole || d.DryRun {
+		return nil
+	}
+	replacesSite := d.Path == "/" && d.limited == "" && d.Client.ClusterID() != point.Cluster
+	if replacesSite {
 		if err := d.reportNoCopy(ctx); err != nil {
 			return err
 		}
@@ -95,7 +100,8 @@ func (d *Destination) Start(ctx context.Context, point *archive.Point, whole boo
 	return d.restoreAccess(ctx, point, failed)
 }
 
-// reportNoCopy has the status say that a restored site has no off-site copy, until a run makes one.
+// reportNoCopy makes 'dfs status' say that this cluster has no off-site copy, until a run makes one. It does nothing
+// if the cluster knows of a copy with a restore point.
 func (d *Destination) reportNoCopy(ctx context.Context) error {
 	known, err := knownCopies(ctx, d.Client, "/")
 	if err != nil || slices.ContainsFunc(known, func(c protocol.KnownCopy) bool { return c.Point != "" }) {
@@ -110,42 +116,55 @@ func (d *Destination) at(ctx context.Context, e *archive.Entry) (context.Context
 	return client.WithoutLinks(ctx), path.Join(d.Path, e.Path)
 }
 
-// Begin is part of offsite.Destination.
+// Begin is part of offsite.Destination. It resolves the symbolic links in d.Path, creates the top directory, and tells
+// whether that directory is empty.
 func (d *Destination) Begin(ctx context.Context, top *archive.Entry, parents offsite.Parents) (empty bool, err error) {
-	if top.Type != archive.Directory { // a single file is restored
-		if d.top, err = d.Client.RealPath(ctx, path.Dir(d.Path)); err != nil {
-			return false, err
-		}
-		d.Path = path.Join(d.top, path.Base(d.Path))
-		if d.floor, err = d.floorAt(ctx, d.Path, top, nil); err != nil || d.DryRun {
-			return false, err
-		}
-		return false, d.makeParents(ctx, d.top, parents)
+	if top.Type != archive.Directory {
+		return false, d.beginSingleFile(ctx, top, parents)
 	}
 	if d.Path, err = d.Client.RealPath(ctx, d.Path); err != nil {
 		return false, err
 	}
 	d.top = d.Path
 	explicit := *top
-	explicit.Implicit = false
+	explicit.Implicit = false // the top is created now, even if it was implicit
 	if d.DryRun {
 		d.Foresee(&explicit)
-	} else if err := d.makeParents(ctx, path.Dir(d.Path), parents); err != nil {
-		return false, err
-	} else if err := d.prepare(ctx, d.Path, &explicit); err != nil {
-		return false, err
-	}
-	// Any entry shows that Path is not empty. In a dry run, a missing directory counts as empty.
-	for _, err := range d.Client.List(ctx, d.Path) {
-		if !d.DryRun || dfs.CodeOf(err) != dfs.NotFound {
+	} else {
+		if err := d.makeParents(ctx, path.Dir(d.Path), parents); err != nil {
 			return false, err
 		}
+		if err := d.prepare(ctx, d.Path, &explicit); err != nil {
+			return false, err
+		}
+	}
+	for _, err := range d.Client.List(ctx, d.Path) {
+		if d.DryRun && dfs.CodeOf(err) == dfs.NotFound {
+			break // a real run would have created the directory, so it counts as empty
+		}
+		return false, err // err is nil if there is an entry
 	}
 	d.empty = true
 	return true, nil
 }
 
-// Mkdir is part of offsite.Destination.
+// beginSingleFile is Begin for the restore of one file. It creates only the directories above the file.
+func (d *Destination) beginSingleFile(ctx context.Context, file *archive.Entry, parents offsite.Parents) (err error) {
+	if d.top, err = d.Client.RealPath(ctx, path.Dir(d.Path)); err != nil {
+		return err
+	}
+	d.Path = path.Join(d.top, path.Base(d.Path))
+	if d.floor, err = d.floorAt(ctx, d.Path, file, nil); err != nil {
+		return err
+	}
+	if d.DryRun {
+		return nil
+	}
+	return d.makeParents(ctx, d.top, parents)
+}
+
+// Mkdir is part of offsite.Destination. It accepts a directory that exists. With replace, it deletes a file or a link
+// that is in the way.
 func (d *Destination) Mkdir(ctx context.Context, dir *archive.Entry, replace bool) error {
 	ctx, name := d.at(ctx, dir)
 	if !d.empty {
@@ -164,33 +183,46 @@ func (d *Destination) Mkdir(ctx context.Context, dir *archive.Entry, replace boo
 	return d.put(ctx, dir, offsite.Keep, func(string, offsite.Replacing) error { return d.prepare(ctx, name, dir) })
 }
 
-// mkdir creates a directory with its permissions and its storage policy. The policy cannot wait for Finish, because
-// it determines how the files are written.
+// mkdir creates a directory with its permissions and its storage policy, or applies them to a directory that exists.
+// The policy cannot wait for Finish, because it determines how the files are written.
 func (d *Destination) mkdir(ctx context.Context, name string, dir *archive.Entry, policy, floor dfs.StoragePolicy) (err error) {
 	// Anchor says how many levels up a directory must exist already: only those below d.Path may be created.
-	options := client.MkdirOptions{Parents: true, Anchor: uint8(min(strings.Count(dir.Path, "/"), math.MaxUint8))}
+	depth := strings.Count(dir.Path, "/")
+	options := client.MkdirOptions{Parents: true, Anchor: uint8(min(depth, math.MaxUint8))}
 	policy = maps.Clone(policy)
 	if policy.EncodeAfter() > 0 { // restoreEncodeAfter sets it once the files are written
 		delete(policy, dfs.SettingEncodeAfter)
 	}
-	first := maps.Collect(dir.Attributes.Permissions().All())
+	attributes := maps.Collect(dir.Attributes.Permissions().All())
 	if len(policy) > 0 {
-		first[dfs.AttrStorage] = policy.String()
+		attributes[dfs.AttrStorage] = policy.String()
 	}
-	if options.Attributes, err = client.NewAttributes(first); err != nil {
+	if options.Attributes, err = client.NewAttributes(attributes); err != nil {
 		return err
 	}
 	if err := d.Client.MkdirWith(ctx, name, options); err != nil {
 		return err
 	}
-	if err := d.restrictExisting(ctx, name, dir); err != nil || len(policy) == 0 {
+	// MkdirWith sets no attributes on a directory that existed already, so they are applied separately.
+	if err := d.restrictExisting(ctx, name, dir); err != nil {
 		return err
 	}
-	there, err := d.Client.Lstat(ctx, name) // it may have existed
-	if _, has := there.Attributes.Get(dfs.AttrStorage); err != nil || has && !d.Force {
+	if len(policy) == 0 {
+		return nil
+	}
+	return d.setPolicy(ctx, name, policy, floor)
+}
+
+// setPolicy sets the storage policy of a directory. It replaces an existing policy only with d.Force.
+func (d *Destination) setPolicy(ctx context.Context, name string, policy, floor dfs.StoragePolicy) error {
+	there, err := d.Client.Lstat(ctx, name)
+	if err != nil {
 		return err
 	}
-	if policy[dfs.SettingRedundancy] == "" && floor != nil {
+	if _, hasPolicy := there.Attributes.Get(dfs.AttrStorage); hasPolicy && !d.Force {
+		return nil
+	}
+	if policy[dfs.SettingRedundancy] == "" && floor != nil { // the old policy may be what sets the floor
 		policy = policy.WithRedundancyOf(ownPolicy(there))
 	}
 	set, err := client.NewAttributes(map[string]string{dfs.AttrStorage: policy.String()})
@@ -200,7 +232,7 @@ func (d *Destination) mkdir(ctx context.Context, name string, dir *archive.Entry
 	return d.Client.SetAttributes(ctx, name, client.AttributeChange{Set: set, Inode: there.Inode})
 }
 
-// Find is part of offsite.Destination.
+// Find is part of offsite.Destination. It returns what the cluster has in the place of an entry, or nil.
 func (d *Destination) Find(ctx context.Context, e *archive.Entry) (*offsite.Existing, error) {
 	ctx, name := d.at(ctx, e)
 	if e.Key != nil || d.Versioned(e) {
@@ -234,23 +266,33 @@ func existing(e client.Entry, open func() (*client.File, error)) *offsite.Existi
 // file, so a restore cannot choose them: the modification time, and the ETag of an object that did not come through
 // S3. Their archived values are therefore stored as attributes, if these fit.
 func (d *Destination) attributesOf(e *archive.Entry) map[string]string {
-	all, size := maps.Collect(e.Attributes.All()), len(e.Attributes)
-	// A packed attribute takes its name, its value, and a NUL after each.
-	keep := func(name, value string) {
-		if all[name] == "" && len(all) < dfs.MaxAttributes && size+len(name+value)+2 <= dfs.MaxAttributeBytes {
+	all := maps.Collect(e.Attributes.All())
+	size := len(e.Attributes) // in bytes, when packed
+	addIfMissing := func(name, value string) {
+		added := len(name) + len(value) + 2 // a NUL follows each
+		fits := len(all) < dfs.MaxAttributes && size+added <= dfs.MaxAttributeBytes
+		if all[name] == "" && fits {
 			all[name] = value
-			size += len(name+value) + 2
+			size += added
 		}
 	}
-	keep(dfs.AttrMTime, dfs.FormatTime(e.MTime))
-	if d.Versioned(e) || e.Type == archive.File && d.inBuckets(path.Join(d.Path, e.Path)) {
-		keep(dfs.AttrETag, e.Attributes.ETag(e.Version))
+	addIfMissing(dfs.AttrMTime, dfs.FormatTime(e.MTime))
+	if d.isS3Object(e) {
+		addIfMissing(dfs.AttrETag, e.Attributes.ETag(e.Version))
 	}
-	delete(all, dfs.AttrTarget)
-	if d.aclOf(e) != "" {
+	delete(all, dfs.AttrTarget) // Client.Symlink takes a link's target as an argument
+	if d.aclOf(e) != "" {       // the ACL is set by a request of its own
 		delete(all, dfs.AttrACL)
 	}
 	return all
+}
+
+// isS3Object tells whether an entry is a file that is restored into a bucket.
+func (d *Destination) isS3Object(e *archive.Entry) bool {
+	if d.Versioned(e) {
+		return true
+	}
+	return e.Type == archive.File && d.inBuckets(path.Join(d.Path, e.Path))
 }
 
 // inBuckets tells whether a path lies where the archived cluster had its buckets, or where they are by default.
@@ -264,24 +306,32 @@ func (d *Destination) Write(ctx context.Context, e *archive.Entry, content offsi
 	return d.WriteFrom(ctx, e, offsite.Source{Read: func([]archive.Range) offsite.Content { return content }}, how)
 }
 
-// WriteFrom is part of offsite.Cluster.
+// WriteFrom is part of offsite.Cluster. It writes a file, a symbolic link or a version, and then sets what the write
+// itself cannot: the ACL and the Last-Modified time.
 func (d *Destination) WriteFrom(ctx context.Context, e *archive.Entry, source offsite.Source, how offsite.Replacing) error {
-	ctx, _ = d.at(ctx, e)
+	ctx = client.WithoutLinks(ctx)
 	if err := d.admit(ctx, ownBytes(e, source), d.parentDirOf(e).policy); err != nil {
 		return err
 	}
-	defer d.pacer.writing.Done()
+	defer d.pacer.writing.Done() // admit has counted this write
 	if d.Versioned(e) {
-		err := d.put(ctx, e, how, func(string, offsite.Replacing) error { return d.writeVersion(ctx, e, source, how.Replace) })
-		if err := d.recordStale(ctx, e, err); err != nil {
+		writeErr := d.put(ctx, e, how, func(string, offsite.Replacing) error {
+			return d.writeVersion(ctx, e, source, how.Replace)
+		})
+		if err := d.recordStale(ctx, e, writeErr); err != nil { // err includes writeErr
 			return err
 		}
-		return d.date(ctx, e, false)
+		const moved = false
+		return d.setLastModified(ctx, e, moved)
 	}
-	if err := d.put(ctx, e, how, func(name string, how offsite.Replacing) error { return d.upload(ctx, name, e, source, how) }); err != nil {
+	err := d.put(ctx, e, how, func(name string, how offsite.Replacing) error {
+		return d.upload(ctx, name, e, source, how)
+	})
+	if err != nil {
 		return err
 	}
-	return cmp.Or(d.Complete(ctx, e), d.date(ctx, e, e.HasHoles() && !how.Replace))
+	moved := e.HasHoles() && !how.Replace // writeSparse has renamed the file to a free name
+	return cmp.Or(d.Complete(ctx, e), d.setLastModified(ctx, e, moved))
 }
 
 // ownBytes returns how many bytes of a file must be uploaded, because no donor has them.
@@ -295,16 +345,17 @@ func ownBytes(e *archive.Entry, source offsite.Source) (bytes int64) {
 }
 
 // replicationOf returns the replication to request for a file, or nil to use that of its directory.
-// Destination.Replication wins if it is set. Otherwise the result is the archived replication, with two exceptions
-// that give nil. One is a file with the default replication under a policy that says the same: nil also works with
-// fewer DataNodes. The other is a file that had fewer replicas than the destination's floor asks for.
 func (d *Destination) replicationOf(e *archive.Entry) *int {
-	if floor := d.parentDirOf(e).floor; floor != nil && e.Replication < floor.Redundancy().Replication() {
+	dir := d.parentDirOf(e)
+	switch {
+	case d.Replication != nil: // the user's choice wins
 		return d.Replication
-	}
-	usual := e.Replication == dfs.DefaultReplication && d.parentDirOf(e).policy.Redundancy().Replication() == e.Replication
-	if d.Replication != nil || e.Replication == 0 || usual {
-		return d.Replication
+	case e.Replication == 0: // none is archived
+		return nil
+	case dir.floor != nil && e.Replication < dir.floor.Redundancy().Replication(): // weaker than the floor
+		return nil
+	case e.Replication == dfs.DefaultReplication && dir.policy.Redundancy().Replication() == e.Replication:
+		return nil // the directory's policy gives the same, and also works with fewer DataNodes
 	}
 	return &e.Replication
 }
@@ -314,17 +365,20 @@ func (d *Destination) replicationOf(e *archive.Entry) *int {
 // key may count the DataNodes.
 func (d *Destination) upload(ctx context.Context, name string, e *archive.Entry, source offsite.Source, how offsite.Replacing) error {
 	replication := d.replicationOf(e)
-	archived := replication != nil && d.Replication == nil
-	if _, refused := d.refused.Load(e.Replication); !archived || !refused {
+	isArchived := replication != nil && d.Replication == nil
+	if !isArchived { // there is nothing to fall back from
+		return d.uploadWith(ctx, name, e, source, how, replication)
+	}
+	if _, refusedBefore := d.refused.Load(e.Replication); !refusedBefore {
 		err := d.uploadWith(ctx, name, e, source, how, replication)
-		if !archived || dfs.CodeOf(err) != dfs.Invalid {
+		if dfs.CodeOf(err) != dfs.Invalid { // too few DataNodes give Invalid
 			return err
 		}
 	}
 	if err := d.uploadWith(ctx, name, e, source, how, nil); err != nil {
 		return err
 	}
-	if _, told := d.refused.LoadOrStore(e.Replication, true); !told {
+	if _, warned := d.refused.LoadOrStore(e.Replication, true); !warned {
 		d.Warn(fmt.Sprintf("the cluster has too few DataNodes for replication %d: such files get their directory's replication, and its replicas as DataNodes are added", e.Replication))
 	}
 	if e.Replication > d.parentDirOf(e).policy.Redundancy().Replication() {
@@ -333,48 +387,73 @@ func (d *Destination) upload(ctx context.Context, name string, e *archive.Entry,
 	return nil
 }
 
-// uploadWith writes a file or a link at name. An alias is written by its S3 key instead, unless it is staged. A
-// file that has donors is composed from their chunks, and a file with holes is written by writeSparse. All other
-// files, and those for which these two ways are not possible, are streamed in full.
+// writesByKey tells whether a file is written by its S3 key instead of a path. An alias is, unless it goes through a
+// stage.
+func (d *Destination) writesByKey(e *archive.Entry) bool { return e.Key != nil && !d.Versioned(e) }
+
+// uploadWith writes a file or a link at name, or by its S3 key. A file that has donors is composed from their chunks,
+// and a file with holes is written by writeSparse. All other files, and those for which these two ways are not
+// possible, are streamed in full.
 func (d *Destination) uploadWith(ctx context.Context, name string, e *archive.Entry, source offsite.Source, how offsite.Replacing, replication *int) error {
 	attributes, err := client.NewAttributes(d.attributesOf(e))
 	if err != nil {
 		return err
 	}
 	unchanged := client.Condition{Version: how.Version}
-	if target, ok := e.Attributes.Get(dfs.AttrTarget); ok {
+	if target, isLink := e.Attributes.Get(dfs.AttrTarget); isLink {
 		if how.Version != 0 { // the link has its target already, and Symlink takes no condition
 			return d.Client.SetAttributes(ctx, name, client.AttributeChange{Set: attributes, If: unchanged})
 		}
 		return d.Client.Symlink(ctx, target, name, client.SymlinkOptions{Overwrite: how.Replace, Attributes: attributes})
 	}
-	options := client.UploadOptions{Size: e.Size, ChunkSize: e.ChunkSize, Replication: replication, Overwrite: how.Replace, If: unchanged, Attributes: attributes, Implicit: e.Path != ""}
-	byKey := e.Key != nil && !d.Versioned(e)
+	options := client.UploadOptions{
+		Size: e.Size, ChunkSize: e.ChunkSize, Replication: replication, Attributes: attributes,
+		Overwrite: how.Replace, If: unchanged,
+		Implicit: e.Path != "", // parents that are missing below the top of the restore are implicit directories
+	}
 	content := source.Read(e.Content)
 	if !e.HasHoles() {
-		shared := d.compose(ctx, e, source)
-		switch {
-		case shared.parts == nil: // nothing to share: streamed below
-		case byKey:
-			err = d.putAlias(ctx, e, options, func(b client.Bucket, key string, options client.PutObjectOptions) (client.UploadResult, error) {
-				return b.Compose(ctx, key, shared.parts, options)
-			})
-		default:
-			_, err = d.Client.Compose(ctx, name, shared.parts, options)
-		}
-		if unreadable := shared.close(); unreadable != nil {
-			return unreadable
-		}
-		// After a Conflict, a donor has moved or changed since it was opened. The archive has its bytes, too.
-		if shared.parts != nil && dfs.CodeOf(err) != dfs.Conflict {
+		if done, err := d.uploadComposed(ctx, name, e, source, options); done {
 			return err
 		}
-	} else if !byKey {
+	} else if !d.writesByKey(e) {
 		if err := d.writeSparse(ctx, name, e, content, options); err != errDense {
 			return err
 		}
 		d.Warn("the holes of " + name + " are filled with zeros: they need the grant write")
 	}
+	return d.uploadStream(ctx, name, e, content, options)
+}
+
+// uploadComposed writes a file so that it shares the chunks of its donors. If done is false, nothing was written, and
+// the caller has to stream the file.
+func (d *Destination) uploadComposed(
+	ctx context.Context, name string, e *archive.Entry, source offsite.Source, options client.UploadOptions,
+) (done bool, err error) {
+	file := d.compose(ctx, e, source)
+	switch {
+	case file.parts == nil: // nothing to share
+	case d.writesByKey(e):
+		err = d.putAlias(ctx, e, options, func(b client.Bucket, key string, options client.PutObjectOptions) (client.UploadResult, error) {
+			return b.Compose(ctx, key, file.parts, options)
+		})
+	default:
+		_, err = d.Client.Compose(ctx, name, file.parts, options)
+	}
+	if unreadable := file.close(); unreadable != nil {
+		return true, unreadable
+	}
+	// After a Conflict, a donor has moved or changed since it was opened. The archive has its bytes, too.
+	if file.parts == nil || dfs.CodeOf(err) == dfs.Conflict {
+		return false, nil
+	}
+	return true, err
+}
+
+// uploadStream uploads all bytes of a file from the archive, with zeros in place of its holes.
+func (d *Destination) uploadStream(
+	ctx context.Context, name string, e *archive.Entry, content offsite.Content, options client.UploadOptions,
+) (err error) {
 	r, w := io.Pipe()
 	var filler sync.WaitGroup
 	var unreadable error // the archive's own error, which is clearer than the upload's
@@ -382,37 +461,43 @@ func (d *Destination) uploadWith(ctx context.Context, name string, e *archive.En
 		unreadable = writeDense(w, e, content)
 		_ = w.CloseWithError(unreadable) // never fails
 	})
-	if byKey {
+	if d.writesByKey(e) {
 		err = d.putAlias(ctx, e, options, func(b client.Bucket, key string, options client.PutObjectOptions) (client.UploadResult, error) {
 			return b.Put(ctx, key, r, options)
 		})
 	} else {
 		_, err = d.Client.Upload(ctx, name, r, options)
 	}
-	_ = r.Close()                                      // never fails
-	if filler.Wait(); unreadable == io.ErrClosedPipe { // the upload stopped reading first
+	_ = r.Close() // never fails
+	filler.Wait()
+	if unreadable == io.ErrClosedPipe { // the upload stopped reading first
 		return err
 	}
 	return cmp.Or(unreadable, err)
 }
 
 // aliasBucket returns the directory to use as the bucket when an alias is addressed by its key. That is usually the
-// anchor, the nearest directory that is known to exist. The root cannot be used, since it is no bucket.
+// anchor, the nearest directory that is known to exist. Another directory is chosen where the key, as seen from the
+// anchor, would be invalid: a key cannot be empty or begin with dfs.MultipartDir, and the root is no bucket.
 func (d *Destination) aliasBucket(e *archive.Entry) string {
-	parent, anchor := path.Join(d.Path, e.Parent()), d.parentDirOf(e).anchor
+	parent := path.Join(d.Path, e.Parent())
 	if strings.HasPrefix(*e.Key+"/", dfs.MultipartDir+"/") { // that name is reserved at a bucket's top
 		return parent
 	}
-	if *e.Key == "" && anchor == parent {
-		anchor = path.Dir(parent)
+	bucket := d.parentDirOf(e).anchor
+	if *e.Key == "" && bucket == parent { // go up one level, from where the key is "PARENT/"
+		bucket = path.Dir(parent)
 	}
-	if first, _, _ := strings.Cut(d.keyIn(anchor, e), "/"); anchor != parent && (anchor == "/" || first == dfs.MultipartDir) {
-		return path.Join(anchor, first)
+	firstName, _, _ := strings.Cut(d.keyIn(bucket, e), "/")
+	unusable := bucket == "/" || firstName == dfs.MultipartDir
+	if unusable && bucket != parent { // go down one level, towards the alias
+		return path.Join(bucket, firstName)
 	}
-	return anchor
+	return bucket
 }
 
-func (d *Destination) object(e *archive.Entry) (_ client.Bucket, key string) {
+// aliasAddress returns the bucket and the key by which an alias is read and written.
+func (d *Destination) aliasAddress(e *archive.Entry) (_ client.Bucket, key string) {
 	dir := d.aliasBucket(e)
 	return d.Client.Bucket(dir), d.keyIn(dir, e)
 }
@@ -422,7 +507,9 @@ type objectWriter func(b client.Bucket, key string, options client.PutObjectOpti
 
 // putAlias calls write with the bucket and the key of an alias.
 func (d *Destination) putAlias(ctx context.Context, e *archive.Entry, options client.UploadOptions, write objectWriter) error {
-	if dir := d.aliasBucket(e); len(dir) > len(d.parentDirOf(e).anchor) { // it is implicit, and may be missing
+	dir := d.aliasBucket(e)
+	belowAnchor := len(dir) > len(d.parentDirOf(e).anchor)
+	if belowAnchor { // the directory is implicit, and may be missing
 		_, err := d.Client.Lstat(ctx, dir)
 		if dfs.CodeOf(err) == dfs.NotFound {
 			err = d.Client.MkdirAll(ctx, dir)
@@ -433,33 +520,36 @@ func (d *Destination) putAlias(ctx context.Context, e *archive.Entry, options cl
 	}
 	// An empty Key is an object whose key ends in a slash. The directory itself may count as that object, so the
 	// write must be allowed to overwrite. Find has already checked that no file has the key.
-	options.Overwrite = options.Overwrite || *e.Key == ""
-	bucket, key := d.object(e)
+	if *e.Key == "" {
+		options.Overwrite = true
+	}
+	bucket, key := d.aliasAddress(e)
 	_, err := write(bucket, key, client.PutObjectOptions{UploadOptions: options, Match: client.ObjectMatch{Version: options.If.Version}})
 	return err
 }
 
-// writeDense fills the holes with zeros.
+// writeDense writes the content of a file to w, with zeros in place of its holes.
 func writeDense(w io.Writer, e *archive.Entry, content offsite.Content) error {
-	end := int64(0)
-	fill := func(to int64) (err error) {
-		if to > end {
-			_, err = io.CopyN(w, zeros{}, to-end)
+	end := int64(0) // of the last range that was written
+	zerosUpTo := func(offset int64) (err error) {
+		if offset > end {
+			_, err = io.CopyN(w, zeros{}, offset-end)
 		}
 		return err
 	}
 	for byteRange, err := range content {
-		if err == nil {
-			err = fill(byteRange.At)
-		}
-		if err == nil {
-			_, err = w.Write(byteRange.Data)
-		}
-		if end = byteRange.At + int64(len(byteRange.Data)); err != nil {
+		if err != nil {
 			return err
 		}
+		if err := zerosUpTo(byteRange.At); err != nil {
+			return err
+		}
+		if _, err := w.Write(byteRange.Data); err != nil {
+			return err
+		}
+		end = byteRange.At + int64(len(byteRange.Data))
 	}
-	return fill(e.Size)
+	return zerosUpTo(e.Size)
 }
 
 type zeros struct{}
@@ -486,7 +576,7 @@ func (d *Destination) Finish(ctx context.Context, dir *archive.Entry, replace bo
 		return err
 	}
 	if !dir.Implicit {
-		if err := d.describe(ctx, there, dir, replace); err != nil {
+		if err := d.restoreDirAttributes(ctx, there, dir, replace); err != nil {
 			return err
 		}
 	}
@@ -497,7 +587,8 @@ func (d *Destination) Finish(ctx context.Context, dir *archive.Entry, replace bo
 		return nil
 	}
 	usage, err := d.Client.Usage(ctx, name)
-	if err == nil && (replace || usage.Quota == client.Quota{}) {
+	hasQuota := usage.Quota != client.Quota{}
+	if err == nil && (replace || !hasQuota) {
 		err = d.Client.SetQuota(ctx, name, client.Quota(dir.Quota))
 	}
 	if client.CodeOf(err) == client.ErrForbidden {
@@ -507,9 +598,9 @@ func (d *Destination) Finish(ctx context.Context, dir *archive.Entry, replace bo
 	return err
 }
 
-// describe restores the attributes of a directory, including its lifecycle rules. There is the directory as it is
-// in the cluster now.
-func (d *Destination) describe(ctx context.Context, there client.Entry, dir *archive.Entry, replace bool) error {
+// restoreDirAttributes restores the attributes of a directory, including its lifecycle rules. The parameter there is
+// the directory as it is in the cluster now.
+func (d *Destination) restoreDirAttributes(ctx context.Context, there client.Entry, dir *archive.Entry, replace bool) error {
 	all := d.attributesOf(dir)
 	delete(all, dfs.AttrStorage) // mkdir has set it
 	if err := d.restoreEncodeAfter(ctx, there, dir, replace); err != nil {
@@ -525,9 +616,10 @@ func (d *Destination) describe(ctx context.Context, there client.Entry, dir *arc
 	// new inode. Other rules are dropped, because the inode that they name could match the new one by chance.
 	if rules := dfs.LifecycleOf(dir.Inode, all[dfs.AttrLifecycle]); rules != nil {
 		text, err := json.Marshal(dfs.NewLifecycle(there.Inode, rules))
-		if all[dfs.AttrLifecycle] = string(text); err != nil {
+		if err != nil {
 			return err
 		}
+		all[dfs.AttrLifecycle] = string(text)
 	} else {
 		delete(all, dfs.AttrLifecycle)
 	}

@@ -19,7 +19,8 @@ import (
 // This file restores files with holes, and hard links. Both may take several steps, so they are built under a
 // temporary name and then renamed.
 
-// errDense says that no content was read, and that the file has to be uploaded with zeros.
+// errDense is the error of writeSparse for a file that has to be uploaded with zeros in place of its holes. None of
+// the content has been read yet, so the caller can still use it.
 var errDense = errors.New("holes cannot be kept")
 
 // openFile is an offsite.OpenFile.
@@ -36,6 +37,12 @@ func (f openFile) SkipHole(offset int64) int64 {
 		return math.MaxInt64
 	}
 	return max(offset, data[i].Offset)
+}
+
+// sequentialScratch returns the scratch for one draft that is written in ascending order, and so needs no local disk.
+func sequentialScratch() *client.Scratch {
+	const diskBytes, streams = 0, 1
+	return client.NewScratch("", diskBytes, streams)
 }
 
 // place calls create to make a file under a temporary name, and then move to give the file its final name. After a
@@ -81,8 +88,8 @@ func (d *Destination) renaming(ctx context.Context, name string, replace bool, u
 // data. It returns errDense if the cluster does not allow such edits.
 func (d *Destination) writeSparse(ctx context.Context, name string, e *archive.Entry, content offsite.Content, options client.UploadOptions) error {
 	move := d.renaming(ctx, name, options.Overwrite, options.If)
-	options.If = client.Condition{}
-	return d.place(ctx, name, func(partial string) error {
+	options.If = client.Condition{} // the condition is about the file at name, so only move checks it
+	create := func(partial string) error {
 		options.Size = 0
 		if _, err := d.Client.Upload(ctx, partial, strings.NewReader(""), options); err != nil {
 			return err
@@ -91,14 +98,18 @@ func (d *Destination) writeSparse(ctx context.Context, name string, e *archive.E
 		if err != nil {
 			return err
 		}
-		draft, err := d.Client.EditShared(ctx, entry, nil, client.NewScratch("", 0, 1)) // sequential: needs no disk
+		// Only a shared draft keeps holes: its Merge sends just the ranges that were written.
+		draft, err := d.Client.EditShared(ctx, entry, nil, sequentialScratch())
 		if err != nil {
 			return err
 		}
 		defer draft.Close()
-		if err = cmp.Or(draft.Grow(e.Size), draft.Merge(options.Attributes)); unsupported(err) {
+		// Commit the size on its own, to find out whether edits are allowed before any content is consumed.
+		err = cmp.Or(draft.Grow(e.Size), draft.Merge(options.Attributes))
+		if unsupported(err) {
 			return errDense
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 		for byteRange, err := range content {
@@ -110,19 +121,20 @@ func (d *Destination) writeSparse(ctx context.Context, name string, e *archive.E
 			}
 		}
 		return draft.Merge(options.Attributes)
-	}, move)
+	}
+	return d.place(ctx, name, create, move)
 }
 
-// unsupported tells whether the key or the place allows no edit or hard link.
+// unsupported tells whether err means that the access key, or the directory, allows no edit or hard link.
 func unsupported(err error) bool {
 	code := client.CodeOf(err)
 	return code == client.ErrConflict || code == client.ErrForbidden || code == client.ErrCrossDevice
 }
 
-// Link is part of offsite.Destination. It makes e a hard link to the restored file to. Where no hard link is
-// allowed, it makes a copy, and returns an error that says so.
+// Link is part of offsite.Destination. It makes e a hard link to the restored file at the path to. Where no hard link
+// is allowed, it makes a copy, and returns an error that says so.
 func (d *Destination) Link(ctx context.Context, e *archive.Entry, to string, how offsite.Replacing) error {
-	ctx, _ = d.at(ctx, e)
+	ctx = client.WithoutLinks(ctx)
 	to = path.Join(d.Path, to)
 	var onlyCopied error
 	link := func(name string) error {
@@ -138,12 +150,13 @@ func (d *Destination) Link(ctx context.Context, e *archive.Entry, to string, how
 	}
 	err := d.put(ctx, e, how, func(name string, how offsite.Replacing) error {
 		if how.Replace {
-			return d.place(ctx, name, link, d.renaming(ctx, name, true, client.Condition{Version: how.Version}))
+			move := d.renaming(ctx, name, how.Replace, client.Condition{Version: how.Version})
+			return d.place(ctx, name, link, move)
 		}
 		return link(name)
 	})
 	if err == nil {
-		err = d.date(ctx, e, !how.Replace)
+		err = d.setLastModified(ctx, e, !how.Replace)
 	}
 	return cmp.Or(err, onlyCopied)
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// requiresEncryption tells whether a cluster requires encryption at rest.
+// requiresEncryption tells whether a cluster requires encryption at rest. It returns false if the cluster refuses
+// to tell.
 func requiresEncryption(ctx context.Context, c *client.Client) (bool, error) {
 	group, err := admin.New(c).Leader(ctx)
 	if refused(err) {

@@ -23,11 +23,13 @@ func (s *snapshot) export(ctx context.Context, query url.Values, visit func(*pro
 				return err
 			}
 		}
-		switch last := query.Get(protocol.QueryCursor); {
-		case page.Cursor == "":
+		if page.Cursor == "" { // the last page
 			return nil
+		}
 		// The position is a name, and within it a version. One of them must advance, or the loop would not end.
-		case page.Cursor < last, page.Cursor == last && page.Version.String() == query.Get(protocol.QueryVersion):
+		last := query.Get(protocol.QueryCursor)
+		samePosition := page.Cursor == last && page.Version.String() == query.Get(protocol.QueryVersion)
+		if page.Cursor < last || samePosition {
 			return dfs.Errorf(dfs.Internal, "the export of %s does not advance past %.80q", s.path, last)
 		}
 		query.Set(protocol.QueryCursor, page.Cursor)
@@ -47,14 +49,14 @@ func (s *snapshot) listAll(ctx context.Context) error {
 			return err
 		}
 		if x.Withheld != "" {
-			s.omit(e.Path, "a setting of the bucket cannot be read", x.Withheld)
+			s.addOmission(e.Path, "a setting of the bucket cannot be read", x.Withheld)
 		}
 		if x.Unlisted != "" {
 			s.unlisted[e.Path] = true
-			s.omit(e.Path, "it cannot be listed", x.Unlisted)
+			s.addOmission(e.Path, "it cannot be listed", x.Unlisted)
 			return nil
 		}
-		if e.Bucket == nil || e.Bucket.Config.Versioning == "" {
+		if !hadVersioning(e) {
 			return nil
 		}
 		s.buckets[e.Path] = x.Path
@@ -62,7 +64,8 @@ func (s *snapshot) listAll(ctx context.Context) error {
 	})
 }
 
-// listVersions adds the noncurrent versions of a bucket, which it reads at the bucket's present path.
+// listVersions adds the noncurrent versions of a bucket to the listing. A snapshot does not hold them, so they are
+// read from the live bucket.
 func (s *snapshot) listVersions(ctx context.Context, bucket string) error {
 	err := s.export(ctx, url.Values{protocol.QueryVersionsOf: {s.buckets[bucket]}}, func(x *protocol.Exported) error {
 		if x.Object == nil {
@@ -73,10 +76,10 @@ func (s *snapshot) listVersions(ctx context.Context, bucket string) error {
 		}
 		e := entryOf(x)
 		e.Path = archive.VersionPath(bucket, x.Name, x.Object.Serial)
-		return s.listing.add(e)
+		return s.listing.add(e) // not s.add, whose checks are for the entries of the directory tree
 	})
 	if refused(err) {
-		s.omit(bucket, "its noncurrent versions cannot be listed", err.Error())
+		s.addOmission(bucket, "its noncurrent versions cannot be listed", err.Error())
 		return nil
 	}
 	return err
@@ -88,7 +91,8 @@ func entryOf(x *protocol.Exported) *archive.Entry {
 		Key: x.Key, Object: x.Object, Bucket: x.Bucket, Schedule: x.Schedule, Modified: x.Modified,
 	}
 	if e.Type == archive.File {
-		e.Size, e.Version, e.Replication, e.ChunkSize = x.Size, x.Content(), x.Replication, x.ChunkSize
+		e.Size, e.Replication, e.ChunkSize = x.Size, x.Replication, x.ChunkSize
+		e.Version = x.Content() // the version of the file's content
 	}
 	return e
 }

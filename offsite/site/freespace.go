@@ -28,12 +28,12 @@ type rehearsal struct {
 	*Destination
 	warn      func(message string) // the real Warn; that of the embedded Destination is silent
 	preflight *client.Preflight    // checks rights without a change
-	versions  sync.Map             // keepsVersions, by directory
+	versions  sync.Map             // caches the result of keepsVersions, by directory
 
 	mu        sync.Mutex             // guards what follows
-	dirs      map[string]bool        // that get a file, and those above them
-	stored    int64                  // the growth on the disks, without replicas
-	largest   int64                  // of the files that replace another: both are on the disks for a while
+	written   map[string]bool        // the directories that get a file, and all above them
+	stored    int64                  // bytes by which the data on the disks grows without a trash, replicas not counted
+	largest   int64                  // the most extra bytes of one replacement, while old and new file both exist
 	replaced  []replaced             // the candidates for the trash
 	skipped   []offsite.SkippedTrash // replaced files that will not go to the trash
 	leftovers []string               // temporary files of an interrupted restore
@@ -52,7 +52,7 @@ func (d *Destination) Rehearse() offsite.Rehearsal {
 		Client: d.Client, Path: d.Path, Replication: d.Replication, FilesOnly: d.FilesOnly, Force: d.Force, AllowWeaker: d.AllowWeaker,
 		DryRun: true, Warn: func(string) {},
 	}
-	return &rehearsal{Destination: dry, warn: d.Warn, dirs: make(map[string]bool)}
+	return &rehearsal{Destination: dry, warn: d.Warn, written: make(map[string]bool)}
 }
 
 // Start is part of offsite.Cluster.
@@ -66,14 +66,14 @@ func (r *rehearsal) Count(ctx context.Context, w offsite.Write) error {
 	if r.empty { // nothing can be replaced
 		return nil
 	}
-	e, policy := w.Entry, r.parentDirOf(w.Entry).policy
+	e := w.Entry
 	name := path.Join(r.Path, e.Path)
 	if e.Noncurrent() {
 		bucket, key := e.BucketAndKey()
 		name = path.Join(r.Path, bucket, path.Clean("/"+key))
 	}
 	stored := w.Plain
-	if policy.Compresses() {
+	if r.parentDirOf(e).policy.Compresses() {
 		stored = w.Compressed
 	}
 	if err := r.countLeftover(ctx, e, stored); err != nil {
@@ -83,16 +83,20 @@ func (r *rehearsal) Count(ctx context.Context, w offsite.Write) error {
 	if err != nil {
 		return err
 	}
-	var rejection error
-	if w.Differs && (old != nil || w.Replaces == nil) { // a key or a bucket policy may allow only the plain write
-		if rejection = r.preflight.Stage(name); rejection != nil && !refused(rejection) {
+	// Replacing a file through the trash takes a rename. A key or a bucket policy may allow only the plain write.
+	// If w.Replaces is nil although the file differs, the old file is there but cannot be read.
+	needsTrash := w.Differs && (old != nil || w.Replaces == nil)
+	var rejection error // why the rename is not allowed
+	if needsTrash {
+		rejection = r.preflight.Stage(name)
+		if rejection != nil && !refused(rejection) {
 			return rejection
 		}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for dir := path.Dir(name); !r.dirs[dir]; dir = path.Dir(dir) {
-		r.dirs[dir] = true
+	for dir := path.Dir(name); !r.written[dir]; dir = path.Dir(dir) {
+		r.written[dir] = true
 	}
 	r.stored += stored
 	if rejection != nil {
@@ -125,11 +129,11 @@ func (r *rehearsal) freedBy(ctx context.Context, w offsite.Write, name string, s
 		versioned = keeps
 		r.versions.Store(path.Dir(name), keeps)
 	}
-	if versioned.(bool) {
+	if versioned.(bool) { // the old file stays as a version
 		return nil, nil
 	}
 	data := there.Size - there.Holes
-	old := &replaced{name, w.Entry.Path, there.Size, data}
+	old := &replaced{name: name, entryPath: w.Entry.Path, size: there.Size, stored: data}
 	if size := w.Entry.DataSize(); size > 0 {
 		old.stored = int64(float64(data) * float64(stored) / float64(size))
 	}
@@ -139,19 +143,19 @@ func (r *rehearsal) freedBy(ctx context.Context, w offsite.Write, name string, s
 // countLeftover counts as free space the temporary file that an interrupted restore has left for an entry. MakeRoom
 // deletes that file.
 func (r *rehearsal) countLeftover(ctx context.Context, e *archive.Entry, stored int64) error {
-	if e.Key != nil || r.Versioned(e) { // those are not staged beside their place
+	if e.Key != nil || r.Versioned(e) { // aliases and versions are written without a partial file
 		return nil
 	}
 	ctx, name := r.at(ctx, e)
 	partial := offsite.Partial(name)
 	there, err := r.Client.Lstat(ctx, partial)
 	if err != nil || there.IsDir() {
-		return ctx.Err() // mostly there is none, and what cannot be seen counts as used
+		return ctx.Err() // usually there is no leftover; one that cannot be seen is not counted as free
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.leftovers = append(r.leftovers, partial)
-	if there.Links <= 1 {
+	if there.Links <= 1 { // deleting one of several hard links frees nothing
 		r.stored -= min(there.Size-there.Holes, stored)
 	}
 	return nil
@@ -160,7 +164,7 @@ func (r *rehearsal) countLeftover(ctx context.Context, e *archive.Entry, stored 
 // MakeRoom is part of offsite.Rehearsal. Unlike the other methods, it changes the cluster: it raises quotas to the
 // archived ones, and deletes the leftovers.
 func (r *rehearsal) MakeRoom(ctx context.Context) error {
-	for _, dir := range slices.Sorted(maps.Keys(r.dirs)) {
+	for _, dir := range slices.Sorted(maps.Keys(r.written)) {
 		if err := r.raiseQuota(ctx, dir); err != nil {
 			return err
 		}
@@ -180,7 +184,7 @@ func (r *rehearsal) skip(file replaced, reason string) {
 	r.skipped = append(r.skipped, offsite.SkippedTrash{Path: file.name, Reason: reason, EntryPath: file.entryPath})
 }
 
-// SkipTrash is part of offsite.Rehearsal.
+// SkipTrash is part of offsite.Rehearsal. It returns the replaced files that cannot go to the trash, sorted by path.
 func (r *rehearsal) SkipTrash(ctx context.Context) ([]offsite.SkippedTrash, error) {
 	if len(r.replaced) > 0 {
 		if err := r.fillTrash(ctx); err != nil {
@@ -197,15 +201,19 @@ func (r *rehearsal) fillTrash(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// FreeBytes counts garbage as free, but is also bounded by the quotas. The cap keeps the sums from overflowing.
-	free := min(max(freeSpace.ClusterBytes, freeSpace.FreeBytes), math.MaxInt64/2) - r.stored
+	// Both figures may understate the space on the disks, so take the larger: ClusterBytes counts garbage as used,
+	// and FreeBytes is bounded by the quotas.
+	free := max(freeSpace.ClusterBytes, freeSpace.FreeBytes)
+	free = min(free, math.MaxInt64/2) // an unknown figure is math.MaxInt64, and r.stored may be negative
+	free -= r.stored
 	if free < 0 {
 		r.warn(fmt.Sprintf("the cluster lacks about %s for this restore, even without the trash; so it gives up no replaced file, and may not end", health.Size(-free)))
 		return nil
 	}
-	// Keep space for the largest replacement and one chunk, if free is the figure of the disks. Otherwise it is that
-	// of a quota, and the disks have an unknown amount more.
-	if freeSpace.FreeBytes < freeSpace.QuotaBytes || freeSpace.ClusterBytes >= freeSpace.FreeBytes {
+	// Reserve space for the largest replacement and one chunk. No reserve is needed if free came from a quota,
+	// because the disks then have more space than that.
+	fromQuota := freeSpace.FreeBytes >= freeSpace.QuotaBytes && freeSpace.FreeBytes > freeSpace.ClusterBytes
+	if !fromQuota {
 		free -= r.largest + dfs.DefaultChunkSize
 	}
 	slices.SortFunc(r.replaced, func(a, b replaced) int {
@@ -223,7 +231,13 @@ func (r *rehearsal) fillTrash(ctx context.Context) error {
 
 // raises tells whether a new quota differs from the old one, and allows all that the old one does.
 func raises(from, to client.Quota) bool {
-	allows := func(from, to int64) bool { return to == 0 || from != 0 && to >= from } // 0 is no limit
+	const unlimited = 0
+	allows := func(from, to int64) bool {
+		if to == unlimited {
+			return true
+		}
+		return from != unlimited && to >= from
+	}
 	return from != to && allows(from.Bytes, to.Bytes) && allows(from.Raw, to.Raw) && allows(from.Files, to.Files)
 }
 
@@ -234,11 +248,13 @@ func (r *rehearsal) raiseQuota(ctx context.Context, dir string) error {
 		return nil
 	}
 	usage, err := r.Client.Usage(ctx, dir)
-	switch {
-	case refused(err) || dfs.CodeOf(err) == dfs.NotDirectory || dfs.CodeOf(err) == dfs.IsSymlink: // it is yet to be made
+	switch code := dfs.CodeOf(err); {
+	case refused(err), code == dfs.NotDirectory, code == dfs.IsSymlink: // the directory is yet to be made
 		return nil
-	case err != nil || !raises(usage.Quota, archived.(client.Quota)):
+	case err != nil:
 		return err
+	case !raises(usage.Quota, archived.(client.Quota)):
+		return nil
 	}
 	return r.Client.SetQuota(client.WithoutLinks(ctx), dir, archived.(client.Quota))
 }

@@ -13,17 +13,18 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// listing keeps the entries of a snapshot, compressed, for the walks of a run. Settings and
-// noncurrent versions are not part of a snapshot, so asking again could give other entries.
+// listing keeps the entries of a snapshot in memory, compressed, so that each Walk of a run yields the same entries.
+// Asking the cluster again could give others, because a snapshot does not hold settings and noncurrent versions.
 type listing struct {
 	stored     bytes.Buffer
 	compressor *zstd.Encoder
 	encoder    *gob.Encoder
 }
 
+// listed is the stored form of an entry.
 type listed struct {
 	Entry archive.Entry
-	Alias bool // gob does not tell an empty Key from none
+	Alias bool // Entry.Key is not nil; gob alone would decode a pointer to "" as nil
 }
 
 func newListing() *listing {
@@ -53,7 +54,10 @@ func (l *listing) Walk(ctx context.Context) iter.Seq2[*archive.Entry, error] {
 			if next.Alias && next.Entry.Key == nil {
 				next.Entry.Key = new("")
 			}
-			if err == io.EOF || !yield(&next.Entry, err) || err != nil {
+			if err == io.EOF {
+				return
+			}
+			if more := yield(&next.Entry, err); !more || err != nil {
 				return
 			}
 		}

@@ -10,8 +10,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iolock"
 )
 
-// Files under an erasure code arrive as replicas, which take more space than they did in their old
-// cluster. A cluster that is short of space codes them at once, and a restore must not outrun that.
+// Files under an erasure code are first written as replicas, and so take more space than they did in their old
+// cluster. A cluster that is short of space encodes them at once. This file keeps a restore from writing faster than
+// the encoding frees space.
 
 const (
 	// budgetShare limits writes to 1/budgetShare of the free space before that is measured again.
@@ -30,21 +31,26 @@ type pacer struct {
 	coded    bool         // a file under a code was written
 	measured bool         // the free space was measured before
 	budget   int64        // bytes that may be written before the next measurement, at the default replication
-	told     bool         // the user was warned of the wait
+	warned   bool         // the user was warned of the wait
 
 	writing sync.WaitGroup // the admitted writes that are under way
 }
 
-// admit waits until a file may be written. Unless it fails, the caller calls writing.Done after that.
+// admit waits until a file of size bytes may be written, and takes its cost from the budget. When the budget is used
+// up, it waits for the running writes and for the encoding, and measures the free space for a new budget. If admit
+// succeeds, the caller must call d.pacer.writing.Done after the write.
 func (d *Destination) admit(ctx context.Context, size int64, policy dfs.StoragePolicy) error {
-	p, redundancy := &d.pacer, policy.Redundancy()
+	p := &d.pacer
+	redundancy := policy.Redundancy()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	cost := size / dfs.DefaultReplication * int64(redundancy.Replication()) // in the unit of budget
-	p.coded = p.coded || redundancy.Coded()
+	if redundancy.Coded() {
+		p.coded = true
+	}
 	if p.coded && cost > p.budget {
 		p.writing.Wait()
-		if p.measured {
+		if p.measured { // before the first budget, this restore has written next to nothing to encode
 			if err := d.awaitCoding(ctx); err != nil {
 				return err
 			}
@@ -53,7 +59,8 @@ func (d *Destination) admit(ctx context.Context, size int64, policy dfs.StorageP
 		if err != nil {
 			return err
 		}
-		p.budget, p.measured = max(freeSpace.ClusterBytes/budgetShare, cost), true
+		p.budget = max(freeSpace.ClusterBytes/budgetShare, cost)
+		p.measured = true
 	}
 	p.budget -= cost
 	p.writing.Add(1)
@@ -62,8 +69,9 @@ func (d *Destination) admit(ctx context.Context, size int64, policy dfs.StorageP
 
 // awaitCoding returns when no coding is under way that would free space, or when it has freed none for codingStall.
 func (d *Destination) awaitCoding(ctx context.Context) error {
-	least, progressed := int64(0), time.Now() // the lowest stored size seen (0 at first), and when
-	for pause := reportDelay; time.Since(progressed) < codingStall; {
+	var leastStored int64 // the lowest stored size seen; 0 at first
+	lastProgress := time.Now()
+	for pause := reportDelay; time.Since(lastProgress) < codingStall; {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -77,14 +85,16 @@ func (d *Destination) awaitCoding(ctx context.Context) error {
 		if err != nil || !policy.Has(client.PolicyConverting) {
 			return err
 		}
-		if least == 0 || policy.Stored < least {
-			least, progressed = policy.Stored, time.Now()
+		if leastStored == 0 || policy.Stored < leastStored {
+			leastStored = policy.Stored
+			lastProgress = time.Now()
 		}
-		if !d.pacer.told {
-			d.pacer.told = true
+		if !d.pacer.warned {
+			d.pacer.warned = true
 			d.Warn("waiting for erasure coding to free space; 'dfs policy show' tells how far it is")
 		}
-		pause = max(codingPoll, 10*time.Since(requestedAt)) // each request examines all files
+		// Each request makes the leader examine all files, so keep that to a tenth of the time.
+		pause = max(codingPoll, 10*time.Since(requestedAt))
 	}
 	return nil
 }

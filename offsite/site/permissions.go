@@ -13,7 +13,8 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// People work while a restore runs. So a directory has its owner, mode and ACLs before anything is in it.
+// Other users can read the cluster while a restore runs. So a directory gets its owner, mode and ACLs before anything
+// is written into it.
 
 // isCreatedBeforeEntries tells whether a directory is created on its own. An implicit directory without bucket
 // settings or permissions is not: it appears with its first entry.
@@ -21,10 +22,13 @@ func isCreatedBeforeEntries(dir *archive.Entry) bool {
 	return !dir.Implicit || dir.Bucket != nil || dir.Attributes.HasPermissions()
 }
 
-// makeParents makes dir, which is above the destination, and what is missing above it.
+// makeParents creates dir, which is above d.Path, and any missing directory above dir. The function parents chooses
+// their permissions.
 func (d *Destination) makeParents(ctx context.Context, dir string, parents offsite.Parents) error {
-	if _, err := d.Client.Lstat(ctx, dir); dir == "/" || dfs.CodeOf(err) != dfs.NotFound {
-		if dfs.Hidden(err) {
+	_, err := d.Client.Lstat(ctx, dir)
+	missing := dfs.CodeOf(err) == dfs.NotFound && dir != "/"
+	if !missing {
+		if dfs.Hidden(err) { // the key need not be able to read what is above d.Path
 			return nil
 		}
 		return err
@@ -37,41 +41,52 @@ func (d *Destination) makeParents(ctx context.Context, dir string, parents offsi
 	if err == nil {
 		err = d.Client.MkdirWith(ctx, dir, client.MkdirOptions{Parents: true, Attributes: attributes})
 	}
-	if dfs.CodeOf(err) == dfs.Forbidden && !(archived && posix.FromStored(fs.ModeDir, permissions).Private()) {
-		return nil // it is above the grants of the key, and comes with what is below it
+	if dfs.CodeOf(err) != dfs.Forbidden {
+		return err
 	}
-	return err
+	// The key has no grant on dir. The cluster still creates dir together with what is below it, but without these
+	// permissions. That is an error only if the directory was private in the archive.
+	if archived && posix.FromStored(fs.ModeDir, permissions).Private() {
+		return err
+	}
+	return nil
 }
 
 // restrictExisting gives a private directory its archived permissions at once, in case the directory existed before
-// the restore. Otherwise it would get them only from describe, after its entries are written.
+// the restore. Otherwise it would get them only from Finish, after its entries are written.
 func (d *Destination) restrictExisting(ctx context.Context, name string, dir *archive.Entry) error {
-	if d.empty || dir.MTime.IsZero() || !posix.FromStored(fs.ModeDir, dir.Attributes).Private() {
+	isStage := dir.MTime.IsZero() // makeStage passes an empty entry
+	if d.empty || isStage || !posix.FromStored(fs.ModeDir, dir.Attributes).Private() {
 		return nil
 	}
 	there, err := d.Client.Lstat(ctx, name)
 	if err != nil || packed(there.Attributes).Permissions() == dir.Attributes.Permissions() {
 		return err
 	}
-	return d.setAttributes(ctx, there, dir, maps.Collect(dir.Attributes.Permissions().All()), d.Force)
+	permissions := maps.Collect(dir.Attributes.Permissions().All())
+	return d.setAttributes(ctx, there, dir, permissions, d.Force)
 }
 
-// setAttributes sets the attributes in all on the existing directory there. Without replace, it overwrites no
-// attribute except the modification time. With replace, it also removes the POSIX ACLs that the archived directory
-// did not have.
-func (d *Destination) setAttributes(ctx context.Context, there client.Entry, dir *archive.Entry, all map[string]string, replace bool) error {
+// setAttributes sets values as attributes of there, the existing directory in the place of dir. Without replace, it
+// overwrites no attribute except the modification time. With replace, it also removes the POSIX ACLs that the archived
+// directory did not have.
+func (d *Destination) setAttributes(ctx context.Context, there client.Entry, dir *archive.Entry, values map[string]string, replace bool) error {
 	change := client.AttributeChange{Inode: there.Inode}
 	for name := range there.Attributes.All() {
+		isPOSIXACL := name == dfs.AttrAccessACL || name == dfs.AttrDefaultACL
 		switch {
 		case !replace && name != dfs.AttrMTime:
-			delete(all, name)
-		case (name == dfs.AttrAccessACL || name == dfs.AttrDefaultACL) && dir.Attributes.HasPermissions():
+			delete(values, name)
+		case isPOSIXACL && dir.Attributes.HasPermissions(): // an ACL that is in values too is then set again
 			change.Remove = append(change.Remove, name)
 		}
 	}
 	var err error
-	if change.Set, err = client.NewAttributes(all); err != nil || len(all) == 0 && change.Remove == nil {
+	if change.Set, err = client.NewAttributes(values); err != nil {
 		return err
+	}
+	if len(values) == 0 && change.Remove == nil {
+		return nil
 	}
 	return d.Client.SetAttributes(ctx, there.Path, change)
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// A restore lowers no redundancy that somebody has set at the destination, and brings no lifecycle
-// rule that would delete more than it did.
+// This file keeps a restore from making data less safe. A restore does not lower a redundancy that somebody has set
+// at the destination, and leaves out lifecycle rules that would delete more than they did in the archived cluster.
 
 // floorAt returns the floor of a directory: the redundancy that is set for it at the destination, or else the
 // inherited floor, which may be nil. A setting that equals the archived one is ignored, because it may come from an
@@ -27,7 +27,7 @@ func (d *Destination) floorAt(ctx context.Context, name string, e *archive.Entry
 		if err != nil || setting.Default {
 			return nil, err
 		}
-		if setting.Source != name {
+		if setting.Source != name { // set on a directory above
 			return dfs.StoragePolicy{dfs.SettingRedundancy: setting.Value}, nil
 		}
 		set = setting.Value
@@ -46,13 +46,13 @@ func (d *Destination) floorAt(ctx context.Context, name string, e *archive.Entry
 
 // ownPolicy returns the storage policy that is set on a directory itself. An invalid one counts as none.
 func ownPolicy(dir client.Entry) dfs.StoragePolicy {
-	policy, _ := packed(dir.Attributes).StoragePolicy() // what is no policy has no effect
+	policy, _ := packed(dir.Attributes).StoragePolicy()
 	return policy
 }
 
 // policyFor returns the archived policy of a directory, without its redundancy if that is weaker than floor.
 func (d *Destination) policyFor(name string, e *archive.Entry, floor dfs.StoragePolicy) dfs.StoragePolicy {
-	own, _ := e.Attributes.StoragePolicy() // what is no policy has no effect
+	own, _ := e.Attributes.StoragePolicy() // an invalid policy counts as none
 	if !own.Weakens(floor) {
 		return own
 	}
@@ -60,19 +60,22 @@ func (d *Destination) policyFor(name string, e *archive.Entry, floor dfs.Storage
 	return own.WithRedundancyOf(nil)
 }
 
-// restoreEncodeAfter restores the setting encode-after of a directory, once its files are written. The files arrive
-// as new replicas, and are erasure-coded at once when space is short only while encode-after is not set.
+// restoreEncodeAfter restores the setting encode-after of a directory, once its files are written. mkdir has left the
+// setting out: restored files arrive as replicas, and a cluster that is short of space may erasure-code them early
+// only while encode-after is not set.
 func (d *Destination) restoreEncodeAfter(ctx context.Context, there client.Entry, dir *archive.Entry, replace bool) error {
-	archived, _ := dir.Attributes.StoragePolicy() // what is no policy has no effect
-	own := ownPolicy(there)
-	// Nothing is to do if the archive has no such setting, or the directory has it already.
-	if archived.EncodesEarly() || own[dfs.SettingEncodeAfter] == archived[dfs.SettingEncodeAfter] {
+	archived, _ := dir.Attributes.StoragePolicy() // an invalid policy counts as none
+	present := ownPolicy(there)
+	encodeAfter := archived[dfs.SettingEncodeAfter]
+	if encodeAfter == "" || encodeAfter == present[dfs.SettingEncodeAfter] {
 		return nil
 	}
-	policy := dfs.StoragePolicy{dfs.SettingEncodeAfter: archived[dfs.SettingEncodeAfter]}.Over(own)
-	// restored means that the directory's policy is the archived one, as mkdir has set it without encode-after.
-	restored := own.EncodesEarly() && maps.Equal(policy.WithRedundancyOf(nil), archived.WithRedundancyOf(nil))
-	if !restored && !replace { // the directory had a policy of its own, which stays
+	policy := dfs.StoragePolicy{dfs.SettingEncodeAfter: encodeAfter}.Over(present)
+	// The present policy comes from mkdir if it lacks encode-after, and otherwise equals the archived one. The
+	// redundancy is not compared, because the floor may have changed it.
+	equalsArchived := maps.Equal(policy.WithRedundancyOf(nil), archived.WithRedundancyOf(nil))
+	setByMkdir := present[dfs.SettingEncodeAfter] == "" && equalsArchived
+	if !setByMkdir && !replace { // the directory had a policy of its own, which stays
 		return nil
 	}
 	set, err := client.NewAttributes(map[string]string{dfs.AttrStorage: policy.String()})
@@ -83,19 +86,23 @@ func (d *Destination) restoreEncodeAfter(ctx context.Context, there client.Entry
 }
 
 // whyNoLifecycle returns why the archived lifecycle rules of a directory are left out, or "" to restore them.
-func (d *Destination) whyNoLifecycle(there client.Entry, dir *archive.Entry) (why string) {
+func (d *Destination) whyNoLifecycle(there client.Entry, dir *archive.Entry) string {
 	if d.point.InBucket && !d.Force { // the point is of a directory within a bucket
 		return "without versions and locks they would delete for good; --force brings them"
 	}
-	d.unversioned.Range(func(key, _ any) bool {
-		if bucket := key.(string); strings.HasPrefix(bucket, dir.Path) || strings.HasPrefix(dir.Path, bucket) {
-			why = "without versions and locks they would delete for good"
+	for key := range d.unversioned.Range { // the buckets that are restored without their versions
+		bucket := key.(string)
+		overlaps := strings.HasPrefix(bucket, dir.Path) || strings.HasPrefix(dir.Path, bucket)
+		if overlaps {
+			return "without versions and locks they would delete for good"
 		}
-		return why == ""
-	})
-	_, has := there.Attributes.Get(dfs.AttrLifecycle)
-	if why == "" && !has && !d.Force && there.Inode == dir.Inode && d.Client.ClusterID() == d.point.Cluster {
+	}
+	_, hasRules := there.Attributes.Get(dfs.AttrLifecycle)
+	if hasRules || d.Force {
+		return ""
+	}
+	if there.Inode == dir.Inode && d.Client.ClusterID() == d.point.Cluster { // the very directory that was archived
 		return "they were removed since the point; --force brings them back"
 	}
-	return why
+	return ""
 }

@@ -40,7 +40,8 @@ type Runner struct {
 	WithKeys bool          // also copy keys, identity providers, S3 credentials and webhooks
 	// Unencrypted lets a cluster that requires encryption be copied to an archive without a key.
 	Unencrypted bool
-	// Prepare checks the target. It creates it only if isNew: the cluster knows of no point there.
+	// Prepare checks the target. It may create the target only if isNew, which means that the cluster knows of no
+	// restore point there.
 	Prepare func(ctx context.Context, isNew bool) error
 	Options offsite.RunOptions // MaxDelete, LockFor, Warn and Progress
 }
@@ -71,16 +72,17 @@ func (r *Runner) Run(ctx context.Context, a archive.Archive) (point *archive.Poi
 func (r *Runner) lock(ctx context.Context) (client.Lease, error) {
 	host, _ := os.Hostname() // it is only shown
 	options := client.LockOptions{Owner: "dfs offsite run on " + host, TTL: lockTTL}
-	for began, told := time.Now(), false; ; told = true {
+	began := time.Now()
+	for attempt := 1; ; attempt++ {
 		lease, err := r.Client.Lock(ctx, client.SnapshotPath(r.Dir, r.name()), options)
 		switch code := client.CodeOf(err); {
 		case code == client.ErrForbidden || code == client.ErrNotFound:
 			return lease, dfs.Errorf(dfs.Forbidden, "an off-site copy of %s needs a key with the grant backup:%[1]s", r.Dir)
-		case code != client.ErrLocked:
+		case code != client.ErrLocked: // success, or another error
 			return lease, err
 		case time.Since(began) > lockWait:
 			return lease, dfs.Errorf(dfs.Locked, "another run to this target is under way: %w", err)
-		case !told:
+		case attempt == 1:
 			r.Options.Warn("waiting up to 30s for the lock of another run")
 		}
 		select {
@@ -92,7 +94,11 @@ func (r *Runner) lock(ctx context.Context) (client.Lease, error) {
 }
 
 // run makes a restore point under the lock: it takes a snapshot, copies it to the archive, reports the point, and
-// deletes the snapshot. The cluster "watches" a copy, and shows it in 'dfs status', from the first call of report.
+// deletes the snapshot.
+//
+// The cluster gets two kinds of reports. The method report registers the copy and its latest point; from the first
+// call on, the cluster "watches" the copy, and shows it in 'dfs status'. The method reportOutcome says that a run has
+// begun or how it has ended, and has no effect until the copy is watched.
 func (r *Runner) run(ctx context.Context, a archive.Archive, lease client.Lease) (*archive.Point, error) {
 	r.reportOutcome(ctx, protocol.OutcomeRequest{Lease: lease.Token}) // a run is under way
 	options, err := r.plan(ctx, a.Key != nil)
@@ -110,28 +116,29 @@ func (r *Runner) run(ctx context.Context, a archive.Archive, lease client.Lease)
 	if err := r.deleteSnapshots(ctx); err != nil {
 		return nil, err
 	}
-	defer func() { // also after a request of unknown outcome
+	defer func() { // deferred before the snapshot is taken, because a request that fails may still have taken it
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTime)
 		defer cancel()
 		if err := r.Client.DeleteSnapshot(ctx, r.Dir, name); err != nil && client.CodeOf(err) != client.ErrNotFound {
 			r.Options.Warn(fmt.Sprintf("the snapshot %s stays until the next run: %s", name, err))
 		}
 	}()
-	tree, origin, err := r.takeSnapshot(ctx, name, cmp.Or(options.Scope.Config[clusterconfig.S3Root.Name], dfs.BucketsDir))
+	s3Root := cmp.Or(options.Scope.Config[clusterconfig.S3Root.Name], dfs.BucketsDir)
+	tree, origin, err := r.takeSnapshot(ctx, name, s3Root)
 	if err != nil {
 		return nil, err
 	}
 	options.Unlisted = append(options.Unlisted, tree.omissions...)
 	options.Omits = tree.omits
-	watched := true
+	mayReport := true
 	options.Began = func() {
-		watched = r.report(ctx, client.OffsiteReport{})
-		if options.Known == "" { // it may not have been watched until now
+		mayReport = r.report(ctx, client.OffsiteReport{})
+		if options.Known == "" { // a first run: the cluster may have ignored the reportOutcome above
 			r.reportOutcome(ctx, protocol.OutcomeRequest{Lease: lease.Token})
 		}
 	}
 	point, err := offsite.Run(ctx, a, origin, tree, options)
-	if err == nil && watched {
+	if err == nil && mayReport {
 		r.record(ctx, point, tree)
 	}
 	return point, err
@@ -145,13 +152,16 @@ func (r *Runner) record(ctx context.Context, point *archive.Point, tree *snapsho
 		return
 	}
 	r.report(ctx, client.OffsiteReport{Point: point.ID, Taken: point.Time, Whole: tree.wholeIn(point)})
-	r.reportOutcome(ctx, protocol.OutcomeRequest{Problem: cmp.Or(problemOf(Incomplete(point)), point.Cold)})
-	if err := r.Client.ForgetOffsite(ctx, "/", health.NoOffsiteTarget); err != nil && !refused(err) { // mostly there is no such report
+	problem := cmp.Or(problemOf(Incomplete(point)), point.Cold)
+	r.reportOutcome(ctx, protocol.OutcomeRequest{Problem: problem})
+	// Remove the placeholder of Destination.reportNoCopy. Usually there is none, and the request is refused.
+	if err := r.Client.ForgetOffsite(ctx, "/", health.NoOffsiteTarget); err != nil && !refused(err) {
 		r.Options.Warn("'dfs status' may go on saying that there is no off-site copy: " + err.Error())
 	}
 }
 
-// plan prepares the target, and finds out what the point can hold.
+// plan prepares the target, and returns the options of the run. Their Scope has what the point holds besides files,
+// such as the cluster's settings and keys. The parameter encrypted says that the archive has a key.
 func (r *Runner) plan(ctx context.Context, encrypted bool) (options offsite.RunOptions, err error) {
 	options = r.Options
 	scope := &options.Scope
@@ -178,12 +188,13 @@ func (r *Runner) plan(ctx context.Context, encrypted bool) (options offsite.RunO
 	if scope.Config, err = exportConfig(ctx, r.Client); err != nil {
 		return options, err
 	}
-	var around protocol.Bucket // the bucket that Dir lies in, if any
+	var bucket protocol.Bucket // the bucket that Dir is or lies in, if any
 	query := url.Values{protocol.QueryPath: {r.Dir}}
-	if err := call(ctx, r.Client, protocol.GetBucket, leader.Request{Query: query, Out: &around}); err != nil && !refused(err) {
+	err = call(ctx, r.Client, protocol.GetBucket, leader.Request{Query: query, Out: &bucket})
+	if err != nil && !refused(err) {
 		return options, err
 	}
-	scope.InBucket = around.Path != "" && around.Path != r.Dir
+	scope.InBucket = bucket.Path != "" && bucket.Path != r.Dir
 	if !r.WithKeys {
 		return options, nil
 	}
@@ -221,11 +232,15 @@ func Permanent(err error) bool {
 func (r *Runner) ReportFailure(ctx context.Context, failure error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTime)
 	defer cancel()
-	if Permanent(failure) || r.report(ctx, client.OffsiteReport{}) {
-		r.reportOutcome(ctx, protocol.OutcomeRequest{Problem: problemOf(failure)})
+	if !Permanent(failure) {
+		if mayReport := r.report(ctx, client.OffsiteReport{}); !mayReport {
+			return
+		}
 	}
+	r.reportOutcome(ctx, protocol.OutcomeRequest{Problem: problemOf(failure)})
 }
 
+// problemOf returns an error as a short, printable text for 'dfs status', and "" for nil.
 func problemOf(err error) string {
 	if err == nil {
 		return ""
@@ -254,7 +269,7 @@ func (r *Runner) report(ctx context.Context, report client.OffsiteReport) bool {
 	return client.CodeOf(err) != client.ErrForbidden
 }
 
-// deleteSnapshots removes those that dead runners have left.
+// deleteSnapshots deletes the snapshots that earlier runs to this target have left.
 func (r *Runner) deleteSnapshots(ctx context.Context) error {
 	for e, err := range r.Client.List(ctx, client.SnapshotPath(r.Dir, "")) {
 		if err != nil {

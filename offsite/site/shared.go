@@ -11,11 +11,12 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// composition is a file without holes as parts for Client.Compose, which shares the chunks of its donors.
+// composition describes a file without holes as a list of parts for Client.Compose. Each part either shares the
+// chunks of a donor (see doc.go), or is read from the archive.
 type composition struct {
 	parts   []client.Part
-	donors  map[*archive.Entry]*client.File // nil for one that cannot be used
-	readers []*rangeReader
+	donors  map[*archive.Entry]*client.File // the open donors; nil for a donor that cannot be used
+	readers []*rangeReader                  // of the parts that come from the archive
 }
 
 // compose splits a file into parts that are shared with donors (restored files with the same bytes) and parts that
@@ -35,7 +36,9 @@ func (d *Destination) compose(ctx context.Context, e *archive.Entry, source offs
 		} else {
 			c.addShared(donor, origin.Offset, e.Content[i].Size)
 		}
-		needed = needed || donor != nil || origin.NewChunk
+		if donor != nil || origin.NewChunk {
+			needed = true
+		}
 	}
 	if !needed {
 		c.parts = nil
@@ -43,8 +46,8 @@ func (d *Destination) compose(ctx context.Context, e *archive.Entry, source offs
 	return c
 }
 
-// openDonor returns nil for a file that has changed since it was restored, or cannot be read. The
-// bytes then come from the archive.
+// openDonor opens the restored file of e. It returns nil if the file has holes, cannot be read, or has changed since
+// it was restored with the given version. The bytes then come from the archive.
 func (d *Destination) openDonor(ctx context.Context, e *archive.Entry, version uint64) *client.File {
 	there, err := d.Find(ctx, e)
 	if err != nil || there == nil || e.HasHoles() {
@@ -55,7 +58,9 @@ func (d *Destination) openDonor(ctx context.Context, e *archive.Entry, version u
 		return nil
 	}
 	file := opened.(openFile).File
-	if now := file.Entry(); now.Version != version || now.Size != e.Size || !now.MTime.Equal(e.Attributes.MTime(e.MTime)) {
+	now := file.Entry()
+	archivedMTime := e.Attributes.MTime(e.MTime)
+	if now.Version != version || now.Size != e.Size || !now.MTime.Equal(archivedMTime) {
 		_ = file.Close() // only read from
 		return nil
 	}
@@ -64,16 +69,20 @@ func (d *Destination) openDonor(ctx context.Context, e *archive.Entry, version u
 
 // addShared adds a range of a donor, and extends the last part if the range continues it.
 func (c *composition) addShared(donor *client.File, offset, size int64) {
-	if n := len(c.parts); n > 0 && c.parts[n-1].File == donor && c.parts[n-1].Offset+c.parts[n-1].Length == offset {
-		c.parts[n-1].Length += size
-		return
+	if len(c.parts) > 0 {
+		last := &c.parts[len(c.parts)-1]
+		if last.File == donor && last.Offset+last.Length == offset {
+			last.Length += size
+			return
+		}
 	}
 	c.parts = append(c.parts, client.Part{File: donor, Offset: offset, Length: size})
 }
 
 // addRange adds a range that comes from the archive. Consecutive ones share a reader, unless newChunk is set.
 func (c *composition) addRange(part archive.Range, source offsite.Source, newChunk bool) {
-	if n := len(c.parts); n == 0 || newChunk || c.parts[n-1].File != nil {
+	lastIsFromArchive := len(c.parts) > 0 && c.parts[len(c.parts)-1].File == nil
+	if newChunk || !lastIsFromArchive {
 		r := &rangeReader{read: source.Read}
 		c.readers = append(c.readers, r)
 		c.parts = append(c.parts, client.Part{Data: r, NewChunk: newChunk})
@@ -119,7 +128,8 @@ func (r *rangeReader) Read(p []byte) (int, error) {
 		if !more {
 			return 0, io.EOF
 		}
-		r.rest, r.err = byteRange.Data, err
+		r.rest = byteRange.Data
+		r.err = err
 	}
 	if r.err != nil {
 		return 0, r.err

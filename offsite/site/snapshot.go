@@ -18,7 +18,8 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// snapshot is an offsite.Snapshot. Its maps are by Entry.Path, and do not change once it is listed.
+// snapshot is an offsite.Snapshot. The keys of buckets, unlisted and whole are Entry.Path values. While the run reads
+// the snapshot, none of the maps changes.
 type snapshot struct {
 	*listing
 	client   *client.Client
@@ -28,13 +29,15 @@ type snapshot struct {
 	excludes func(path string, isDir bool) bool
 	progress *offsite.Progress
 
-	buckets   map[string]string  // the present path of each bucket; "" unless it is versioned
+	buckets   map[string]string  // all buckets; the value is the live path of a versioned bucket, and otherwise ""
 	unlisted  map[string]bool    // directories that could not be listed
 	omissions []archive.Omission // what is left out because it could not be read
 	skipped   string             // the last directory that is left out on purpose
 
-	s3Root string            // the directory of the buckets
-	whole  map[string]uint64 // inodes of the top directories and buckets from which nothing is left out
+	s3Root string // the directory of the buckets
+	// whole has the inodes of the directories from which nothing is left out, so that 'dfs status' can name those
+	// that no copy covers. It considers only the copied directory, the directories in the root, and the buckets.
+	whole map[string]uint64
 }
 
 // takeSnapshot takes a snapshot of the runner's directory, and lists all its entries.
@@ -80,7 +83,7 @@ func (s *snapshot) add(e *archive.Entry) (added bool, _ error) {
 		if isDir {
 			s.skipped = e.Path
 		}
-		s.lacks(name)
+		s.markIncomplete(name)
 		return false, nil
 	case e.Type == archive.File && e.Version == 0:
 		return false, dfs.Errorf(dfs.Internal, "the NameNode tells no version of %.200q", e.Path)
@@ -91,15 +94,16 @@ func (s *snapshot) add(e *archive.Entry) (added bool, _ error) {
 	if e.Type == archive.Directory {
 		e.Quota = dfs.Quota(s.quotas[e.Inode])
 		parent := path.Dir(path.Join(s.live.Path, e.Path))
-		if (e.Path == "" || parent == "/" || parent == s.s3Root) && len(s.whole) < dfs.MaxWholeDirectories {
+		shownInStatus := e.Path == "" || parent == "/" || parent == s.s3Root
+		if shownInStatus && len(s.whole) < dfs.MaxWholeDirectories {
 			s.whole[e.Path] = e.Inode
 		}
 	}
 	return true, s.listing.add(e)
 }
 
-// lacks records that name is left out. It removes name and all directories above it from s.whole.
-func (s *snapshot) lacks(name string) {
+// markIncomplete records that name is left out. It removes name and all directories above it from s.whole.
+func (s *snapshot) markIncomplete(name string) {
 	for ; name != ""; name = parentOf(name) {
 		delete(s.whole, name)
 	}
@@ -109,20 +113,22 @@ func (s *snapshot) lacks(name string) {
 // wholeIn returns the inodes of the directories that a point of the snapshot holds whole.
 func (s *snapshot) wholeIn(point *archive.Point) *[]uint64 {
 	for _, omission := range point.Omissions {
-		s.lacks(omission.Path)
+		s.markIncomplete(omission.Path)
 	}
-	if int(point.Omitted) > len(point.Omissions) { // the others may be anywhere
+	if int(point.Omitted) > len(point.Omissions) { // the point does not list all omissions; the rest may be anywhere
 		clear(s.whole)
 	}
-	return new(slices.AppendSeq([]uint64{}, maps.Values(s.whole)))
+	inodes := slices.AppendSeq([]uint64{}, maps.Values(s.whole)) // never nil, which would be reported as "not known"
+	return &inodes
 }
 
-// isUpload tells whether a directory holds unfinished multipart uploads. Elsewhere than at the top of
-// a bucket, its name is an ordinary one.
+// isUpload tells whether a directory holds unfinished multipart uploads: it is the dfs.MultipartDir of a bucket, or
+// one upload in a directory of that name. Outside the top of a bucket, the name alone means nothing.
 func (s *snapshot) isUpload(dir *archive.Entry) bool {
 	if path.Base(dir.Path) == dfs.MultipartDir {
-		_, inBucket := s.buckets[dir.Parent()]
-		return inBucket || path.Dir(path.Join(s.live.Path, dir.Parent())) == dfs.BucketsDir
+		_, parentIsBucket := s.buckets[dir.Parent()]
+		liveParent := path.Join(s.live.Path, dir.Parent())
+		return parentIsBucket || path.Dir(liveParent) == dfs.BucketsDir // s.buckets lacks those without settings
 	}
 	_, hasKey := dir.Attributes.Get(dfs.AttrUploadKey)
 	return hasKey && path.Base(dir.Parent()) == dfs.MultipartDir
@@ -130,15 +136,17 @@ func (s *snapshot) isUpload(dir *archive.Entry) bool {
 
 // omits tells whether a file is excluded, or lies in a directory that is excluded or unlisted.
 func (s *snapshot) omits(name string) bool {
+	const asDirectory, asFile = true, false
 	for dir := parentOf(name); dir != ""; dir = parentOf(dir) {
-		if s.unlisted[dir] || s.excludes(strings.TrimSuffix(dir, "/"), true) {
+		if s.unlisted[dir] || s.excludes(strings.TrimSuffix(dir, "/"), asDirectory) {
 			return true
 		}
 	}
-	return s.excludes(name, false)
+	return s.excludes(name, asFile)
 }
 
-func (s *snapshot) omit(name, what, why string) {
+// addOmission records that something at name could not be read, and so is missing from the point.
+func (s *snapshot) addOmission(name, what, why string) {
 	s.omissions = append(s.omissions, archive.Omission{Path: name, Reason: fmt.Sprintf("%s: %.500s", what, why)})
 }
 
@@ -152,26 +160,33 @@ func (s *snapshot) Open(ctx context.Context, e *archive.Entry) (offsite.File, er
 		return nil, err
 	}
 	if f.Layout().Version == e.Version {
-		return &file{File: f, client: s.client, blame: func(err error) error { return s.unreadable(ctx, err) }}, nil
+		unreadable := func(err error) error { return s.unreadable(ctx, err) }
+		return &file{File: f, client: s.client, unreadable: unreadable}, nil
 	}
-	_ = f.Close()       // only read from
-	if e.Noncurrent() { // a write has replaced the version "null"
+	_ = f.Close() // only read from
+
+	if e.Noncurrent() { // a write has replaced the version "null", the only version ID that is reused
 		return nil, offsite.ErrDestroyed
 	}
 	return nil, s.unreadable(ctx, dfs.Errorf(dfs.Conflict, "it has changed since the snapshot"))
 }
 
+// open opens a current file in the snapshot, and a noncurrent version in the live bucket.
 func (s *snapshot) open(ctx context.Context, e *archive.Entry) (*client.File, error) {
 	if e.Noncurrent() {
 		bucket, key := e.BucketAndKey()
 		f, _, err := s.client.Bucket(s.buckets[bucket]).Open(ctx, key, e.Object.ID().String())
-		if code := dfs.CodeOf(err); code == dfs.NoSuchVersion || code == dfs.NoSuchKey || err == nil && f == nil {
+		code := dfs.CodeOf(err)
+		isDirectoryNow := err == nil && f == nil
+		if code == dfs.NoSuchVersion || code == dfs.NoSuchKey || isDirectoryNow {
 			return nil, offsite.ErrDestroyed
 		}
 		return f, err
 	}
 	name := s.path + "/" + e.Path
-	if _, err := dfs.ParsePath(name); err != nil { // the two names of the snapshot have made it too deep or too long
+	if _, err := dfs.ParsePath(name); err != nil {
+		// A path in a snapshot has two more components than the live path, and may exceed the limits. Read the live
+		// file then; Open checks that its version is still the listed one.
 		name = path.Join(s.live.Path, e.Path)
 	}
 	return s.client.Open(ctx, name)
@@ -189,19 +204,21 @@ func (s *snapshot) unreadable(ctx context.Context, failure error) error {
 // file is an offsite.File: an open file of the snapshot.
 type file struct {
 	*client.File
-	client  *client.Client
-	blame   func(error) error     // snapshot.unreadable
-	partial map[archive.Chunk]int // an extent of each chunk that is used in part; Extents sets it
+	client     *client.Client
+	unreadable func(error) error // snapshot.unreadable
+	// partial has the chunks that the file uses only in part, each with an index into Layout().Chunks. Extents sets it.
+	partial map[archive.Chunk]int
 }
 
 func (f *file) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := f.File.ReadAt(p, offset)
 	if err != nil && err != io.EOF {
-		err = f.blame(err)
+		err = f.unreadable(err)
 	}
 	return n, err
 }
 
+// ReadChunk reads from a chunk that the file uses only in part, including the bytes that the file does not use.
 func (f *file) ReadChunk(p []byte, chunk archive.Chunk, from int64) error {
 	extent, has := f.partial[chunk]
 	if !has {
@@ -210,8 +227,10 @@ func (f *file) ReadChunk(p []byte, chunk archive.Chunk, from int64) error {
 	return clientcore.Of(f.client).ReadChunk(f.File, p, extent, from)
 }
 
+// Extents returns which range of which chunk lies at each offset of the file. The gaps between extents are holes.
 func (f *file) Extents() (extents []offsite.Extent, _ error) {
-	layout, data := f.Layout(), int64(0)
+	layout := f.Layout()
+	var data int64 // bytes in the extents so far
 	f.partial = make(map[archive.Chunk]int)
 	for i, chunk := range layout.Chunks {
 		id, err := dfs.ParseChunkID(chunk.ID)
@@ -230,9 +249,11 @@ func (f *file) Extents() (extents []offsite.Extent, _ error) {
 		if e.Length < chunk.Size {
 			f.partial[source] = i
 		}
-		extents, data = append(extents, offsite.Extent{At: e.Offset, Chunk: source, From: int32(e.Skip), Size: int32(e.Length)}), data+e.Length
+		extent := offsite.Extent{At: e.Offset, Chunk: source, From: int32(e.Skip), Size: int32(e.Length)}
+		extents = append(extents, extent)
+		data += e.Length
 	}
-	if data != layout.Size-layout.Holes { // what they miss would be archived as a hole
+	if data != layout.Size-layout.Holes { // bytes that no extent covers would be archived as a hole
 		return nil, dfs.Errorf(dfs.Internal, "the extents of %s have %d bytes, and the file has %d besides its holes", layout.Path, data, layout.Size-layout.Holes)
 	}
 	return extents, nil

@@ -17,11 +17,12 @@ import (
 const (
 	// allWriters is the whole weight of Destination.writers, for a write that must run alone. Other writes take 1.
 	allWriters = 1 << 30
-	// The space of a replaced file is free after reclaim-grace, and so is that of a failed upload. So a
-	// write that finds the cluster full is tried again only when there is room, or after spaceRetry.
-	spacePoll  = 5 * time.Second
-	spaceRetry = 90 * time.Second
-	spaceWait  = 15 * time.Minute // for one file
+
+	// The space of a replaced file or a failed upload becomes free only after the cluster's setting reclaim-grace.
+	// A write that is retried too early would just leave more garbage, so awaitSpace waits.
+	spacePoll  = 5 * time.Second  // between two looks at the free space
+	spaceRetry = 90 * time.Second // after which a write is retried even if the free space looks too small
+	spaceWait  = 15 * time.Minute // after which one file is given up
 )
 
 // isBeingFreed tells whether the leader has throttled a write until the client's timeout. The leader does that
@@ -48,7 +49,8 @@ func (d *Destination) put(ctx context.Context, e *archive.Entry, how offsite.Rep
 	}
 	err := try()
 	d.writers.Release(1)
-	if how.Trash && e.Key == nil {
+	if how.Trash && e.Key == nil { // putOverTrash needs quota for both files, except for an alias
+		// Any further attempt runs alone, here or in awaitSpace, and so can use putWithinQuota.
 		try = func() error { return d.putWithinQuota(ctx, e, name, write) }
 		if dfs.CodeOf(err) == dfs.OverQuota {
 			if err = d.writers.Acquire(ctx, allWriters); err != nil {
@@ -58,8 +60,9 @@ func (d *Destination) put(ctx context.Context, e *archive.Entry, how offsite.Rep
 			d.writers.Release(allWriters)
 		}
 	}
-	// Wait if space is about to be freed, or may be: with --force, this restore may have replaced files.
-	if isBeingFreed(err) || dfs.CodeOf(err) == dfs.NoSpace && d.Force && !d.empty {
+	mayHaveReplacedFiles := d.Force && !d.empty // their space will become free
+	mayBeFreed := dfs.CodeOf(err) == dfs.NoSpace && mayHaveReplacedFiles
+	if isBeingFreed(err) || mayBeFreed {
 		return d.awaitSpace(ctx, name, e.DataSize(), try)
 	}
 	return err
@@ -68,37 +71,43 @@ func (d *Destination) put(ctx context.Context, e *archive.Entry, how offsite.Rep
 // putWithinQuota is like putOverTrash, but also works if a quota has no space for the temporary file. It then moves
 // the old file to the trash first. No other write may be under way.
 func (d *Destination) putWithinQuota(ctx context.Context, e *archive.Entry, name string, write writeFunc) error {
-	size := client.Amount{Bytes: e.Size, Raw: e.DataSize() * int64(*cmp.Or(d.replicationOf(e), &e.Replication)), Files: 1}
-	if err := d.Client.Preflight(ctx).Put(offsite.Partial(name), size, false); dfs.CodeOf(err) != dfs.OverQuota {
+	replication := *cmp.Or(d.replicationOf(e), &e.Replication)
+	size := client.Amount{Bytes: e.Size, Raw: e.DataSize() * int64(replication), Files: 1}
+	const permanent = false // a replaced file goes to the trash
+	if err := d.Client.Preflight(ctx).Put(offsite.Partial(name), size, permanent); dfs.CodeOf(err) != dfs.OverQuota {
 		return d.putOverTrash(ctx, e, name, write)
 	}
-	if err := d.Client.Preflight(ctx).Put(name, size, false); err != nil {
+	// Before the old file is touched, check that the new file fits in its place.
+	if err := d.Client.Preflight(ctx).Put(name, size, permanent); err != nil {
 		return err
 	}
 	return undelete.Displace(ctx, d.Client, name, func() error { return write(name, offsite.Keep) })
 }
 
-// awaitSpace tries a write again while no other is under way, since unfinished uploads take space as well.
+// awaitSpace waits for garbage collection to free size bytes, and retries a write, for up to spaceWait. No other write
+// runs meanwhile, since unfinished uploads take space as well.
 func (d *Destination) awaitSpace(ctx context.Context, name string, size int64, try func() error) error {
 	if err := d.writers.Acquire(ctx, allWriters); err != nil {
 		return err
 	}
 	defer d.writers.Release(allWriters)
 	began := time.Now()
-	tried := began
+	lastTry := began
 	d.Warn(fmt.Sprintf("waiting for garbage collection to free space for %.300q", name))
 	for {
 		freeSpace, err := d.Client.Room(ctx, d.top)
 		if err != nil {
 			return err
 		}
-		if freeSpace.ClusterBytes >= size || time.Since(tried) >= spaceRetry {
+		if freeSpace.ClusterBytes >= size || time.Since(lastTry) >= spaceRetry {
 			err := try()
-			uncounted := dfs.CodeOf(err) == dfs.NoSpace && time.Since(began) < spaceRetry // the leader counts garbage now and then
-			if !uncounted && !isBeingFreed(err) || time.Since(began) >= spaceWait {
+			// The leader counts garbage only now and then. So an early NoSpace need not be its last word.
+			mayBeFreed := dfs.CodeOf(err) == dfs.NoSpace && time.Since(began) < spaceRetry
+			worthWaiting := isBeingFreed(err) || mayBeFreed
+			if !worthWaiting || time.Since(began) >= spaceWait {
 				return err
 			}
-			tried = time.Now()
+			lastTry = time.Now()
 		}
 		if err := dfs.Sleep(ctx, spacePoll); err != nil {
 			return err
@@ -116,11 +125,14 @@ func (d *Destination) putOverTrash(ctx context.Context, e *archive.Entry, name s
 	case versioned:
 		return write(name, offsite.ForGood) // the old file stays as a version
 	case e.Key == nil: // no alias: write it under a temporary name, and swap
-		return d.place(ctx, name, func(partial string) error { return write(partial, offsite.Keep) }, func(partial string) error {
+		create := func(partial string) error { return write(partial, offsite.Keep) }
+		move := func(partial string) error {
 			return d.Client.RenameWithTrash(ctx, partial, name, client.Placing{ReplaceAll: true})
-		})
+		}
+		return d.place(ctx, name, create, move)
 	}
-	there, err := d.Find(ctx, e) // no file can be renamed to an alias, so that takes two steps
+	// No file can be renamed to an alias. So the old file goes to the trash first, and then the new one is written.
+	there, err := d.Find(ctx, e)
 	if err == nil && there != nil {
 		err = d.Client.Delete(ctx, there.Path, client.DeleteOptions{Recursive: true})
 	}

@@ -1,7 +1,6 @@
 package site
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -21,7 +20,7 @@ import (
 // This file restores the objects of versioned buckets with their version IDs and locks, and the Last-Modified time
 // of all objects. doc.go defines entry, alias and stage.
 
-// Versioned is part of offsite.Cluster.
+// Versioned is part of offsite.Cluster. It tells whether an entry is a file in a bucket whose versions are restored.
 func (d *Destination) Versioned(e *archive.Entry) bool {
 	return e.Type == archive.File && d.parentDirOf(e).bucket != ""
 }
@@ -29,7 +28,10 @@ func (d *Destination) Versioned(e *archive.Entry) bool {
 // versionOf returns the bucket, the key and the version of an entry that is Versioned.
 func (d *Destination) versionOf(e *archive.Entry) (bucket, key string, version dfs.ArchivedVersion) {
 	bucket = d.parentDirOf(e).bucket
-	version = *cmp.Or(e.Object, &dfs.ArchivedVersion{Null: true})
+	version = dfs.ArchivedVersion{Null: true} // a file without a version ID is S3's version "null"
+	if e.Object != nil {
+		version = *e.Object
+	}
 	if e.Noncurrent() {
 		_, key = e.BucketAndKey()
 		return bucket, key, version
@@ -43,10 +45,12 @@ func (d *Destination) keyIn(dir string, e *archive.Entry) string {
 	if e.Key != nil {
 		name = e.Parent() + *e.Key
 	}
-	return strings.TrimPrefix(strings.TrimSuffix(d.Path, "/")+"/"+name, strings.TrimSuffix(dir, "/")+"/")
+	full := strings.TrimSuffix(d.Path, "/") + "/" + name // not path.Join, which would change a key like "a//b"
+	return strings.TrimPrefix(full, strings.TrimSuffix(dir, "/")+"/")
 }
 
-// writeVersion stages the content, so that it appears in one step with its ID and its lock.
+// writeVersion restores one version or delete marker. It uploads the content to a stage first, so that the version
+// appears in one step with its ID and its lock.
 func (d *Destination) writeVersion(ctx context.Context, e *archive.Entry, source offsite.Source, replace bool) error {
 	request := protocol.RestoreVersionRequest{ACL: d.aclOf(e)}
 	request.Path, request.Key, request.Version = d.versionOf(e)
@@ -82,27 +86,30 @@ func (d *Destination) stage(ctx context.Context, name string, e *archive.Entry, 
 	return d.Client.Copy(ctx, kept, name, client.Placing{Replace: true})
 }
 
-// lostVersion is the current version of a key that could not be written.
+// lostVersion describes a key whose current version could not be written.
 type lostVersion struct {
 	bucket, key string
 	serial      uint64 // of the version that is missing; later versions have higher ones
 
 	mu      sync.Mutex
-	standIn *dfs.ArchivedVersion // the older one that this restore has made current, or nil
+	standIn *dfs.ArchivedVersion // the older version that this restore has made current instead, or nil
 }
 
 // recordStale keeps track of keys that would show old data. If the current version of a key cannot be written, an
-// older version that is restored later becomes current. recordStale notes both in d.lost, for hideStale. Result is
-// the error of writeVersion, and is returned.
-func (d *Destination) recordStale(ctx context.Context, e *archive.Entry, result error) error {
+// older version that is restored later becomes current. recordStale notes both in d.lost, for hideStale. It returns
+// writeErr, the error of writeVersion for e, unless that is nil.
+func (d *Destination) recordStale(ctx context.Context, e *archive.Entry, writeErr error) error {
 	bucket, key, version := d.versionOf(e)
 	object := bucket + "/" + key
-	if result != nil && !e.Noncurrent() {
-		d.lost.Store(object, &lostVersion{bucket: bucket, key: key, serial: version.Serial})
+	if writeErr != nil {
+		if !e.Noncurrent() {
+			d.lost.Store(object, &lostVersion{bucket: bucket, key: key, serial: version.Serial})
+		}
+		return writeErr
 	}
 	value, isLost := d.lost.Load(object)
-	if result != nil || !isLost {
-		return result
+	if !isLost {
+		return nil
 	}
 	lost := value.(*lostVersion)
 	lost.mu.Lock()
@@ -122,14 +129,16 @@ func (d *Destination) hideStale(ctx context.Context, bucket string) error {
 		lost.mu.Lock()
 		standIn := lost.standIn
 		lost.mu.Unlock()
-		if lost.bucket != bucket || standIn == nil || standIn.Marker {
+		showsOldData := standIn != nil && !standIn.Marker
+		if lost.bucket != bucket || !showsOldData {
 			continue
 		}
-		// The marker's serial is just below that of the lost version, so a later restore can give that version its
-		// ID.
+		// Give the marker a serial between those of the older and the lost version, so that a later restore can still
+		// give the lost version its ID. If there is no such serial, an ordinary deletion makes the marker.
 		marker := dfs.ArchivedVersion{Serial: lost.serial - 1, Marker: true, Since: time.Now().UnixMilli()}
+		fitsBetween := lost.serial > standIn.Serial+1 && marker.Check() == nil
 		var err error
-		if lost.serial > standIn.Serial+1 && marker.Check() == nil {
+		if fitsBetween {
 			request := protocol.RestoreVersionRequest{Path: bucket, Key: lost.key, Version: marker, Replace: true}
 			err = call(ctx, d.Client, protocol.RestoreVersion, leader.Request{Body: request, Out: new(protocol.ObjectReply)})
 		} else {
@@ -143,10 +152,12 @@ func (d *Destination) hideStale(ctx context.Context, bucket string) error {
 	return nil
 }
 
-// stat returns the object in the cluster that has the key of an entry. The entry must be an alias or Versioned.
+// stat returns the object in the cluster that has the key of an entry. The entry must be an alias or Versioned. For a
+// noncurrent entry, stat returns that very version. For a current entry, it returns the key's current version, and
+// clears its Type if that version is older than the entry, so that the two never compare as equal.
 func (d *Destination) stat(ctx context.Context, e *archive.Entry) (client.Bucket, client.Object, error) {
 	if !d.Versioned(e) {
-		bucket, key := d.object(e)
+		bucket, key := d.aliasAddress(e)
 		there, err := bucket.Stat(ctx, key, "")
 		return bucket, there, err
 	}
@@ -159,33 +170,34 @@ func (d *Destination) stat(ctx context.Context, e *archive.Entry) (client.Bucket
 			there.Type = "" // whatever its content, it is an earlier version
 		}
 	}
-	if there.DeleteMarker && version.Marker {
+	if there.DeleteMarker && version.Marker { // Stat fails on a delete marker, but here a marker is what is sought
 		err = nil
 	}
 	return bucket, there, err
 }
 
-// findObject is Find by key.
+// findObject is Find for an alias or a Versioned entry, which are looked up by their S3 key.
 func (d *Destination) findObject(ctx context.Context, e *archive.Entry) (*offsite.Existing, error) {
 	bucket, there, err := d.stat(ctx, e)
 	if code := dfs.CodeOf(err); code == dfs.NoSuchKey || code == dfs.NoSuchVersion || code == dfs.NoSuchBucket {
 		return nil, nil
 	}
 	if there.IsDir() && !d.Versioned(e) && e.Size > 0 {
-		return nil, nil // the directory that holds the object
+		return nil, nil // S3 shows a directory as an empty object "dir/"; the archived object with data is not there
 	}
-	return existing(there.Entry, func() (*client.File, error) {
+	open := func() (*client.File, error) {
 		file, _, err := bucket.Open(ctx, there.Key, there.VersionID)
 		if err == nil && file == nil {
 			err = dfs.Errorf(dfs.IsDirectory, "it has become a directory")
 		}
 		return file, err
-	}), err
+	}
+	return existing(there.Entry, open), err
 }
 
 // Complete is part of offsite.Cluster. It gives a file that is in place its archived lock, or the ACL that it lacks.
 func (d *Destination) Complete(ctx context.Context, e *archive.Entry) error {
-	ctx, _ = d.at(ctx, e)
+	ctx = client.WithoutLinks(ctx)
 	if d.Versioned(e) {
 		return d.strengthenLock(ctx, e)
 	}
@@ -209,18 +221,27 @@ func (d *Destination) current(ctx context.Context, e *archive.Entry) (client.Ent
 	return there.Entry, err
 }
 
-// date sets the Last-Modified time of an object that has just been written. In the cluster that the point was taken
-// from, that is the present time, because caches may know a later object that has been deleted since. In another
-// cluster it is the archived time, which has to be set again only if the file was moved or linked to its name.
-func (d *Destination) date(ctx context.Context, e *archive.Entry, moved bool) error {
+// setLastModified corrects the Last-Modified time of an S3 object that has just been written.
+//
+//   - In the cluster that the point was taken from, the object gets the present time, because caches may know a later
+//     object that has been deleted since.
+//   - In another cluster, the object should show its archived time. An upload has set that already. It must be set
+//     again only if moved is true, which means that the file was renamed or linked to a free name. Callers pass
+//     false if it has replaced a file, because the Last-Modified time of a key must not go back.
+func (d *Destination) setLastModified(ctx context.Context, e *archive.Entry, moved bool) error {
 	sameCluster := d.point.Cluster == d.Client.ClusterID()
-	if !sameCluster && (!moved || d.limited != "") || e.Noncurrent() || d.attributesOf(e)[dfs.AttrETag] == "" {
+	needsArchivedTime := moved && d.limited == "" // a limited restore cannot set it
+	switch {
+	case !sameCluster && !needsArchivedTime:
+		return nil
+	case e.Noncurrent(), d.attributesOf(e)[dfs.AttrETag] == "": // not a current S3 object
 		return nil
 	}
 	there, err := d.current(ctx, e)
-	mtime, has := there.Attributes.Get(dfs.AttrMTime)
+	mtime, hasMTime := there.Attributes.Get(dfs.AttrMTime)
 	switch {
-	case err != nil || !has: // an error is handled below
+	case err != nil: // handled below
+	case !hasMTime: // the file shows the time of its commit, and there is no other time to set
 	case sameCluster: // setting mtime again, unchanged, makes Last-Modified the present
 		change := client.AttributeChange{If: client.Condition{Version: there.Version}}
 		if change.Set, err = client.NewAttributes(map[string]string{dfs.AttrMTime: mtime}); err == nil {
@@ -231,7 +252,7 @@ func (d *Destination) date(ctx context.Context, e *archive.Entry, moved bool) er
 	}
 	switch dfs.CodeOf(err) {
 	case dfs.NotFound, dfs.NoSuchKey, dfs.Conflict: // somebody has written or deleted it since
-	case dfs.NotDirectory: // below dfs.Level012, where S3 shows the file's time anyway
+	case dfs.NotDirectory: // a cluster below dfs.Level012 refuses Modified for a file, and shows its mtime anyway
 	case dfs.Forbidden:
 		d.undated.Do(func() {
 			d.Warn("caches may miss that objects are restored, since the key may not set their times: " + err.Error())
@@ -252,7 +273,8 @@ func (d *Destination) strengthenLock(ctx context.Context, e *archive.Entry) erro
 	if err != nil {
 		return err
 	}
-	want, change := e.Object.Lock, client.ObjectChange{VersionID: there.VersionID, BypassGovernance: true}
+	want := e.Object.Lock
+	change := client.ObjectChange{VersionID: there.VersionID, BypassGovernance: true}
 	until := time.UnixMilli(want.Until)
 	longer := want.Mode != "" && until.After(there.Lock.Until)
 	stricter := want.Mode == dfs.Compliance && there.Lock.Mode != want.Mode && until.Equal(there.Lock.Until)
