@@ -38,7 +38,8 @@ type Bucket struct {
 	name, prefix string // of the bucket, and of the archive's keys in it
 	warn         func(message string)
 
-	noVersions, noConditions atomic.Bool // the store has refused to list versions; to take If-None-Match
+	noVersions   atomic.Bool // the store has refused to list versions
+	noConditions atomic.Bool // the store has refused If-None-Match
 }
 
 // NewBucket returns the store, and sends no request yet. The prefix is empty or ends with a slash.
@@ -48,7 +49,7 @@ func NewBucket(ctx context.Context, options s3client.Options, name, prefix strin
 	return &Bucket{client: c, name: name, prefix: prefix, warn: warn}, err
 }
 
-// Create does nothing: a prefix needs no making, and the bucket is its owner's to make.
+// Create does nothing: a prefix need not be created, and the bucket must exist already.
 func (b *Bucket) Create(context.Context) error { return nil }
 
 func (b *Bucket) failed(what, path string, err error) error {
@@ -60,10 +61,13 @@ func (b *Bucket) failed(what, path string, err error) error {
 
 func (b *Bucket) key(o archive.Object) *string { return new(b.prefix + o.Path()) }
 
-// version returns the version ID to send for an object, or nil for none. Naming a version needs other permissions,
-// so the ID "null" is sent only if a later version hides it.
+// version returns the version ID to send for an object, or nil for none. A request that names a version needs other
+// permissions, so the ID "null" is sent only if a later version hides that one.
 func version(o archive.Object) *string {
-	if len(o.Versions) == 0 || o.Versions[0] == "" || len(o.Versions) == 1 && o.Versions[0] == "null" {
+	switch {
+	case len(o.Versions) == 0 || o.Versions[0] == "": // the store has no versions
+		return nil
+	case len(o.Versions) == 1 && o.Versions[0] == "null":
 		return nil
 	}
 	return &o.Versions[0]
@@ -73,13 +77,17 @@ func version(o archive.Object) *string {
 func (b *Bucket) List(ctx context.Context, dir string) ([]archive.Object, error) {
 	if !b.noVersions.Load() {
 		all, err := b.listVersions(ctx, dir)
-		if code := s3client.Code(err); code != "NotImplemented" && code != "AccessDenied" || len(all) > 0 {
+		code := s3client.Code(err)
+		refused := code == "NotImplemented" || code == "AccessDenied"
+		if !refused || len(all) > 0 { // a refusal after the first page is an ordinary failure
 			return all, b.failed("listed", dir, err)
 		}
+		// Give up on versions only if a plain listing works. Otherwise the key may lack all access for now.
 		if all, err := b.listCurrent(ctx, dir); err != nil {
 			return all, b.failed("listed", dir, err)
 		}
-		if !b.noVersions.Swap(true) && s3client.Code(err) == "AccessDenied" {
+		refusedBefore := b.noVersions.Swap(true)
+		if !refusedBefore && code == "AccessDenied" {
 			b.warn("the key may not list versions, so a delete marker or a later version would hide an object; allow s3:ListBucketVersions")
 		}
 	}
@@ -172,14 +180,16 @@ func (b *Bucket) Put(ctx context.Context, o archive.Object, data []byte, lockUnt
 	switch code := s3client.Code(err); {
 	case code == "PreconditionFailed":
 		return dfs.Errorf(dfs.Exists, "%s exists", o.Path())
-	case code == "NotImplemented" && request.IfNoneMatch != nil: // safe without it: names are salted, so new
+	case code == "NotImplemented" && request.IfNoneMatch != nil:
+		// Repeat without the condition. That is safe, because object names are salted, and so are never reused.
 		b.noConditions.Store(true)
 		return b.Put(ctx, o, data, lockUntil)
 	}
 	return b.failed("written", o.Path(), err)
 }
 
-// Delete is part of archive.Store. The first version goes last, or the second would take its place.
+// Delete is part of archive.Store. It deletes all versions of an object. The first version is deleted last, because
+// otherwise readers would take the second one for the object.
 func (b *Bucket) Delete(ctx context.Context, o archive.Object) error {
 	ids := []*string{nil} // without versions, one request that names none
 	if len(o.Versions) > 0 && o.Versions[0] != "" {
@@ -191,14 +201,21 @@ func (b *Bucket) Delete(ctx context.Context, o archive.Object) error {
 			continue
 		}
 		// Amazon gives the same error for a locked version as for a missing permission, so look at the lock.
-		// One that has ended within the last 15 minutes by this machine's clock still counts.
-		head, unknown := b.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.name, Key: b.key(o), VersionId: id})
-		if unknown == nil && (aws.ToTime(head.ObjectLockRetainUntilDate).After(time.Now().Add(-15*time.Minute)) || head.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn) {
+		head, headErr := b.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.name, Key: b.key(o), VersionId: id})
+		if headErr == nil && isLocked(head) {
 			return dfs.Errorf(dfs.Locked, "%s is locked", o.Path())
 		}
 		return b.failed("deleted", o.Path(), err)
 	}
 	return nil
+}
+
+// isLocked tells whether a version has a retention or a legal hold. The store's clock may differ from this machine's,
+// so a retention that has just ended still counts.
+func isLocked(head *s3.HeadObjectOutput) bool {
+	const clockSkew = 15 * time.Minute
+	retained := aws.ToTime(head.ObjectLockRetainUntilDate).After(time.Now().Add(-clockSkew))
+	return retained || head.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn
 }
 
 // Backdated is part of archive.Dater. It tells whether the uploader has chosen the time of an object. In a bucket
@@ -212,11 +229,12 @@ func (b *Bucket) Backdated(ctx context.Context, o archive.Object) (bool, error) 
 	return ok && response.Header.Get(dfs.HeaderMTime) != "", nil
 }
 
-// CheckLock is part of archive.Locker.
+// CheckLock is part of archive.Locker. It returns an error unless the bucket has object lock enabled, and its versions
+// can be listed.
 func (b *Bucket) CheckLock(ctx context.Context) error {
 	response, err := b.client.GetObjectLockConfiguration(ctx, &s3.GetObjectLockConfigurationInput{Bucket: &b.name})
 	switch code := s3client.Code(err); {
-	case err == nil && response.ObjectLockConfiguration != nil && response.ObjectLockConfiguration.ObjectLockEnabled == types.ObjectLockEnabledEnabled:
+	case err == nil && isLockEnabled(response.ObjectLockConfiguration):
 		_, err = b.listVersions(ctx, archive.Points)
 		return b.failed("listed with its versions, as --lock-for needs", archive.Points, err)
 	case err == nil, code == "ObjectLockConfigurationNotFoundError", code == "NotImplemented":
@@ -225,17 +243,30 @@ func (b *Bucket) CheckLock(ctx context.Context) error {
 	return b.failed("asked for its object lock", "", err)
 }
 
-// Extend is part of archive.Locker.
+func isLockEnabled(config *types.ObjectLockConfiguration) bool {
+	return config != nil && config.ObjectLockEnabled == types.ObjectLockEnabledEnabled
+}
+
+// Extend is part of archive.Locker. It locks an object in compliance mode at least until the given time.
 func (b *Bucket) Extend(ctx context.Context, o archive.Object, until time.Time) error {
 	_, err := b.client.PutObjectRetention(ctx, &s3.PutObjectRetentionInput{
 		Bucket: &b.name, Key: b.key(o), VersionId: version(o),
 		Retention: &types.ObjectLockRetention{Mode: types.ObjectLockRetentionModeCompliance, RetainUntilDate: &until},
 	}, withMD5)
-	if s3client.Code(err) != "" { // a lock that lasts longer cannot be shortened
-		now, unknown := b.client.GetObjectRetention(ctx, &s3.GetObjectRetentionInput{Bucket: &b.name, Key: b.key(o), VersionId: version(o)})
-		if unknown == nil && now.Retention != nil && now.Retention.Mode == types.ObjectLockRetentionModeCompliance && !aws.ToTime(now.Retention.RetainUntilDate).Before(until) {
-			return nil
-		}
+	// The store refuses to shorten a lock. That is no failure, since the object is then locked long enough.
+	if s3client.Code(err) != "" && b.isLockedUntil(ctx, o, until) {
+		return nil
 	}
 	return b.failed("locked", o.Path(), err)
+}
+
+// isLockedUntil tells whether the store confirms that an object is locked in compliance mode at least until then.
+func (b *Bucket) isLockedUntil(ctx context.Context, o archive.Object, until time.Time) bool {
+	request := &s3.GetObjectRetentionInput{Bucket: &b.name, Key: b.key(o), VersionId: version(o)}
+	response, err := b.client.GetObjectRetention(ctx, request)
+	if err != nil || response.Retention == nil {
+		return false
+	}
+	end := aws.ToTime(response.Retention.RetainUntilDate)
+	return response.Retention.Mode == types.ObjectLockRetentionModeCompliance && !end.Before(until)
 }

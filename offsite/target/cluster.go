@@ -38,12 +38,13 @@ func (c Cluster) Create(ctx context.Context) error {
 
 // Locate returns the ID of the cluster, and the directory.
 func (c Cluster) Locate(ctx context.Context) (cluster, dir string, err error) {
-	_, err = admin.New(c.Client).Whoami(ctx, admin.Current)
+	_, err = admin.New(c.Client).Whoami(ctx, admin.Current) // the client learns the cluster's ID from any response
 	return c.Client.ClusterID(), c.Dir, c.failed(err)
 }
 
-// absent tells whether err means that one name is missing from the archive. If the archive's whole directory is
-// gone, or hidden from the key, it returns an Unavailable error instead.
+// absent classifies the result of a request. It returns true and nil if err means that one name is missing from the
+// archive. Otherwise it returns false and the error to report: nil for a nil err, and Unavailable if the archive's
+// whole directory is gone, or hidden from the key.
 func (c Cluster) absent(ctx context.Context, err error) (bool, error) {
 	if client.CodeOf(err) != client.ErrNotFound {
 		return false, c.failed(err)
@@ -54,8 +55,8 @@ func (c Cluster) absent(ctx context.Context, err error) (bool, error) {
 	return true, nil
 }
 
-// inside returns a path in the archive, and a context that follows no link on the way: a key that
-// may add could plant one.
+// inside returns a context that follows no symbolic links, and the path of name in the archive. Any key with the
+// grant add could plant a link that leads out of the archive.
 func (c Cluster) inside(ctx context.Context, name string) (context.Context, string) {
 	return client.WithoutLinks(ctx), path.Join(c.Dir, name)
 }
@@ -64,10 +65,14 @@ func (c Cluster) inside(ctx context.Context, name string) (context.Context, stri
 func (c Cluster) List(ctx context.Context, dir string) (all []archive.Object, _ error) {
 	for e, err := range c.Client.List(c.inside(ctx, dir)) {
 		if err != nil {
-			// A missing directory is empty. One that vanishes during the listing is an error.
-			if absent, err := c.absent(ctx, err); !absent || len(all) == 0 {
-				return nil, err
+			absent, failure := c.absent(ctx, err)
+			switch {
+			case !absent:
+				return nil, failure
+			case len(all) == 0: // a missing directory is empty
+				return nil, nil
 			}
+			// The directory has vanished during the listing.
 			return nil, dfs.Errorf(dfs.Unavailable, "%w", c.failed(err))
 		}
 		o := archive.Object{Dir: dir, Name: e.Name, Size: e.Size, Stored: e.MTime}
@@ -106,6 +111,7 @@ func (c Cluster) Put(ctx context.Context, o archive.Object, data []byte, _ time.
 
 // Delete is part of archive.Store.
 func (c Cluster) Delete(ctx context.Context, o archive.Object) error {
-	_, err := c.absent(ctx, c.Client.Remove(c.inside(ctx, o.Path())))
+	err := c.Client.Remove(c.inside(ctx, o.Path()))
+	_, err = c.absent(ctx, err) // an object that is missing already is no error
 	return err
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// Throttle may block before so many bytes are sent.
+// Throttle is called before bytes are written, and limits the rate by blocking.
 type Throttle = func(ctx context.Context, bytes int64) error
 
 // Local is an archive.Store in a directory of this machine. Only the owner of the archive can read it.
@@ -37,7 +37,8 @@ func (l Local) failed(err error) error {
 
 // Create makes the directory, which only its owner can enter. It refuses a disk that is not mounted.
 func (l Local) Create(context.Context) error {
-	if err := mounts.Tables(os.ReadFile).Check(l.Dir); err != nil {
+	tables := mounts.Tables(os.ReadFile) // a conversion: the mount tables are read with os.ReadFile
+	if err := tables.Check(l.Dir); err != nil {
 		return l.failed(err)
 	}
 	return l.failed(os.MkdirAll(l.Dir, 0o700))
@@ -98,7 +99,8 @@ func (l Local) Put(ctx context.Context, o archive.Object, data []byte, _ time.Ti
 	} else if !errors.Is(err, fs.ErrExist) {
 		return l.failed(err)
 	}
-	partial, name := filepath.Join(dir, archive.PartialPrefix+rand.Text()), filepath.Join(dir, o.Name)
+	name := filepath.Join(dir, o.Name)
+	partial := filepath.Join(dir, archive.PartialPrefix+rand.Text())
 	defer os.Remove(partial) // it is gone after a success
 	if err := l.write(ctx, partial, data); err != nil {
 		return l.failed(err)
@@ -130,7 +132,8 @@ func (l Local) write(ctx context.Context, name string, data []byte) error {
 	}
 	l.handOver(name)
 	for step := range slices.Chunk(data, 1<<20) {
-		if err = context.Cause(ctx); err == nil && l.Throttle != nil {
+		err = context.Cause(ctx)
+		if err == nil && l.Throttle != nil {
 			err = l.Throttle(ctx, int64(len(step)))
 		}
 		if err == nil {
