@@ -73,9 +73,11 @@ func run(ctx context.Context, args []string) error {
 
 // parse parses the flags of a role. It refuses positional arguments, and a flag in required that is empty.
 func parse(flags *pflag.FlagSet, args []string, required ...string) error {
-	if err := flags.Parse(args); errors.Is(err, pflag.ErrHelp) {
+	err := flags.Parse(args)
+	if errors.Is(err, pflag.ErrHelp) {
 		return err
-	} else if err != nil {
+	}
+	if err != nil {
 		return usageError{err}
 	}
 	if flags.NArg() > 0 {

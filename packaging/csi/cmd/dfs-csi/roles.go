@@ -67,7 +67,8 @@ func (p *pluginFlags) open(log hclog.Logger) (*client.Client, *volumes.Store, er
 	return cluster, volumes.New(cluster, root.String(), "dfs-csi on "+host), nil
 }
 
-// newClient reads the environment. Without a key file, the cluster must be an open one.
+// newClient returns a client of the cluster that the environment names. Without a key file, the client works only
+// with a cluster that requires no key.
 func newClient(timeout time.Duration, log hclog.Logger) (*client.Client, error) {
 	separates := func(r rune) bool { return r == ',' || unicode.IsSpace(r) }
 	config := client.Config{NameNodes: strings.FieldsFunc(os.Getenv("DFS_NAMENODES"), separates), Timeout: timeout, Logger: log}
@@ -137,7 +138,8 @@ func runMounter(ctx context.Context, flags *pflag.FlagSet, args []string, log hc
 	if config.StopTimeout <= 0 {
 		return usagef("--stop-timeout must be above zero, like 100s")
 	}
-	cluster, err := newClient(defaultTimeout, log) // to refuse now what every mount would refuse
+	// The mounter needs no client. Making one checks the environment now, before every mount fails on it.
+	cluster, err := newClient(defaultTimeout, log)
 	if err != nil {
 		return err
 	}

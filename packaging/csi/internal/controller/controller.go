@@ -26,7 +26,7 @@ type Service struct {
 	log     hclog.Logger
 	life    context.Context // of all changes; ends with Close
 	end     context.CancelFunc
-	changes sync.WaitGroup // the goroutines of change
+	changes sync.WaitGroup // the goroutines that the method change has started
 }
 
 // New returns the service for a store.

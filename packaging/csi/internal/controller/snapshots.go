@@ -64,6 +64,8 @@ func (s *Service) ListSnapshots(ctx context.Context, r *csi.ListSnapshotsRequest
 	return response, nil
 }
 
+// matchingSnapshots applies the request's optional filters, the snapshot ID and the source volume. In CSI, a filter
+// that matches nothing gives an empty list and no error.
 func (s *Service) matchingSnapshots(ctx context.Context, r *csi.ListSnapshotsRequest, page volumes.Page) (found []volumes.Snapshot, more bool, err error) {
 	if r.SnapshotId == "" {
 		return s.store.ListSnapshots(ctx, r.SourceVolumeId, page)
@@ -72,8 +74,11 @@ func (s *Service) matchingSnapshots(ctx context.Context, r *csi.ListSnapshotsReq
 	if status.Code(err) == codes.NotFound {
 		return nil, false, nil
 	}
-	if err != nil || r.SourceVolumeId != "" && r.SourceVolumeId != snapshot.Volume {
+	if err != nil {
 		return nil, false, err
+	}
+	if r.SourceVolumeId != "" && r.SourceVolumeId != snapshot.Volume {
+		return nil, false, nil
 	}
 	return []volumes.Snapshot{snapshot}, false, nil
 }

@@ -66,7 +66,8 @@ func checkCapabilities(capabilities []*csi.VolumeCapability) error {
 // checkRange refuses an impossible capacity range. As in CSI, 0 means that a bound is not given.
 func checkRange(r *csi.CapacityRange) error {
 	required, limit := r.GetRequiredBytes(), r.GetLimitBytes()
-	if required < 0 || limit < 0 || limit > 0 && limit < required {
+	inverted := limit > 0 && limit < required
+	if required < 0 || limit < 0 || inverted {
 		return plugin.Invalid("capacity_range from %d to %d bytes is impossible", required, limit)
 	}
 	return nil
@@ -119,8 +120,8 @@ func (s *Service) ControllerExpandVolume(ctx context.Context, r *csi.ControllerE
 	return &csi.ControllerExpandVolumeResponse{CapacityBytes: capacity}, nil
 }
 
-// ValidateVolumeCapabilities implements csi.ControllerServer. It does not look for a static volume, an existing
-// directory that a PersistentVolume names, because only the key of the nodes has a grant on that.
+// ValidateVolumeCapabilities implements csi.ControllerServer. It does not check that a static volume exists. That is a
+// directory which a PersistentVolume names, and only the nodes' key has a grant on it, not the controller's.
 func (s *Service) ValidateVolumeCapabilities(ctx context.Context, r *csi.ValidateVolumeCapabilitiesRequest) (*csi.ValidateVolumeCapabilitiesResponse, error) {
 	if err := plugin.Required("volume_id", r.VolumeId); err != nil {
 		return nil, err
@@ -128,12 +129,12 @@ func (s *Service) ValidateVolumeCapabilities(ctx context.Context, r *csi.Validat
 	if len(r.VolumeCapabilities) == 0 {
 		return nil, plugin.Invalid("volume_capabilities are missing")
 	}
-	static, err := options.StaticPath(r.VolumeContext)
+	staticPath, err := options.StaticPath(r.VolumeContext)
 	if err != nil {
 		return nil, err
 	}
 	var volume volumes.Volume
-	if static == "" {
+	if staticPath == "" {
 		if volume, err = s.store.Get(ctx, r.VolumeId); err != nil {
 			return nil, err
 		}
@@ -143,7 +144,7 @@ func (s *Service) ValidateVolumeCapabilities(ctx context.Context, r *csi.Validat
 		err = plugin.Invalid("the volume was made with other parameters")
 	}
 	err = cmp.Or(err, checkCapabilities(r.VolumeCapabilities), options.None("mutable parameters", r.MutableParameters))
-	if err != nil {
+	if err != nil { // CSI reports what is unsupported as a response without Confirmed, not as an error
 		return &csi.ValidateVolumeCapabilitiesResponse{Message: plugin.Status(err).Message()}, nil
 	}
 	return &csi.ValidateVolumeCapabilitiesResponse{Confirmed: &csi.ValidateVolumeCapabilitiesResponse_Confirmed{

@@ -24,11 +24,11 @@ import (
 
 const requestTimeout = 10 * time.Second // for the header of a request to arrive
 
-// Config is that of a mounter.
+// Config configures a mounter.
 type Config struct {
 	Socket   string // at which it serves the node plugin
 	StateDir string // for the records and spools of mounts
-	Program  string // dfs, which finds the cluster and the key in the environment
+	Program  string // the path of the dfs program, which finds the cluster and the key in the environment
 	Log      hclog.Logger
 
 	StopTimeout time.Duration // how long mounts that are in use outlast the end of Run's context
@@ -38,7 +38,7 @@ type mounter struct {
 	Config
 	life    context.Context // ends when the mounter stops
 	boot    string          // the kernel's boot ID, which tells records from before a reboot
-	running sync.WaitGroup  // goroutines, and held locks of staging paths
+	running sync.WaitGroup  // counts the goroutines and the held locks of staging paths, for shutDown
 
 	mu      sync.Mutex
 	volumes map[string]*volume       // by staging path
@@ -58,7 +58,10 @@ func Run(ctx context.Context, config Config) error {
 	}
 	life, end := context.WithCancel(ctx)
 	defer end()
-	m := &mounter{Config: config, life: life, boot: string(boot), volumes: make(map[string]*volume), locks: make(map[string]chan struct{})}
+	m := &mounter{
+		Config: config, life: life, boot: string(boot),
+		volumes: make(map[string]*volume), locks: make(map[string]chan struct{}),
+	}
 	recorded, err := m.load()
 	if err != nil {
 		return err
@@ -103,34 +106,36 @@ func lockStateDir(dir string) (*os.File, error) {
 	return lock, nil
 }
 
-// lock locks a staging path, and returns the volume there, or nil. Done unlocks it. A caller that has hung up does
-// not get the lock, because the opposite request may have overtaken its own: a late stage must not undo an unstage.
-func (m *mounter) lock(ctx context.Context, staging string) (v *volume, done func(), err error) {
+// lock locks a staging path. It returns the volume there, or nil, and the function that unlocks the path.
+//
+// A caller that has hung up does not get the lock, because it may have sent the opposite request since: a late stage
+// must not undo an unstage.
+func (m *mounter) lock(ctx context.Context, staging string) (v *volume, unlock func(), err error) {
 	for {
 		m.mu.Lock()
 		if ctx.Err() != nil || m.life.Err() != nil {
 			m.mu.Unlock()
 			return nil, nil, status.Error(codes.Unavailable, "the mounter is stopping, or the call has ended")
 		}
-		other, taken := m.locks[staging]
+		released, taken := m.locks[staging]
 		if !taken {
-			break
+			break // with m.mu held
 		}
 		m.mu.Unlock()
 		select {
-		case <-other:
+		case <-released:
 		case <-ctx.Done():
 		}
 	}
 	defer m.mu.Unlock()
-	ended := make(chan struct{})
-	m.locks[staging] = ended
+	released := make(chan struct{})
+	m.locks[staging] = released
 	m.running.Add(1)
 	return m.volumes[staging], func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		delete(m.locks, staging)
-		close(ended)
+		close(released)
 		m.running.Done()
 	}, nil
 }
@@ -142,13 +147,13 @@ func (m *mounter) stage(ctx context.Context, r Request) error {
 		return plugin.Invalid("staging needs a volume, and absolute paths for its root and the mount")
 	}
 	r.Staging = mounts.Resolve(r.Staging)
-	v, done, err := m.lock(ctx, r.Staging)
+	v, unlock, err := m.lock(ctx, r.Staging)
 	if err != nil {
 		return err
 	}
-	defer done()
-	if v != nil {
-		r.InheritOwner = v.InheritOwner // it depends on the pod, and the first one has decided
+	defer unlock()
+	if v != nil { // staged already: accept only a repetition of the same request
+		r.InheritOwner = v.InheritOwner // not compared: it differs from pod to pod, and the first pod's value stays
 		if !reflect.DeepEqual(v.Request, r) {
 			return status.Errorf(codes.AlreadyExists, "the volume %s is staged at %s with another path, access mode or mount options", v.Volume, r.Staging)
 		}
@@ -170,11 +175,11 @@ func (m *mounter) stage(ctx context.Context, r Request) error {
 // resume mounts a staged volume again if necessary. The node plugin calls it before each new target, because the
 // kubelet stages a volume only once for a series of pods, and meanwhile the mount may have been fenced or released.
 func (m *mounter) resume(ctx context.Context, r Request) error {
-	v, done, err := m.lock(ctx, mounts.Resolve(r.Staging))
+	v, unlock, err := m.lock(ctx, mounts.Resolve(r.Staging))
 	if err != nil {
 		return err
 	}
-	defer done()
+	defer unlock()
 	if v == nil || v.Volume != r.Volume {
 		return nil // the node plugin finds that it is not staged
 	}
@@ -201,20 +206,23 @@ func checkFree(r Request) error {
 		return err
 	}
 	old, mounted := table.At(r.Staging)
-	if mounted && (old.Root != r.Root || !errors.Is(old.Check(), mounts.ErrDead)) {
-		return status.Errorf(codes.AlreadyExists, "something that the mounter has not made is mounted at %s", r.Staging)
+	if !mounted {
+		return nil
 	}
-	return nil
+	if old.Root == r.Root && errors.Is(old.Check(), mounts.ErrDead) {
+		return nil
+	}
+	return status.Errorf(codes.AlreadyExists, "something that the mounter has not made is mounted at %s", r.Staging)
 }
 
 // unstage waits for the commits of a volume, unmounts it, and removes its record.
 func (m *mounter) unstage(ctx context.Context, r Request) error {
 	staging := mounts.Resolve(r.Staging)
-	v, done, err := m.lock(ctx, staging)
+	v, unlock, err := m.lock(ctx, staging)
 	if err != nil {
 		return err
 	}
-	defer done()
+	defer unlock()
 	if v == nil {
 		return detachDead(staging)
 	}
@@ -227,18 +235,19 @@ func (m *mounter) unstage(ctx context.Context, r Request) error {
 	if err := v.unmount(ctx); err != nil {
 		return err
 	}
-	lost := v.process.await(exitGrace) // an error if its last writes were lost
+	lostWrites := v.process.await(exitGrace) // reported at the end, because the volume is unstaged all the same
 	if err := v.discard(); err != nil {
 		return err
 	}
-	v.abandon() // ends its supervision
+	v.stopSupervising()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.volumes, staging)
-	return lost
+	return lostWrites
 }
 
-// detachDead removes a mount whose record has been lost.
+// detachDead cleans up a staging path for which the mounter has no record. It detaches a dead mount of the cluster,
+// and refuses a mount that still works.
 func detachDead(staging string) error {
 	table, err := mounts.Read()
 	if err != nil {
@@ -254,9 +263,11 @@ func detachDead(staging string) error {
 	return mounts.Detach(staging)
 }
 
-// shutDown returns when all mounts have ended. Their records stay.
+// shutDown ends all mounts, and keeps their records for the next mounter. m.life must have ended.
 func (m *mounter) shutDown() {
-	m.mu.Lock() // whoever gets the mutex from now on cannot lock a staging path
+	// Taking m.mu also waits for a call of m.lock that saw m.life before it ended. All later calls fail, so once
+	// m.running is done, nothing else touches the volumes, and they can be used without locks.
+	m.mu.Lock()
 	count := len(m.volumes)
 	m.mu.Unlock()
 	m.Log.Info("stopping; mounts that are in use go on until the timeout", "volumes", count, "timeout", m.StopTimeout)

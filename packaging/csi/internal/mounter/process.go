@@ -68,7 +68,8 @@ func startMount(ctx context.Context, program string, args []string, log hclog.Lo
 
 	command := exec.Command(program, args...)
 	command.Env = append(os.Environ(), "NOTIFY_SOCKET="+address.Name)
-	// It dies with the mounter, as in a container, and signals of a terminal go to the mounter alone.
+	// Pdeathsig kills the process when the mounter dies, as the end of a container would. Setpgid keeps the signals of
+	// a terminal from reaching the process.
 	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	p := &process{command: command, started: time.Now(), ended: make(chan struct{})}
 	started := make(chan error)
@@ -89,9 +90,10 @@ func startMount(ctx context.Context, program string, args []string, log hclog.Lo
 	}
 }
 
-// run lasts as long as the process, and passes its log on.
+// run starts the process, and sends the result to started. It then copies the process's output to log, and closes
+// p.ended once the process has exited.
 func (p *process) run(started chan<- error, log hclog.Logger) {
-	runtime.LockOSThread() // Pdeathsig is sent when the thread ends
+	runtime.LockOSThread() // Pdeathsig fires when the thread that started the process ends, so keep that thread alive
 	defer runtime.UnlockOSThread()
 	defer close(p.ended)
 	output, err := p.command.StderrPipe()
@@ -125,7 +127,7 @@ func (p *process) forward(output io.Reader, log hclog.Logger) {
 	}
 }
 
-// failure says why a process has ended.
+// failure returns a gRPC status that says why the process, which must have ended, has failed.
 func (p *process) failure() error {
 	switch p.command.ProcessState.ExitCode() {
 	case exitUsage:
@@ -148,8 +150,8 @@ func (p *process) running() bool {
 	}
 }
 
-// await waits up to limit for an unmounted process to exit, and returns its error, which is about the last writes.
-// It returns nil if the process still runs.
+// await waits up to limit for the process to exit after its unmount. An error means that the process has failed, so
+// its last writes may be lost. await also returns nil if the process still runs; see exitGrace.
 func (p *process) await(limit time.Duration) error {
 	if p == nil {
 		return nil
@@ -165,22 +167,22 @@ func (p *process) await(limit time.Duration) error {
 	return nil
 }
 
-// terminate ends a mount that is still in use, with up to three SIGTERMs. The second makes the mount commit and
-// exit. After the third it saves locally the writes that the cluster does not take. Systemd may have sent a signal
-// already, so terminate waits after each.
+// terminate ends a mount that is still in use, with up to three SIGTERMs, which 'dfs mount' counts. After the first,
+// the mount goes on serving its users. The second makes it commit and exit. The third makes it save locally the writes
+// that the cluster does not take. Systemd may have sent a signal already, so terminate waits after each.
 func (p *process) terminate() error {
 	for _, limit := range []time.Duration{exitGrace / 2, exitGrace, exitGrace / 2} {
 		_ = p.command.Process.Signal(syscall.SIGTERM) // it may have ended
 		select {
 		case <-p.ended:
-			return p.await(limit)
+			return p.await(limit) // returns at once
 		case <-time.After(limit):
 		}
 	}
 	return errors.New("dfs mount has not completed its last commits")
 }
 
-// kill returns when the process has ended.
+// kill kills the process, and returns when it has ended.
 func (p *process) kill() {
 	if p != nil {
 		_ = p.command.Process.Kill() // it may have ended

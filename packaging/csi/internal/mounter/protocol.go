@@ -45,7 +45,7 @@ type Client struct {
 	http   http.Client
 }
 
-// NewClient connects for each call, so the mounter may come and go.
+// NewClient returns a client of the mounter at socket. It connects anew for each call, so the mounter may restart.
 func NewClient(socket string) *Client {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", socket)
@@ -92,7 +92,7 @@ func (c *Client) call(ctx context.Context, route string, r Request) error {
 	if err := json.NewDecoder(io.LimitReader(reply.Body, maxMessage)).Decode(&result); err != nil {
 		return status.Errorf(codes.Unavailable, "the response of the mounter at %s cannot be read: %v", c.socket, err)
 	}
-	return status.Error(codes.Code(result.Code), result.Message)
+	return status.Error(codes.Code(result.Code), result.Message) // nil for codes.OK
 }
 
 // handler serves a route. The context of do ends when the caller hangs up.
@@ -103,7 +103,8 @@ func handler(do func(context.Context, Request) error) http.HandlerFunc {
 			err = do(request.Context(), r)
 		}
 		s := plugin.Status(err)
-		_ = json.NewEncoder(w).Encode(response{Code: uint32(s.Code()), Message: s.Message()}) // a caller that has gone asks again
+		result := response{Code: uint32(s.Code()), Message: s.Message()}
+		_ = json.NewEncoder(w).Encode(result) // a caller that gets no response repeats its request
 	}
 }
 

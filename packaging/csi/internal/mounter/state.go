@@ -21,12 +21,13 @@ const (
 	spoolDir     = "spool"
 )
 
-// record is what the next mounter needs, which may be of a later release.
+// record is what the next mounter needs to mount a volume again. It is stored, and that mounter may be of a later
+// release.
 type record struct {
 	Request
 	Boot    string   `json:"boot"`              // the boot ID of the machine when it was staged
-	Device  uint64   `json:"device,omitempty"`  // of the latest mount, until its targets are noted
-	Targets []string `json:"targets,omitempty"` // that show a dead mount, and are yet to be covered
+	Device  uint64   `json:"device,omitempty"`  // the device number of the latest mount; 0 after leaveStaging
+	Targets []string `json:"targets,omitempty"` // the targets that show a dead mount, and are yet to be covered
 	Fenced  bool     `json:"fenced,omitempty"`  // see mounts.ErrFenced; it is mounted again only for new pods
 }
 

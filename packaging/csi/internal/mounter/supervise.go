@@ -16,14 +16,14 @@ const (
 	fencePoll    = 2 * time.Second
 )
 
-// adopt registers a volume, and starts a goroutine that keeps it mounted. That ends when v.abandon is called, when
-// the mount is fenced (doc.go), or when it is idle: exclusive, and without a pod for idleTimeout.
+// adopt registers a volume, and starts a goroutine that keeps it mounted. The goroutine ends when v.stopSupervising is
+// called, or when the mount is fenced or has been released (see doc.go).
 func (m *mounter) adopt(v *volume) {
-	if v.abandon != nil { // end the previous goroutine
-		v.abandon()
+	if v.stopSupervising != nil { // end the previous goroutine
+		v.stopSupervising()
 	}
-	ctx, abandon := context.WithCancel(m.life)
-	v.abandon = abandon
+	ctx, cancel := context.WithCancel(m.life)
+	v.stopSupervising = cancel
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.volumes[v.Staging] = v
@@ -33,10 +33,11 @@ func (m *mounter) adopt(v *volume) {
 // supervise is the goroutine of adopt. It mounts the volume again whenever its process ends, with a growing pause,
 // and releases the volume when it is idle.
 func (m *mounter) supervise(ctx context.Context, v *volume) {
-	pause, lastFailure := firstPause, ""
+	pause := firstPause
+	lastFailure := "" // a failure that repeats is logged only once
 	for {
-		_, done, err := m.lock(ctx, v.Staging)
-		if err != nil {
+		_, unlock, err := m.lock(ctx, v.Staging)
+		if err != nil { // ctx has ended
 			return
 		}
 		idle := v.idle()
@@ -45,9 +46,10 @@ func (m *mounter) supervise(ctx context.Context, v *volume) {
 		} else {
 			err = v.mount(ctx)
 		}
-		p, fenced := v.process, v.Fenced
-		done()
-		if fenced || idle && err == nil {
+		p, fenced := v.process, v.Fenced // read under the lock
+		unlock()
+		released := idle && err == nil
+		if fenced || released {
 			return
 		}
 		if err == nil {
@@ -88,10 +90,10 @@ func (m *mounter) watch(ctx context.Context, p *process, v *volume) {
 // fencedOrIdle checks the volume under the lock of its staging path, because the check keeps the mount busy, and an
 // unmount at the same time would fail.
 func (m *mounter) fencedOrIdle(ctx context.Context, v *volume) bool {
-	_, done, err := m.lock(ctx, v.Staging)
+	_, unlock, err := m.lock(ctx, v.Staging)
 	if err != nil {
 		return false
 	}
-	defer done()
+	defer unlock()
 	return v.fenced() || v.idle()
 }

@@ -30,9 +30,10 @@ type volume struct {
 	dir     string // in the state directory
 	program string // the path of dfs
 	log     hclog.Logger
-	process *process  // the latest, which may have ended; nil before the first
-	abandon func()    // ends its supervision; nil before the first
-	needed  time.Time // when it was last asked for, or found to have a target
+	process *process  // the latest 'dfs mount', which may have ended; nil if there is none
+	needed  time.Time // when the volume was last asked for, or found to have a target
+
+	stopSupervising func() // ends the goroutine of adopt; nil until adopt is called
 }
 
 // latest describes the last mount of the volume, which may be dead or gone.
@@ -49,8 +50,8 @@ func (v *volume) live(table mounts.Table) bool {
 // mount makes sure that the volume is mounted, and that its targets show that mount.
 //
 // It does not replace a fenced mount: another node has asked for the volume, an admin has released it for another
-// node, or its files have gone back in time. A fenced mount is detached from the staging path, because the kubelet
-// must be able to look at that path before it calls the driver.
+// node, or a restore has reset its files. A fenced mount fails every access, so it is detached from the staging path:
+// the kubelet must be able to look at that path before it calls the driver.
 func (v *volume) mount(ctx context.Context) error {
 	if v.fenced() {
 		if err := v.leaveStaging(); err != nil {
@@ -76,8 +77,11 @@ func (v *volume) mount(ctx context.Context) error {
 // fenced tells whether the mount is fenced. The first time, it saves that in the record, so that the volume is not
 // mounted again after a crash or by the next mounter.
 func (v *volume) fenced() bool {
-	if v.Fenced || !v.process.running() || !errors.Is(v.latest().Check(), mounts.ErrFenced) {
-		return v.Fenced
+	if v.Fenced {
+		return true
+	}
+	if !v.process.running() || !errors.Is(v.latest().Check(), mounts.ErrFenced) {
+		return false
 	}
 	v.Fenced = true
 	v.log.Error("this node has lost the lease of the volume, or the namespace was restored; its pods get EIO until they are deleted")
@@ -89,7 +93,11 @@ func (v *volume) fenced() bool {
 
 // published tells whether any target still shows the volume, even through a dead mount.
 func (v *volume) published(table mounts.Table) bool {
-	return len(table.Targets(v.latest())) > 0 || slices.ContainsFunc(v.Targets, func(target string) bool {
+	if len(table.Targets(v.latest())) > 0 {
+		return true
+	}
+	// v.Targets has the targets of earlier mounts. Some may have been unpublished since.
+	return slices.ContainsFunc(v.Targets, func(target string) bool {
 		m, _ := table.At(target)
 		return m.Root == v.Root
 	})
@@ -108,8 +116,9 @@ func (v *volume) dropFenced() error {
 	return v.clear()
 }
 
-// idle tells whether the volume is exclusive, and no pod has it or is about to. A kubelet that restarts knows only
-// the volumes of pods, so it would never unstage this one, and other nodes would wait for ever.
+// idle tells whether the volume is exclusive, and no pod has needed it for idleTimeout. If it finds a target, it
+// updates v.needed. The mounter has to release an idle volume itself: a kubelet that restarts knows only the volumes
+// of pods, so it would never unstage this one, and other nodes would wait for the lease for ever.
 func (v *volume) idle() bool {
 	if !v.Mount.Exclusive || time.Since(v.needed) < idleTimeout {
 		return false
@@ -126,9 +135,9 @@ func (v *volume) release(ctx context.Context) error {
 	if err := v.unmount(ctx); err != nil {
 		return err
 	}
-	lost := v.process.await(exitGrace) // an error if its last writes were lost
+	lostWrites := v.process.await(exitGrace)
 	v.log.Info("no pod on this node has the volume, so it is unmounted until one asks for it")
-	return errors.Join(lost, v.clear())
+	return errors.Join(lostWrites, v.clear())
 }
 
 // clear ends the mount, if it is not dead yet, and frees the staging path.
@@ -145,11 +154,13 @@ func (v *volume) leaveStaging() error {
 		return err
 	}
 	v.Targets = append(v.Targets, table.Targets(v.latest())...)
-	if old, _ := table.At(v.Staging); old.Root == v.Root { // a crash may have kept it from the record
+	// The record may not know the mount at the staging path, if a mounter crashed before it saved the device number.
+	if old, _ := table.At(v.Staging); old.Root == v.Root {
 		v.Targets = append(v.Targets, table.Targets(old)...)
 	}
 	slices.Sort(v.Targets)
-	v.Targets, v.Device = slices.Compact(v.Targets), 0
+	v.Targets = slices.Compact(v.Targets)
+	v.Device = 0
 	if err := v.save(); err != nil {
 		return fmt.Errorf("the mounter cannot record the volume: %w", err)
 	}
@@ -182,7 +193,7 @@ func (v *volume) start(ctx context.Context) error {
 	return v.save()
 }
 
-// coverTargets binds the mount over those targets that still show a dead one, with their flags.
+// coverTargets covers all of v.Targets. Those for which that fails stay in v.Targets, for the next attempt.
 func (v *volume) coverTargets() error {
 	if len(v.Targets) == 0 {
 		return nil
@@ -196,9 +207,11 @@ func (v *volume) coverTargets() error {
 		}
 	}
 	v.Targets = left
-	return errors.Join(append(failures, v.save())...)
+	failures = append(failures, v.save())
+	return errors.Join(failures...)
 }
 
+// cover binds the latest mount over a target, with the target's flags, if the target still shows a dead mount.
 func (v *volume) cover(target string) error {
 	table, err := mounts.Read()
 	if err != nil {
@@ -218,7 +231,7 @@ func (v *volume) cover(target string) error {
 	return nil
 }
 
-// checkUnpublished refuses to take a working mount from pods.
+// checkUnpublished returns an error if the mount is running and still bound at a pod's target.
 func (v *volume) checkUnpublished() error {
 	table, err := mounts.Read()
 	if err != nil {
@@ -237,32 +250,34 @@ func (v *volume) unmount(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !v.live(table) {
+	if !v.live(table) { // nothing is left to commit or unmount
 		v.process.kill()
-		v.process = nil // the log has told of its end
+		v.process = nil // its failure has been logged, and await must not report it again
 		return nil
 	}
 	return v.runUmount(ctx)
 }
 
+// runUmount runs 'dfs umount', which waits for all commits before it unmounts the staging path.
 func (v *volume) runUmount(ctx context.Context) error {
 	command := exec.CommandContext(ctx, v.program, "umount", v.Staging)
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	said, err := command.CombinedOutput()
+	output, err := command.CombinedOutput()
 	if ctx.Err() != nil && err != nil {
 		return status.Errorf(codes.Unavailable, "the writes to %s are not all committed yet", v.Staging)
 	}
 	if err != nil {
-		return fmt.Errorf("%s (%w)", strings.TrimSpace(string(said)), err)
+		return fmt.Errorf("%s (%w)", strings.TrimSpace(string(output)), err)
 	}
 	return nil
 }
 
-// stop commits what pods have written, and lets the mount serve them until they have gone or ctx ends.
-// Its process ends by itself when the last target is unmounted and the last container has exited.
+// stop ends the mount when the mounter shuts down. It commits what pods have written, and unmounts the staging path.
+// The process goes on serving the pods, and exits by itself when the last target is unmounted and the last container
+// has exited. If ctx ends before that, stop terminates the process.
 //
-// When the machine shuts down, systemd signals every process at once. Then the mount leaves the staging path
-// by itself, but may still be serving its targets.
+// A failed unmount is only logged. When the machine shuts down, systemd signals every process at once, so the mount
+// may have left the staging path by itself while it still serves its targets.
 func (v *volume) stop(ctx context.Context) error {
 	defer v.process.kill()
 	if !v.process.running() || v.Fenced {
@@ -277,10 +292,11 @@ func (v *volume) stop(ctx context.Context) error {
 	case <-ctx.Done():
 		v.log.Warn("the volume is still in use; its pods lose it now")
 	}
-	return v.process.terminate()
+	return v.process.terminate() // if the process has ended, this only returns its error
 }
 
-// discard leaves nothing of the volume on this node but the writes that its mount has saved.
+// discard kills the mount, frees the staging path, and removes the record. Only the uncommitted writes that the mount
+// has saved stay on this node.
 func (v *volume) discard() error {
 	v.process.kill()
 	if err := mounts.Detach(v.Staging); err != nil {

@@ -9,17 +9,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Bind shows a mount at target as well, on top of what is there. It fails if the mount has left its path
-// since the table was read, so it never binds the bare directory.
+// Bind bind-mounts source at target, on top of what is there. It fails with ErrDead if source is no longer mounted at
+// its path, so it never binds the bare directory, the local one underneath the mount.
 //
 // The bind mount gets its flags before it is attached, because a later remount would not propagate out of
-// the container. Its propagation is private, or a mount over one target would appear on all.
+// the container. Its propagation is private, because otherwise a mount over one target would appear on all targets.
 func Bind(source Mount, target string, flags Flags) error {
 	tree, err := unix.OpenTree(unix.AT_FDCWD, source.Path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_SYMLINK_NOFOLLOW)
 	if err != nil {
 		return bindError(source, target, err)
 	}
-	defer unix.Close(tree) // unless it was attached, that unmounts it
+	defer unix.Close(tree) // this also discards the clone, unless MoveMount has attached it
 	var found unix.Statx_t
 	if err := unix.Statx(tree, "", unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, 0, &found); err != nil {
 		return bindError(source, target, err)
@@ -51,8 +51,8 @@ func bindError(source Mount, target string, err error) error {
 }
 
 // Cover binds source over a target whose mount is dead. The lowest dead mount stays, so that the bare directory is
-// never exposed. A second mount above it is detached first, so that mounts do not pile up. Only the mounter may
-// call Cover, because two processes could each detach one mount.
+// never exposed. If an earlier Cover has put a second mount on top, that one is detached first, so that mounts do not
+// pile up. Only the mounter may call Cover: if two processes each detached one mount, none would be left.
 func (t Table) Cover(source Mount, target string, flags Flags) error {
 	if len(t.layers(target)) > 1 {
 		if err := detach(target); err != nil {
@@ -62,7 +62,7 @@ func (t Table) Cover(source Mount, target string, flags Flags) error {
 	return Bind(source, target, flags)
 }
 
-// Detach removes all mounts of the cluster from a path. Files that are open stay so.
+// Detach lazily unmounts all mounts of the cluster that are stacked at a path. Open files stay usable.
 func Detach(path string) error {
 	for {
 		table, err := Read()

@@ -13,7 +13,8 @@ import (
 
 const (
 	timeout = 5 * time.Second
-	// aliveAttribute is an extended attribute about which a mount does not ask the cluster.
+	// aliveAttribute is an extended attribute that no file has. The mount's process answers a request for it without
+	// asking the cluster, so the answer shows the state of the process alone.
 	aliveAttribute = "security.alive"
 )
 
@@ -26,10 +27,12 @@ var (
 	ErrUnresponsive = fmt.Errorf("the mount has not responded for %s", timeout)
 )
 
-// probes are the system calls under way. One cannot be cancelled, so callers share it: a mount that
-// hangs costs one thread, however often it is asked.
+// probes are the system calls under way. A system call cannot be cancelled, so concurrent callers share one: a mount
+// that hangs costs one thread, however often it is probed.
 var probes singleflight.Group
 
+// probe runs a system call on a mount, and waits up to timeout for it. Calls of the same kind on the same mount share
+// one result.
 func probe(kind string, m Mount, call func() (any, error)) (any, error) {
 	results := probes.DoChan(fmt.Sprint(kind, " ", m.Device, " ", m.Path), func() (any, error) {
 		for {
@@ -63,7 +66,7 @@ func (m Mount) Check() error {
 	return nil // the response is that there is no such attribute
 }
 
-// Statfs returns within five seconds.
+// Statfs is statfs(2) for the mount. It fails with ErrDead, or after five seconds with ErrUnresponsive.
 func (m Mount) Statfs() (unix.Statfs_t, error) {
 	value, err := probe("statfs", m, func() (any, error) {
 		var stats unix.Statfs_t

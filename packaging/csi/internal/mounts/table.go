@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Flags are those that a bind mount can have on its own.
+// Flags are the mount flags in which a bind mount can differ from its source.
 type Flags struct{ ReadOnly, NoExec bool }
 
 // Mount is a row of the mount table.
@@ -56,7 +56,8 @@ func Read() (Table, error) {
 	return table, nil
 }
 
-// Resolve returns a path as the table has it. It does not look at the last name, whose mount may be dead.
+// Resolve returns a path as the mount table has it, with the symbolic links in its parent resolved. It does not touch
+// the last component, because a mount there may be dead.
 func Resolve(path string) string {
 	path = filepath.Clean(path)
 	parent, err := filepath.EvalSymlinks(filepath.Dir(path))
@@ -75,7 +76,8 @@ func (t Table) layers(path string) Table {
 func (t Table) At(path string) (Mount, bool) {
 	layers := t.layers(path)
 	for _, m := range slices.Backward(layers) {
-		if !slices.ContainsFunc(layers, func(above Mount) bool { return above.parent == m.id }) {
+		covered := slices.ContainsFunc(layers, func(above Mount) bool { return above.parent == m.id })
+		if !covered {
 			return m, true
 		}
 	}
@@ -83,9 +85,10 @@ func (t Table) At(path string) (Mount, bool) {
 }
 
 // Targets returns the other paths at which the whole of a mount is bound. The mount itself may be gone.
-func (t Table) Targets(of Mount) (paths []string) {
+func (t Table) Targets(source Mount) (paths []string) {
 	for _, m := range t {
-		if m.Device == of.Device && m.Root == of.Root && m.whole && m.Path != of.Path {
+		sameFileSystem := m.Device == source.Device && m.Root == source.Root
+		if sameFileSystem && m.whole && m.Path != source.Path {
 			paths = append(paths, m.Path)
 		}
 	}

@@ -20,7 +20,7 @@ import (
 // minutes, so the walk goes on in the background, and the retry waits for the same walk.
 //
 // All errors have transient codes, so that the kubelet knows that it has to unpublish the target. Unpublishing
-// stops the walk, which would otherwise keep the mount busy, and take files from the group of the next pod.
+// stops the walk. A walk that went on would keep the mount busy, and undo the walk for the next pod's group.
 func (s *Service) applyGroup(ctx context.Context, target mounts.Mount, group int) error {
 	results := s.walks.DoChan(fmt.Sprint(target.Device, " ", group), func() (any, error) {
 		s.walking.Store(target.Path, nil)
@@ -46,8 +46,8 @@ func (s *Service) applyGroup(ctx context.Context, target mounts.Mount, group int
 	}
 }
 
-// groupWalk gives files the group and the modes that the kubelet would, but works on a volume that others change.
-// Through os.Root, no link that a pod makes meanwhile leads it out of the volume.
+// groupWalk sets the group and the modes of all files, as the kubelet would. It is safe while pods change the volume:
+// it works through os.Root, so a symbolic link that a pod makes meanwhile cannot lead it out of the volume.
 type groupWalk struct {
 	group         int         // the fsGroup
 	wanted        func() bool // asked before each entry; false stops the walk
@@ -56,8 +56,7 @@ type groupWalk struct {
 }
 
 // volume walks the volume at path, unless its root already has the right group and mode. The root is changed last,
-// so a correct root proves that a walk was completed. The root first loses its set-group-ID bit, so that after an
-// interrupted walk it does not look correct for its old group either.
+// so a correct root proves that a walk was completed.
 func (w *groupWalk) volume(path string) error {
 	root, err := os.OpenRoot(path)
 	if err != nil {
@@ -68,6 +67,8 @@ func (w *groupWalk) volume(path string) error {
 	if err != nil || w.isRight(info) {
 		return err
 	}
+	// Make the root's mode incorrect first. Otherwise, after an interrupted walk, a pod with the old group would
+	// find a correct root and skip its own walk.
 	if info.Mode()&fs.ModeSetgid != 0 {
 		if err := w.tolerate(root.Chmod(".", info.Mode()&^fs.ModeSetgid)); err != nil {
 			return err
@@ -79,6 +80,7 @@ func (w *groupWalk) volume(path string) error {
 	return w.tolerate(w.change(root, ".", info))
 }
 
+// entries changes everything below dir.
 func (w *groupWalk) entries(dir *os.Root) error {
 	list, err := dir.Open(".")
 	if err != nil {
@@ -100,7 +102,8 @@ func (w *groupWalk) entries(dir *os.Root) error {
 	return nil
 }
 
-// entry changes a directory before it lists it, so a file that appears too late for the list inherits the group.
+// entry changes one entry of dir, and everything below it. A directory is changed before it is listed, so a file that
+// appears too late for the listing inherits the group.
 func (w *groupWalk) entry(dir *os.Root, name string) error {
 	info, err := dir.Lstat(name)
 	if err != nil {
@@ -109,7 +112,8 @@ func (w *groupWalk) entry(dir *os.Root, name string) error {
 	if err := w.tolerate(w.change(dir, name, info)); err != nil || !info.IsDir() {
 		return err
 	}
-	below, err := dir.OpenRoot(name + "/.") // without the dot, a FIFO that has taken its place would be opened
+	// The "/." makes the open fail at once if a pod has replaced the directory by a FIFO. Opening that would block.
+	below, err := dir.OpenRoot(name + "/.")
 	if err != nil {
 		return err
 	}
@@ -131,7 +135,8 @@ func (w *groupWalk) change(dir *os.Root, name string, info fs.FileInfo) error {
 }
 
 func (w *groupWalk) isRight(info fs.FileInfo) bool {
-	return int(info.Sys().(*syscall.Stat_t).Gid) == w.group && info.Mode() == sharedMode(info.Mode())
+	group := int(info.Sys().(*syscall.Stat_t).Gid)
+	return group == w.group && info.Mode() == sharedMode(info.Mode())
 }
 
 // sharedMode adds read and write access for owner and group. A directory also gets search access, and the
@@ -147,12 +152,13 @@ func sharedMode(mode fs.FileMode) fs.FileMode {
 // a change that is refused, for example by a read-only grant or a retention.
 func (w *groupWalk) tolerate(err error) error {
 	var errno syscall.Errno
-	errors.As(err, &errno)
+	errors.As(err, &errno) // errno stays 0 for nil and for other errors
 	switch errno {
 	case syscall.ENOENT, syscall.ESTALE, syscall.ENOTDIR:
 		return nil
 	case syscall.EPERM, syscall.EACCES, syscall.EROFS, syscall.EOPNOTSUPP, syscall.EDQUOT:
-		w.rejections, w.lastRejection = w.rejections+1, err
+		w.rejections++
+		w.lastRejection = err
 		return nil
 	}
 	return err

@@ -24,10 +24,10 @@ import (
 	"github.com/dfs-go/dfs-go/packaging/csi/internal/volumes"
 )
 
-// maxVolumes is how many the scheduler may put on a node. Each is a process.
+// maxVolumes is how many volumes the scheduler may put on a node. Each takes one 'dfs mount' process.
 const maxVolumes = 100
 
-// Config is that of a node's service.
+// Config configures a Service.
 type Config struct {
 	ID      string // the node's name in Kubernetes
 	Cluster *client.Client
@@ -35,7 +35,7 @@ type Config struct {
 	Mounter *mounter.Client
 	Log     hclog.Logger
 
-	ApplyFSGroup bool // otherwise the kubelet does that
+	ApplyFSGroup bool // the driver gives a volume's files to the pod's fsGroup; otherwise the kubelet does
 }
 
 // Service implements csi.NodeServer.
@@ -43,9 +43,9 @@ type Service struct {
 	csi.UnimplementedNodeServer
 	Config
 
-	binding sync.Mutex         // held from a look at the targets to their change
+	binding sync.Mutex         // makes reading the mount table and changing a target one step
 	walks   singleflight.Group // of applyGroup, by mount and group
-	walking sync.Map           // the target path of each walk; deleting it stops the walk
+	walking sync.Map           // the target paths at which applyGroup runs; deleting one stops its walk
 }
 
 // New returns the service of a node.
@@ -74,6 +74,7 @@ func (s *Service) NodeGetCapabilities(context.Context, *csi.NodeGetCapabilitiesR
 	return response, nil
 }
 
+// checkPath refuses a field of a request that is empty, or is no absolute path.
 func checkPath(field, path string) error {
 	if path != "" && (!filepath.IsAbs(path) || strings.ContainsRune(path, 0)) {
 		return plugin.Invalid("%s is %.200q, which is no absolute path", field, path)
@@ -92,7 +93,7 @@ func (s *Service) rootOf(id string, attributes map[string]string) (root string, 
 	return root, false, err
 }
 
-// NodeStageVolume implements csi.NodeServer.
+// NodeStageVolume implements csi.NodeServer. It checks that the volume exists, and has the mounter mount it.
 func (s *Service) NodeStageVolume(ctx context.Context, r *csi.NodeStageVolumeRequest) (*csi.NodeStageVolumeResponse, error) {
 	capability, err := options.ParseCapability(r.VolumeCapability)
 	err = cmp.Or(plugin.Required("volume_id", r.VolumeId), checkPath("staging_target_path", r.StagingTargetPath), err)
@@ -108,7 +109,9 @@ func (s *Service) NodeStageVolume(ctx context.Context, r *csi.NodeStageVolumeReq
 	} else {
 		_, err = s.Store.Get(ctx, r.VolumeId)
 	}
-	if err == nil && capability.Exclusive { // the exit code of 'dfs mount' does not tell that a grant is missing
+	// An exclusive mount needs the right to write. Check that here, because the exit code of 'dfs mount' would not
+	// tell that a grant is missing.
+	if err == nil && capability.Exclusive {
 		err = s.Cluster.Preflight(ctx).Edit(root)
 	}
 	if err != nil {
@@ -121,9 +124,12 @@ func (s *Service) NodeStageVolume(ctx context.Context, r *csi.NodeStageVolumeReq
 	return &csi.NodeStageVolumeResponse{}, err
 }
 
+// checkDir returns NOT_FOUND unless root is a directory of the cluster.
 func (s *Service) checkDir(ctx context.Context, root string) error {
 	entry, err := s.Cluster.Stat(ctx, root)
-	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotDirectory) || err == nil && !entry.IsDir() {
+	missing := errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotDirectory)
+	isFile := err == nil && !entry.IsDir()
+	if missing || isFile {
 		return status.Errorf(codes.NotFound, "there is no directory %s, or the key of the nodes has no grant on it", root)
 	}
 	return err
@@ -154,9 +160,10 @@ func (s *Service) NodeGetVolumeStats(ctx context.Context, r *csi.NodeGetVolumeSt
 	if err != nil {
 		return nil, unavailable(m, err)
 	}
-	// A directory that is gone looks empty. Ask the cluster only then, because the request would recall the mount's
-	// delegations, its rights to answer from its cache.
-	if stats.Ffree == stats.Files {
+	// Statfs shows a deleted directory as empty, so ask the cluster whether an empty volume still exists. Do not ask
+	// for other volumes: the request would recall the mount's delegations, its rights to answer from its cache.
+	looksEmpty := stats.Ffree == stats.Files
+	if looksEmpty {
 		if err := s.checkDir(ctx, m.Root); err != nil {
 			return nil, err
 		}

@@ -45,7 +45,10 @@ func (s *Service) NodePublishVolume(ctx context.Context, r *csi.NodePublishVolum
 	if err != nil {
 		return nil, err
 	}
-	flags := mounts.Flags{ReadOnly: r.Readonly || capability.ReadOnly || source.ReadOnly, NoExec: capability.NoExec || source.NoExec}
+	flags := mounts.Flags{
+		ReadOnly: r.Readonly || capability.ReadOnly || source.ReadOnly,
+		NoExec:   capability.NoExec || source.NoExec,
+	}
 	target := mounts.Resolve(r.TargetPath)
 	err = s.bind(source, target, flags, capability.OneTarget)
 	if errors.Is(err, mounts.ErrDead) {
@@ -54,13 +57,15 @@ func (s *Service) NodePublishVolume(ctx context.Context, r *csi.NodePublishVolum
 	if err != nil {
 		return nil, err
 	}
-	// If the mount has just died, the mounter may have missed this target. Fail, so that the retry binds the new mount.
-	source.Path = target
-	if err := source.Check(); err != nil {
-		return nil, unavailable(source, err)
+	published := source
+	published.Path = target
+	// If the mount died just before the bind, the mounter may not know that this target needs its new mount. Fail
+	// then, so that the kubelet's retry binds the new mount.
+	if err := published.Check(); err != nil {
+		return nil, unavailable(published, err)
 	}
 	if capability.Group != nil && !flags.ReadOnly {
-		err = s.applyGroup(ctx, source, *capability.Group)
+		err = s.applyGroup(ctx, published, *capability.Group)
 	}
 	return &csi.NodePublishVolumeResponse{}, err
 }
@@ -100,7 +105,7 @@ func (s *Service) bind(source mounts.Mount, target string, flags mounts.Flags, o
 	}
 	err = mounts.Bind(source, target, flags)
 	if err != nil {
-		_ = syscall.Rmdir(target) // else NodeUnpublishVolume removes it
+		_ = syscall.Rmdir(target) // if this fails, NodeUnpublishVolume removes the directory
 	}
 	return err
 }

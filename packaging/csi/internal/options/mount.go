@@ -19,12 +19,13 @@ const defaultTimeout = "10m"
 // 'dfs mount' validates the value.
 var valued = []string{"attr-timeout", "commit-interval", "cache-size", "spool-size", "timeout"}
 
-// Mount says how a volume is mounted. It travels to the mounter and is stored there, so its fields keep their meaning.
+// Mount says how a volume is mounted. It is sent to the mounter and stored there, so the meaning of its fields must
+// not change. With neither Delegations nor NoDelegations, the default of 'dfs mount' applies.
 type Mount struct {
 	ReadOnly      bool              `json:"read_only,omitempty"`
 	NoExec        bool              `json:"noexec,omitempty"`
 	Exclusive     bool              `json:"exclusive,omitempty"`
-	Delegations   bool              `json:"delegations,omitempty"` // explicitly on, not by default
+	Delegations   bool              `json:"delegations,omitempty"`
 	NoDelegations bool              `json:"no_delegations,omitempty"`
 	Writeback     bool              `json:"writeback,omitempty"`
 	Values        map[string]string `json:"values,omitempty"` // by the names in valued
@@ -37,7 +38,8 @@ type Capability struct {
 	Group     *int // the pod's fsGroup, or nil
 }
 
-// ParseCapability refuses what the driver cannot provide.
+// ParseCapability parses the mount options, the fsGroup and the access mode of a volume. It refuses what the driver
+// cannot provide.
 func ParseCapability(capability *csi.VolumeCapability) (c Capability, err error) {
 	mount := capability.GetMount()
 	switch {
@@ -50,7 +52,8 @@ func ParseCapability(capability *csi.VolumeCapability) (c Capability, err error)
 	case !slices.Contains([]string{"", "dfs", "fuse.dfs"}, mount.FsType):
 		return c, plugin.Invalid("a volume cannot have the file system type %.40q; leave fsType out", mount.FsType)
 	}
-	for option := range strings.SplitSeq(strings.Join(mount.MountFlags, ","), ",") {
+	allOptions := strings.Join(mount.MountFlags, ",") // one flag may hold several options
+	for option := range strings.SplitSeq(allOptions, ",") {
 		if err := c.add(strings.TrimSpace(option)); err != nil {
 			return c, err
 		}
@@ -71,15 +74,17 @@ func ParseCapability(capability *csi.VolumeCapability) (c Capability, err error)
 	case csi.VolumeCapability_AccessMode_SINGLE_NODE_MULTI_WRITER: // an exclusive mount keeps other nodes out
 		c.Exclusive = !c.ReadOnly
 	case csi.VolumeCapability_AccessMode_SINGLE_NODE_WRITER, csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER:
-		c.Exclusive, c.OneTarget = !c.ReadOnly, true
-	default: // staging does not say which node is the writer of MULTI_NODE_SINGLE_WRITER
+		c.Exclusive = !c.ReadOnly
+		c.OneTarget = true
+	default: // includes MULTI_NODE_SINGLE_WRITER, because no request says which node is the writer
 		return c, plugin.Invalid("the access mode %s is not supported", mode)
 	}
 	return c, nil
 }
 
-// add takes an option as /etc/fstab does, where the last one counts. It refuses those that choose a key, a root,
-// local files or privileges. It names an option that it refuses, but not its value, which may be secret.
+// add applies one mount option. As in /etc/fstab, a later option overrides an earlier one. The options of 'dfs mount'
+// that choose a key, a root, local files or privileges are left out on purpose, and so are refused as unknown. An
+// error names the option but not its value, which may be secret.
 func (m *Mount) add(option string) error {
 	name, value, hasValue := strings.Cut(option, "=")
 	if option == "" || mounts.IgnoresOption(name) {
@@ -90,7 +95,7 @@ func (m *Mount) add(option string) error {
 		return nil
 	}
 	name = strings.ReplaceAll(name, "_", "-")
-	set, isSwitch := map[string]func(){
+	switches := map[string]func(){
 		"ro":          func() { m.ReadOnly = true },
 		"read-only":   func() { m.ReadOnly = true },
 		"rw":          func() { m.ReadOnly = false },
@@ -99,7 +104,8 @@ func (m *Mount) add(option string) error {
 		"delegations": func() { m.Delegations, m.NoDelegations = true, false },
 		"writeback":   func() { m.Writeback = true },
 		"allow-other": func() {}, // every volume has it
-	}[name]
+	}
+	set, isSwitch := switches[name]
 	switch {
 	case isSwitch && hasValue:
 		return plugin.Invalid("the mount option %s takes no value", name)

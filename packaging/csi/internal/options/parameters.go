@@ -18,7 +18,7 @@ func usersKeys(values map[string]string) []string {
 	})
 }
 
-// Parameters parses those of a StorageClass.
+// Parameters parses the parameters of a StorageClass.
 func Parameters(values map[string]string) (p volumes.Parameters, err error) {
 	p.Policy = make(map[string]string)
 	for _, key := range usersKeys(values) {
@@ -41,7 +41,8 @@ func Parameters(values map[string]string) (p volumes.Parameters, err error) {
 	return p, nil
 }
 
-// Claim returns namespace/name of the PersistentVolumeClaim, or "" unless the provisioner has added it to the parameters.
+// Claim returns "namespace/name" of the PersistentVolumeClaim if the provisioner has added it to the parameters, and
+// otherwise "".
 func Claim(values map[string]string) string {
 	name := values["csi.storage.k8s.io/pvc/name"]
 	if name == "" {
@@ -50,15 +51,17 @@ func Claim(values map[string]string) string {
 	return values["csi.storage.k8s.io/pvc/namespace"] + "/" + name
 }
 
-// None refuses all parameters. What names their kind.
-func None(what string, values map[string]string) error {
+// None returns an error if the user has given any parameter. It is for the kinds of parameters that the driver does
+// not have, and names kind in the error.
+func None(kind string, values map[string]string) error {
 	if keys := usersKeys(values); len(keys) > 0 {
-		return plugin.Invalid("unknown parameter %.80q; the driver has no %s", keys[0], what)
+		return plugin.Invalid("unknown parameter %.80q; the driver has no %s", keys[0], kind)
 	}
 	return nil
 }
 
-// StaticPath returns the directory that the attributes of a static volume name, and "" for a provisioned volume.
+// StaticPath returns the attribute path of a static volume: an existing directory that a PersistentVolume names. It
+// returns "" for a volume that the controller has provisioned, and refuses any other attribute.
 func StaticPath(attributes map[string]string) (path string, err error) {
 	for _, key := range usersKeys(attributes) {
 		if key != "path" {

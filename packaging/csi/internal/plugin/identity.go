@@ -8,7 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Name is that of the driver.
+// Name is the name by which Kubernetes knows the driver.
 const Name = "csi.dfs-go.github.io"
 
 type identity struct {
@@ -29,7 +29,8 @@ func (identity) GetPluginCapabilities(context.Context, *csi.GetPluginCapabilitie
 	}}, nil
 }
 
-// Probe does not ask the cluster: a restart of the plugin would not bring that back.
+// Probe always succeeds. It does not ask the cluster, because a failed probe restarts the plugin, and that would not
+// bring the cluster back.
 func (identity) Probe(context.Context, *csi.ProbeRequest) (*csi.ProbeResponse, error) {
 	return &csi.ProbeResponse{}, nil
 }

@@ -37,7 +37,7 @@ func Listen(socket string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	listener.SetUnlinkOnClose(false) // by then the socket may be that of a successor
+	listener.SetUnlinkOnClose(false) // when this process exits, its successor may be listening at the path already
 	if err := os.Chmod(socket, 0o600); err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}
@@ -62,7 +62,8 @@ func Serve(ctx context.Context, socket string, log hclog.Logger, register func(*
 		return err
 	case <-ctx.Done():
 	}
-	defer time.AfterFunc(stopGrace, server.Stop).Stop() // cuts off the calls that outlast stopGrace
+	cutOff := time.AfterFunc(stopGrace, server.Stop) // ends the calls that outlast stopGrace
+	defer cutOff.Stop()
 	server.GracefulStop()
 	if err := <-failed; !errors.Is(err, grpc.ErrServerStopped) {
 		return err
@@ -82,7 +83,8 @@ func reporting(log hclog.Logger) grpc.UnaryServerInterceptor {
 			log.Warn(method+" failed", "of", subject(request), "code", s.Code(), "error", s.Message())
 			return nil, s.Err()
 		}
-		if about := subject(request); about != "" && !strings.Contains(method, "Get") {
+		onlyReads := strings.Contains(method, "Get")
+		if about := subject(request); about != "" && !onlyReads {
 			log.Info(method, "of", about, "took", time.Since(began).Round(time.Millisecond))
 		}
 		return response, nil

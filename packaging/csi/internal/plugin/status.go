@@ -10,7 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 )
 
-// clientCodes lacks ErrNotFound and ErrExists: only the caller knows whether they are about the volume.
+// clientCodes maps the errors of the cluster's client to gRPC codes. It lacks ErrNotFound and ErrExists: in CSI,
+// NOT_FOUND and ALREADY_EXISTS are about the volume, and only the code that made a request knows whether they apply.
 var clientCodes = map[client.Code]codes.Code{
 	client.ErrUnavailable:     codes.Unavailable,
 	client.ErrTimeout:         codes.Unavailable,
@@ -26,7 +27,7 @@ var clientCodes = map[client.Code]codes.Code{
 	client.ErrTooLarge:        codes.ResourceExhausted,
 }
 
-// Status returns an error as a caller is to see it.
+// Status converts an error to the gRPC status that the CSI caller gets. It returns OK for nil.
 func Status(err error) *status.Status {
 	if s, ok := status.FromError(err); ok {
 		return s
@@ -40,7 +41,7 @@ func Status(err error) *status.Status {
 	return status.New(codes.Internal, err.Error())
 }
 
-// Transient tells whether the caller takes an error for "perhaps in progress", and so repeats the call.
+// Transient tells whether Kubernetes takes an error to mean "perhaps still in progress", and so repeats the call.
 func Transient(err error) bool {
 	code := Status(err).Code()
 	return code == codes.Unavailable || code == codes.Aborted || code == codes.Canceled || code == codes.DeadlineExceeded

@@ -27,15 +27,16 @@ type Request struct {
 	Claim              string // namespace/name of its PersistentVolumeClaim, if known
 }
 
-// Equal tells whether both say the same.
+// Equal tells whether p and other have the same policy and quota of files.
 func (p Parameters) Equal(other Parameters) bool {
 	return p.MaxFiles == other.MaxFiles && maps.Equal(p.Policy, other.Policy)
 }
 
 // check refuses a volume of the same name that is not what the request asks for.
 func (r Request) check(v Volume) error {
+	tooLarge := r.MaxBytes > 0 && v.Bytes > r.MaxBytes
 	switch {
-	case v.Bytes < r.MinBytes || r.MaxBytes > 0 && v.Bytes > r.MaxBytes:
+	case v.Bytes < r.MinBytes || tooLarge:
 		return status.Errorf(codes.AlreadyExists, "the volume %q exists with another capacity, %d bytes", r.Name, v.Bytes)
 	case v.Source != r.Source:
 		return status.Errorf(codes.AlreadyExists, "the volume %q exists with another source", r.Name)
@@ -56,6 +57,7 @@ func (s *Store) Create(ctx context.Context, r Request) (volume Volume, err error
 			volume, _, err = s.describe(ctx, v)
 			return cmp.Or(err, r.check(volume))
 		}
+		// The volume is being created, perhaps by an earlier request that asked for something else.
 		volume = Volume{ID: v.id, Bytes: v.Bytes, Source: v.Source, Parameters: v.Parameters}
 		if err := r.check(volume); err != nil {
 			return err
@@ -72,7 +74,7 @@ func (s *Store) Create(ctx context.Context, r Request) (volume Volume, err error
 	return volume, err
 }
 
-// findOrBegin returns a volume that is ready or being created.
+// findOrBegin returns the volume of the requested name if it is ready or being created, and otherwise begins a new one.
 func (s *Store) findOrBegin(ctx context.Context, r Request, held client.Condition) (*volumeDir, error) {
 	id := idOf(r.Name)
 	entry, exists, err := s.lookup(ctx, s.dirOf(id))
@@ -103,7 +105,7 @@ func (s *Store) findOrBegin(ctx context.Context, r Request, held client.Conditio
 
 // begin chooses the capacity, and creates the directory of the volume in the state "creating".
 func (s *Store) begin(ctx context.Context, r Request, held client.Condition) (*volumeDir, error) {
-	_, sourceBytes, err := s.content(ctx, r.Source)
+	_, sourceBytes, err := s.locateSource(ctx, r.Source)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +116,8 @@ func (s *Store) begin(ctx context.Context, r Request, held client.Condition) (*v
 	if bytes < sourceBytes {
 		return nil, status.Errorf(codes.OutOfRange, "a volume of %d bytes is smaller than its source, which has %d", bytes, sourceBytes)
 	}
-	v := &volumeDir{volumeRecord{Name: r.Name, Bytes: bytes, Source: r.Source, Parameters: r.Parameters}, idOf(r.Name), stateCreating}
+	v := &volumeDir{id: idOf(r.Name), state: stateCreating}
+	v.volumeRecord = volumeRecord{Name: r.Name, Bytes: bytes, Source: r.Source, Parameters: r.Parameters}
 	record, err := json.Marshal(v.volumeRecord)
 	if err != nil {
 		return nil, err
@@ -123,11 +126,12 @@ func (s *Store) begin(ctx context.Context, r Request, held client.Condition) (*v
 	if r.Claim != "" {
 		attributes[attrClaim] = r.Claim
 	}
-	return v, s.claim(ctx, s.dirOf(v.id), attributes, held)
+	return v, s.mkdirWithParent(ctx, s.dirOf(v.id), attributes, held)
 }
 
-// content returns the directory of a source, "" for none, and its capacity.
-func (s *Store) content(ctx context.Context, source Source) (dir string, bytes int64, err error) {
+// locateSource returns the directory that holds the data of a source, and the source's capacity. For an empty Source,
+// it returns "" and 0.
+func (s *Store) locateSource(ctx context.Context, source Source) (dir string, bytes int64, err error) {
 	switch {
 	case source.Volume != "":
 		volume, err := s.Get(ctx, source.Volume)
@@ -139,7 +143,7 @@ func (s *Store) content(ctx context.Context, source Source) (dir string, bytes i
 	return "", 0, nil
 }
 
-// provision takes a volume from any step of its creation to the end.
+// provision fills a volume, sets its quota, and marks it as ready. It can be repeated after a crash at any step.
 func (s *Store) provision(ctx context.Context, v *volumeDir, held client.Condition) error {
 	_, filled, err := s.lookup(ctx, s.dataOf(v.id))
 	if err != nil {
@@ -163,7 +167,7 @@ func (s *Store) fill(ctx context.Context, v *volumeDir, held client.Condition) e
 			return err
 		}
 	}
-	from, _, err := s.content(ctx, v.Source)
+	from, _, err := s.locateSource(ctx, v.Source)
 	if err != nil {
 		return err
 	}

@@ -4,10 +4,11 @@
 //	ROOT/volumes/ID/data   the quota; what pods see
 //	ROOT/snapshots/ID      attributes: source volume, size
 //
-// Each change is a series of steps under a lock, ordered so that the same call finishes what a crash
-// has left. The lock of a snapshot is taken before that of its volume, and nobody waits for either.
+// Each change is a series of steps under a lock. The steps are ordered so that, after a crash, repeating the call
+// finishes the change. The lock of a snapshot is taken before that of its volume. Nobody waits for a lock: a call that
+// finds one taken fails, and is retried.
 //
-// The parameter held is the condition that the lock is still held: a change that carries it fails once it is lost.
+// A parameter named held is a fencing condition: a request that carries it fails once the lock is lost.
 //
 // Errors are gRPC statuses where CSI prescribes one, and otherwise those of the client.
 package volumes

@@ -14,10 +14,10 @@ import (
 	"github.com/dfs-go/dfs-go/packaging/csi/internal/plugin"
 )
 
-// attrSnapshot holds a reservation.
+// attrSnapshot is the attribute that holds a reservation, as JSON.
 const attrSnapshot = "csi-snapshot"
 
-// Snapshot is one that has been taken.
+// Snapshot describes a snapshot that has been taken.
 type Snapshot struct {
 	ID     string
 	Volume string
@@ -36,7 +36,7 @@ type reservation struct {
 
 func (s *Store) reservationDir(id string) string { return s.snapshots + "/" + id }
 
-// reservationOf returns nil for what the driver has not made.
+// reservationOf decodes the reservation of a directory. It returns nil for an entry that the driver has not made.
 func reservationOf(entry client.Entry) *reservation {
 	r := new(reservation)
 	if !decode(entry, attrSnapshot, r) || idOf(r.Name) != entry.Name || !validID(r.Volume) {
@@ -45,6 +45,7 @@ func reservationOf(entry client.Entry) *reservation {
 	return r
 }
 
+// findReservation returns the reservation of a snapshot. It returns nil and no error if there is none.
 func (s *Store) findReservation(ctx context.Context, id string) (*reservation, error) {
 	if !validID(id) {
 		return nil, nil
@@ -56,8 +57,8 @@ func (s *Store) findReservation(ctx context.Context, id string) (*reservation, e
 	return reservationOf(entry), nil
 }
 
-// taken returns the snapshot that a reservation is for, or nil if it has not been taken.
-func (s *Store) taken(ctx context.Context, r *reservation) (*Snapshot, error) {
+// findSnapshot returns the snapshot that a reservation is for. It returns nil and no error if it has not been taken.
+func (s *Store) findSnapshot(ctx context.Context, r *reservation) (*Snapshot, error) {
 	id := idOf(r.Name)
 	entry, exists, err := s.lookup(ctx, client.SnapshotPath(s.dirOf(r.Volume), id))
 	if !exists {
@@ -73,21 +74,25 @@ func (s *Store) GetSnapshot(ctx context.Context, id string) (Snapshot, error) {
 	if r == nil {
 		return Snapshot{}, cmp.Or(err, missing)
 	}
-	snapshot, err := s.taken(ctx, r)
+	snapshot, err := s.findSnapshot(ctx, r)
 	if snapshot == nil {
 		return Snapshot{}, cmp.Or(err, missing)
 	}
 	return *snapshot, nil
 }
 
-// ListSnapshots returns those of a volume, or with "" those of all, and whether more follow.
+// ListSnapshots returns a page of the snapshots of a volume, or of all volumes if volume is "", and whether more
+// follow.
 func (s *Store) ListSnapshots(ctx context.Context, volume string, page Page) ([]Snapshot, bool, error) {
 	return list(ctx, s.cluster, s.snapshots, page, func(entry client.Entry) (*Snapshot, error) {
 		r := reservationOf(entry)
-		if r == nil || volume != "" && r.Volume != volume {
+		if r == nil {
 			return nil, nil
 		}
-		return s.taken(ctx, r)
+		if volume != "" && r.Volume != volume {
+			return nil, nil
+		}
+		return s.findSnapshot(ctx, r)
 	})
 }
 
@@ -125,7 +130,7 @@ func (s *Store) ensureSnapshot(ctx context.Context, wanted *reservation, held cl
 			return status.Errorf(codes.AlreadyExists, "the snapshot %q exists, and is of the volume %s", wanted.Name, r.Volume)
 		}
 	}
-	snapshot, err := s.taken(ctx, wanted)
+	snapshot, err := s.findSnapshot(ctx, wanted)
 	switch {
 	case err != nil:
 		return err
@@ -133,7 +138,8 @@ func (s *Store) ensureSnapshot(ctx context.Context, wanted *reservation, held cl
 		return nil
 	case snapshot != nil:
 		return status.Errorf(codes.AlreadyExists, "%s has a snapshot %q that the driver has not taken", s.dirOf(wanted.Volume), snapshot.ID)
-	case reserved: // by a call that was cut off; the volume may have grown or gone since
+	case reserved:
+		// An interrupted call has left only the reservation. Start anew, since the volume may have grown or gone.
 		if err := s.release(ctx, dir, held); err != nil {
 			return err
 		}
@@ -153,7 +159,8 @@ func (s *Store) take(ctx context.Context, r *reservation, held client.Condition)
 		return err
 	}
 	id := idOf(r.Name)
-	if err := s.claim(ctx, s.reservationDir(id), map[string]string{attrSnapshot: string(record)}, held); err != nil {
+	attributes := map[string]string{attrSnapshot: string(record)}
+	if err := s.mkdirWithParent(ctx, s.reservationDir(id), attributes, held); err != nil {
 		return err
 	}
 	err = s.cluster.TakeSnapshot(ctx, s.dirOf(r.Volume), id)
@@ -163,7 +170,9 @@ func (s *Store) take(ctx context.Context, r *reservation, held client.Condition)
 	if err == nil || plugin.Transient(err) {
 		return err
 	}
-	return cmp.Or(s.release(ctx, s.reservationDir(id), held), err)
+	// If the reservation cannot be removed, that error is returned instead, so that the caller repeats the request.
+	releaseErr := s.release(ctx, s.reservationDir(id), held)
+	return cmp.Or(releaseErr, err)
 }
 
 // release deletes the reservation in dir.

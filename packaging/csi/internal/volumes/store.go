@@ -41,17 +41,18 @@ type Store struct {
 	owner              string // of its locks
 }
 
-// New returns the store at root. Whoever meets one of its locks is told the owner.
+// New returns the store at root. The owner names this process in the error of anyone who finds one of its locks taken.
 func New(cluster Cluster, root, owner string) *Store {
 	return &Store{cluster: cluster, volumes: path.Join(root, "volumes"), snapshots: path.Join(root, "snapshots"), owner: owner}
 }
 
 const hashPrefix = "sha256-"
 
-// validID keeps what a caller names from leading to another directory.
+// validID tells whether an ID is a plain file name, so that a caller's ID cannot lead to another directory.
 var validID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$`).MatchString
 
-// idOf returns the name itself if that is a safe file name, and cannot be taken for the hash of another.
+// idOf returns the ID for the name of a volume or snapshot. That is the name itself if it is a valid ID and does not
+// look like a hash, and otherwise the hash of the name.
 func idOf(name string) string {
 	if validID(name) && !strings.HasPrefix(name, hashPrefix) {
 		return name
@@ -79,7 +80,10 @@ func (s *Store) lookup(ctx context.Context, name string) (entry client.Entry, ex
 	if errors.Is(err, client.ErrNotFound) {
 		return entry, false, nil
 	}
-	return entry, err == nil, err
+	if err != nil {
+		return entry, false, err
+	}
+	return entry, true, nil
 }
 
 // mkdir makes a directory that must not exist, with its attributes in the same step.
@@ -91,8 +95,8 @@ func (s *Store) mkdir(ctx context.Context, dir string, values map[string]string,
 	return s.cluster.MkdirWith(ctx, dir, client.MkdirOptions{Attributes: attributes, If: held})
 }
 
-// claim creates the directory of a volume or of a snapshot's reservation, and its parent if that is missing.
-func (s *Store) claim(ctx context.Context, dir string, values map[string]string, held client.Condition) error {
+// mkdirWithParent creates the directory of a volume or of a snapshot's reservation, and its parent if that is missing.
+func (s *Store) mkdirWithParent(ctx context.Context, dir string, values map[string]string, held client.Condition) error {
 	err := s.mkdir(ctx, dir, values, held)
 	if !errors.Is(err, client.ErrNotFound) {
 		return err
@@ -111,7 +115,8 @@ func (s *Store) setAttribute(ctx context.Context, dir, name, value string, held 
 	return s.cluster.SetAttributes(ctx, dir, client.AttributeChange{Set: attributes, If: held})
 }
 
-// decode reads the JSON in an attribute of a directory, and tells whether there is such.
+// decode unmarshals an attribute of a directory into record. It returns false if entry is no directory, or if the
+// attribute is missing or invalid.
 func decode(entry client.Entry, attribute string, record any) bool {
 	text, _ := entry.Attributes.Get(attribute)
 	return entry.IsDir() && json.Unmarshal([]byte(text), record) == nil
@@ -123,7 +128,8 @@ type Page struct {
 	Limit int    // 0 means all
 }
 
-// list returns a page of what read makes of the entries of a directory. Read returns nil to leave one out.
+// list returns a page of items, and whether more follow. It makes the items by calling read for the entries of dir,
+// and skips an entry for which read returns nil.
 func list[T any](ctx context.Context, cluster Cluster, dir string, page Page, read func(client.Entry) (*T, error)) (items []T, more bool, err error) {
 	for entry, err := range cluster.List(ctx, dir) {
 		if errors.Is(err, client.ErrNotFound) { // the directory is created with its first entry

@@ -17,7 +17,7 @@ const (
 	attrClaim  = "csi-claim" // namespace/name of its PersistentVolumeClaim; only for people
 )
 
-// States of a volume. Each leads only to a later one.
+// States of a volume. A volume only moves down this list.
 const (
 	stateCreating = "creating"
 	stateReady    = "ready"
@@ -36,7 +36,7 @@ type Parameters struct {
 	MaxFiles int64             `json:"max_files,omitempty"` // the quota of files; 0 for none
 }
 
-// Volume is one that is ready.
+// Volume describes a volume that is ready.
 type Volume struct {
 	ID         string
 	Bytes      int64 // its quota
@@ -66,7 +66,8 @@ func noVolume(id string) error {
 	return status.Errorf(codes.NotFound, "there is no volume %.128q, or the key has no grant on it", id)
 }
 
-// volumeDirOf returns nil for what the driver has not made, also for a copy of a volume under another name.
+// volumeDirOf decodes the directory of a volume. It returns nil for an entry that the driver has not made, including
+// a copy of a volume under another name.
 func volumeDirOf(entry client.Entry) *volumeDir {
 	v := &volumeDir{id: entry.Name}
 	if !decode(entry, attrVolume, &v.volumeRecord) || idOf(v.Name) != v.id {
@@ -76,7 +77,7 @@ func volumeDirOf(entry client.Entry) *volumeDir {
 	return v
 }
 
-// find returns nil unless the driver has made the volume.
+// find returns the directory of a volume in any state. It returns nil and no error if the driver has not made one.
 func (s *Store) find(ctx context.Context, id string) (*volumeDir, error) {
 	if !validID(id) {
 		return nil, nil
@@ -97,7 +98,8 @@ func (s *Store) describe(ctx context.Context, v *volumeDir) (Volume, client.Quot
 	return Volume{ID: v.id, Bytes: usage.Quota.Bytes, Source: v.Source, Parameters: v.Parameters}, usage.Quota, err
 }
 
-func (s *Store) ready(ctx context.Context, id string) (Volume, client.Quota, error) {
+// getWithQuota is Get that also returns the volume's whole quota.
+func (s *Store) getWithQuota(ctx context.Context, id string) (Volume, client.Quota, error) {
 	v, err := s.find(ctx, id)
 	if err != nil {
 		return Volume{}, client.Quota{}, err
@@ -110,7 +112,7 @@ func (s *Store) ready(ctx context.Context, id string) (Volume, client.Quota, err
 
 // Get returns a volume. One that is not ready is NOT_FOUND.
 func (s *Store) Get(ctx context.Context, id string) (Volume, error) {
-	volume, _, err := s.ready(ctx, id)
+	volume, _, err := s.getWithQuota(ctx, id)
 	return volume, err
 }
 
@@ -137,13 +139,13 @@ func (s *Store) List(ctx context.Context, page Page) ([]Volume, bool, error) {
 	})
 }
 
-// Expand raises the quota of a volume to at least so many bytes, and returns what it is then.
+// Expand raises the quota of a volume to bytes, unless it is larger already, and returns the resulting capacity.
 func (s *Store) Expand(ctx context.Context, id string, bytes int64) (capacity int64, err error) {
 	if !validID(id) {
 		return 0, noVolume(id)
 	}
 	err = s.locked(ctx, s.dirOf(id), func(ctx context.Context, _ client.Condition) error {
-		_, quota, err := s.ready(ctx, id)
+		_, quota, err := s.getWithQuota(ctx, id)
 		if err != nil {
 			return err
 		}
@@ -182,7 +184,7 @@ func (s *Store) Delete(ctx context.Context, id string) error {
 }
 
 // remove marks a volume as deleted, and moves its data to the trash. It also deletes the volume's directory, unless
-// snapshots or other files are left in it. Gone tells whether it did.
+// snapshots or other files are left in it. The result gone tells whether the directory was deleted.
 func (s *Store) remove(ctx context.Context, v *volumeDir, held client.Condition) (gone bool, err error) {
 	dir := s.dirOf(v.id)
 	if v.state != stateDeleted {
@@ -199,5 +201,8 @@ func (s *Store) remove(ctx context.Context, v *volumeDir, held client.Condition)
 		return false, err
 	}
 	err = s.cluster.Delete(ctx, dir, client.DeleteOptions{Permanent: true, If: held})
-	return err == nil, err
+	if err != nil {
+		return false, err
+	}
+	return true, nil
 }
