@@ -21,7 +21,7 @@ import (
 // timeout is for each request to the cluster, with its retries. It outlasts an election.
 const timeout = 20 * time.Second
 
-// URLs returns those of the NameNodes that a token names.
+// URLs returns the base URLs of the NameNodes that a token names.
 func URLs(token credential.Token) (urls []string) {
 	for _, host := range token.Hosts {
 		urls = append(urls, "https://"+host)
@@ -29,10 +29,14 @@ func URLs(token credential.Token) (urls []string) {
 	return urls
 }
 
-// Redeem returns the secret of the cluster. The token is shown only to a NameNode of its CA.
+// Redeem exchanges a join token for the secret of the cluster. It sends the token only to a NameNode whose
+// certificate comes from the CA that the token names.
 func Redeem(ctx context.Context, token credential.Token) (credential.Secret, error) {
 	pinned := &credential.TLSIdentity{Believed: []dfs.Fingerprint{token.CA}}
-	caller, err := leader.New(leader.Config{Endpoints: URLs(token), Setting: "the token", Network: network.FromContext(ctx), TLSIdentity: func() *credential.TLSIdentity { return pinned }})
+	caller, err := leader.New(leader.Config{
+		Endpoints: URLs(token), Setting: "the token", Network: network.FromContext(ctx),
+		TLSIdentity: func() *credential.TLSIdentity { return pinned },
+	})
 	if err != nil {
 		return credential.Secret{}, err
 	}
@@ -40,7 +44,8 @@ func Redeem(ctx context.Context, token credential.Token) (credential.Secret, err
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var reply protocol.RedeemReply
-	if err := caller.Do(ctx, protocol.RedeemToken, leader.Request{Body: protocol.RedeemRequest{Secret: string(token.Secret)}, Out: &reply}); err != nil {
+	request := leader.Request{Body: protocol.RedeemRequest{Secret: string(token.Secret)}, Out: &reply}
+	if err := caller.Do(ctx, protocol.RedeemToken, request); err != nil {
 		return credential.Secret{}, fmt.Errorf("this machine cannot join: %w", err)
 	}
 	return credential.ParseSecret(reply.Secret)
@@ -48,13 +53,13 @@ func Redeem(ctx context.Context, token credential.Token) (credential.Secret, err
 
 // Cluster is what a new server has to know of its cluster.
 type Cluster struct {
-	admin.Group // without a Leader if there is none, and then nothing else is known
+	admin.Group // if its Leader is nil, no leader has responded, and the fields below are empty
 	DataNodes   []admin.Node
 	Enrolled    []string // IDs that DataNodes have used
 	Encrypted   bool     // chunk traffic uses TLS
-	Addresses   []string // the setting address: names under which users reach any server
+	Addresses   []string // the cluster setting "address": names under which users reach any server
 
-	access client.Config // how Survey has reached it, for Reserve
+	clientConfig client.Config // how Survey has reached the cluster, for Reserve
 }
 
 // Survey asks the NameNodes at urls for what a new server has to know. If none responds, the Cluster is empty.
@@ -63,19 +68,21 @@ func Survey(ctx context.Context, urls []string, secrets credential.Secrets) (*Cl
 	for _, secret := range secrets.All {
 		text += secret.Text() + "\n"
 	}
-	access := client.Config{NameNodes: urls, Credential: text, Timeout: timeout, Network: network.FromContext(ctx)}
-	c, err := client.New(access)
+	clientConfig := client.Config{NameNodes: urls, Credential: text, Timeout: timeout, Network: network.FromContext(ctx)}
+	c, err := client.New(clientConfig)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	cluster, operator := &Cluster{access: access}, admin.New(c)
-	switch cluster.Group, _, err = operator.Members(ctx); {
+	operator := admin.New(c)
+	cluster := &Cluster{clientConfig: clientConfig}
+	cluster.Group, _, err = operator.Members(ctx)
+	switch {
 	case dfs.CodeOf(err) == dfs.Unavailable:
 		return cluster, ctx.Err()
 	case err != nil:
 		return nil, err
-	case !cluster.Leads() || cluster.ClusterID == "":
+	case !cluster.Leads() || cluster.ClusterID == "": // only a follower has responded, or the cluster is still forming
 		cluster.Leader = nil
 		return cluster, nil
 	}
@@ -91,7 +98,9 @@ func Survey(ctx context.Context, urls []string, secrets credential.Secrets) (*Cl
 	if err != nil {
 		return nil, err
 	}
-	cluster.Addresses = clusterconfig.Hosts(clusterconfig.Address.ValueOn("", new(health.LocalSettings), config.Settings))
+	// A new server has neither an ID nor local settings, so it gets the cluster-wide value.
+	address := clusterconfig.Address.ValueOn("", new(health.LocalSettings), config.Settings)
+	cluster.Addresses = clusterconfig.Hosts(address)
 	cluster.DataNodes, err = operator.Nodes(ctx)
 	return cluster, err
 }
@@ -99,26 +108,32 @@ func Survey(ctx context.Context, urls []string, secrets credential.Secrets) (*Cl
 // Reserve claims a name for the server at ownURL, and tells whether it has won, in case several servers join under
 // that name at the same moment. It takes an advisory lock, which expires long after the winner has registered.
 func (c *Cluster) Reserve(ctx context.Context, name dfs.NodeID, ownURL string) (bool, error) {
-	names, err := client.New(c.access)
+	locker, err := client.New(c.clientConfig)
 	if err != nil {
 		return false, err
 	}
-	defer names.Close()
+	defer locker.Close()
 	path := "/.server-names/" + string(name)
-	_, err = names.Lock(ctx, path, client.LockOptions{Owner: ownURL, TTL: time.Minute})
-	if !errors.Is(err, client.ErrLocked) {
-		return err == nil, err
+	_, err = locker.Lock(ctx, path, client.LockOptions{Owner: ownURL, TTL: time.Minute})
+	if err == nil {
+		return true, nil
 	}
-	locks, err := names.Locks(ctx, path)
-	return !slices.ContainsFunc(locks, func(l client.HeldLock) bool { return l.Path == path && l.Owner != ownURL }), err
+	if !errors.Is(err, client.ErrLocked) {
+		return false, err
+	}
+	// The lock may be this server's own, from an earlier attempt.
+	locks, err := locker.Locks(ctx, path)
+	heldByOther := func(l client.HeldLock) bool { return l.Path == path && l.Owner != ownURL }
+	return !slices.ContainsFunc(locks, heldByOther), err
 }
 
-// CheckLoopback refuses a cluster that would have loopback addresses beside others.
+// CheckLoopback refuses to let a server at host join if the cluster would then mix loopback and other addresses.
 func (c *Cluster) CheckLoopback(host string) error {
 	for _, m := range c.Members {
-		switch near := dfs.IsLoopback(m.URL); {
-		case m.URL == "" || near == dfs.IsLoopback(host): // unknown, or both alike
-		case near:
+		memberOnLoopback := dfs.IsLoopback(m.URL)
+		switch {
+		case m.URL == "" || memberOnLoopback == dfs.IsLoopback(host): // unknown, or both alike
+		case memberOnLoopback:
 			return fmt.Errorf("%s is at %s, which other machines cannot reach; restart it with another --advertise, or give this server one of loopback too", m.ID, m.URL)
 		default:
 			return fmt.Errorf("%s, at %s, could not reach this machine at %s; set --advertise to an address that all machines reach", m.ID, m.URL, host)

@@ -22,7 +22,7 @@ type Group struct {
 	Plan protocol.ServerPlan `json:"for_servers"` // empty unless the leader has responded
 }
 
-// LeaderURL returns "" unless the leader itself has described the group.
+// LeaderURL returns the leader's base URL if the leader itself has described the group, and otherwise "".
 func (g Group) LeaderURL() string {
 	if !g.Leads() {
 		return ""
@@ -30,17 +30,18 @@ func (g Group) LeaderURL() string {
 	return g.Leader.URL
 }
 
-// HasReplaced tells whether it was the leader that removed a NameNode, and no operator.
+// HasReplaced tells whether the leader has removed a NameNode from the group on its own, without an operator.
 func (g Group) HasReplaced(id dfs.NodeID) bool {
 	return slices.Contains(g.Plan.Replaced, id)
 }
 
-// Readmits tells whether an operator lets a server vote again that is kept out.
+// Readmits tells whether a server that was kept out of the group has an operator's permission to vote again.
 func (g Group) Readmits(server dfs.NodeID) bool {
 	return slices.Contains(g.Plan.Readmitted, server)
 }
 
-// ConfigVersion changes with the settings of the cluster. It is "" if they must be fetched to know.
+// ConfigVersion returns a stamp that changes whenever the settings of the cluster do. If it is "", the caller has
+// to fetch the settings to find out whether they have changed.
 func (g Group) ConfigVersion() string { return g.Plan.Config }
 
 // AskLeader returns the group as its leader describes it, or else as another NameNode does. That
@@ -58,10 +59,11 @@ func AskLeader(ctx context.Context, c *client.Client, lastLeader string) (Group,
 	if group, err := viewAt(ctx, c, found.Leader.URL); err == nil && group.Leads() {
 		return group, nil
 	}
-	// The leader has responded at another address than its own, which the next round may have corrected.
+	// The leader has responded to Members, but not at the URL that it advertises. Go without its Plan this time.
 	return Group{Group: found}, nil
 }
 
+// viewAt asks the NameNode at baseURL, and no other, for its view of the group.
 func viewAt(ctx context.Context, c *client.Client, baseURL string) (group Group, err error) {
 	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
 	defer cancel()
@@ -69,13 +71,13 @@ func viewAt(ctx context.Context, c *client.Client, baseURL string) (group Group,
 	return group, err
 }
 
-// Volunteer has a waiting NameNode added to the Raft group, unless that has limit members by now.
+// Volunteer asks the leader to add a waiting NameNode to the Raft group, unless the group already has limit members.
 func Volunteer(ctx context.Context, c *client.Client, member admin.Address, limit int) error {
 	return clientcore.Of(c).Call(ByItself(ctx), protocol.JoinCluster, leader.Request{
 		Body: protocol.JoinRequest{ID: dfs.NodeID(member.ID), RaftAddr: member.RaftAddr, URL: member.URL, Limit: limit},
 	})
 }
 
-// ByItself returns a context whose requests are marked as made by the cluster itself, and not by an operator. No
-// role may be started with that context.
+// ByItself returns a context whose requests are marked as made by the cluster itself, and not by an operator.
+// Do not start a NameNode, a DataNode or a gateway with that context: its requests would inherit the mark.
 func ByItself(ctx context.Context) context.Context { return dfs.Traced(ctx, dfs.ServerTrace) }

@@ -11,7 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// AnnounceRestart has repair wait for a DataNode that is stopping, and returns until when.
+// AnnounceRestart tells the leader that a DataNode is stopping and will be back, so that the repair of its replicas
+// is put off for the duration wait. It returns the time at which that delay ends.
 func AnnounceRestart(ctx context.Context, c *client.Client, id dfs.NodeID, wait time.Duration) (time.Time, error) {
 	request := protocol.MaintenanceRequest{ID: id, Seconds: int64(wait.Seconds()), Restart: true}
 	var reply protocol.MaintenanceReply

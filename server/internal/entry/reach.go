@@ -25,7 +25,7 @@ import (
 
 const probeTries = 3 // a busy machine may miss one
 
-// Port is one that a server needs.
+// Port is a port that a server listens on.
 type Port struct {
 	Name   string // like "the NameNode"
 	Listen string // [HOST]:PORT
@@ -38,7 +38,7 @@ func CheckFree(ctx context.Context, ports []Port) error {
 	return errors.Join(err, closeAll(listeners))
 }
 
-// listen returns what it has opened, also with an error.
+// listen opens the ports in order. Even with an error it returns the listeners opened so far, for the caller to close.
 func listen(ctx context.Context, ports []Port) (listeners []net.Listener, err error) {
 	for _, port := range ports {
 		listener, err := network.Listen(ctx, network.FromContext(ctx), port.Listen)
@@ -59,12 +59,13 @@ func closeAll(listeners []net.Listener) (err error) {
 	return err
 }
 
-// CheckReached refuses ports at which this machine, or a member of the cluster, does not reach this
-// process. For that a stand-in listens on them, and responds to probes as a NameNode would. Its random nonce, which
-// is never 0, proves that a probe has reached this very process.
+// CheckReached verifies that this machine and the members of the cluster reach this process at each Port.Dial.
+// The server does not run yet, so a stand-in listens on the ports and responds to probes as a NameNode would. Its
+// random nonce, which is never 0, proves that a probe has reached this very process.
 func CheckReached(ctx context.Context, ports []Port, secrets credential.Secrets, members []admin.Member) error {
 	self := protocol.IdentityReply{ID: "stand-in", Role: dfs.RoleNameNode, Nonce: rand.Uint64() | 1}
-	certificate, err := credential.Issuer{Secrets: secrets.All, Now: time.Now()}.Issue(credential.Identity{Role: self.Role, ID: self.ID})
+	issuer := credential.Issuer{Secrets: secrets.All, Now: time.Now()}
+	certificate, err := issuer.Issue(credential.Identity{Role: self.Role, ID: self.ID})
 	if err != nil {
 		return err
 	}
@@ -83,14 +84,20 @@ func CheckReached(ctx context.Context, ports []Port, secrets credential.Secrets,
 	defer serving.Wait()
 	defer server.Close() // and with it the listeners
 	for i, listener := range listeners {
-		if ports[i].Dial == "" { // a client that waits for S3 must not take the stand-in for it
-			_ = listener.Close() // it has shown that the port is free
+		if ports[i].Dial == "" {
+			// Opening the port has shown that it is free. Do not serve it, or a client that waits for the S3 port
+			// would take the stand-in for the gateway.
+			_ = listener.Close()
 			continue
 		}
-		serving.Go(func() { _ = server.Serve(tls.NewListener(listener, credential.ServerConfig(tlsIdentity, "http/1.1"))) })
+		secured := tls.NewListener(listener, credential.ServerConfig(tlsIdentity, "http/1.1"))
+		serving.Go(func() { _ = server.Serve(secured) })
 	}
-	own := tlsIdentity()
-	peers := peer.New(peer.Config{TLSIdentity: func() *credential.TLSIdentity { return own }, RefuseLinkLocal: true, Network: network.FromContext(ctx)})
+	clientIdentity := tlsIdentity()
+	peers := peer.New(peer.Config{
+		TLSIdentity:     func() *credential.TLSIdentity { return clientIdentity },
+		RefuseLinkLocal: true, Network: network.FromContext(ctx),
+	})
 	defer peers.Close()
 	for _, port := range ports {
 		if err := checkPort(ctx, &probe.Dialer{Peers: peers}, port, self, members); err != nil {
@@ -106,24 +113,27 @@ func checkPort(ctx context.Context, dialer *probe.Dialer, port Port, self protoc
 		return nil
 	}
 	request := protocol.ReachRequest{ID: self.ID, Role: self.Role, Nonce: self.Nonce, URL: "https://" + port.Dial}
-	if !succeeds(func() bool {
+	probeFromHere := func() bool {
 		_, problem := dialer.Dial(ctx, request.URL, probe.Want{ID: self.ID, Role: self.Role, Nonce: self.Nonce})
 		return problem == ""
-	}) {
+	}
+	if !succeedsWithRetries(probeFromHere) {
 		return errors.Join(ctx.Err(), fmt.Errorf("%s does not lead to this machine; set --advertise to a name or an address of it that all machines reach", port.Dial))
 	}
 	for _, m := range members {
-		if !succeeds(func() bool {
-			reached, told := dialer.Ask(ctx, probe.Witness{ID: dfs.NodeID(m.ID), URL: m.URL, Role: dfs.RoleNameNode}, request)
-			return reached || !told // a member that gives no result may be down, which is no failure
-		}) {
+		witness := probe.Witness{ID: dfs.NodeID(m.ID), URL: m.URL, Role: dfs.RoleNameNode}
+		probeFromMember := func() bool {
+			reached, responded := dialer.Ask(ctx, witness, request)
+			return reached || !responded // a member that gives no result may be down, which is no failure
+		}
+		if !succeedsWithRetries(probeFromMember) {
 			return fmt.Errorf("%s cannot reach this machine at %s; open that port in the firewall, or set --advertise to an address that all machines reach", m.ID, port.Dial)
 		}
 	}
 	return ctx.Err()
 }
 
-func succeeds(try func() bool) bool {
+func succeedsWithRetries(try func() bool) bool {
 	for range probeTries {
 		if try() {
 			return true
@@ -132,15 +142,16 @@ func succeeds(try func() bool) bool {
 	return false
 }
 
-// Responds tells whether a daemon of this process responds to a health check, however it is.
+// Responds tells whether the daemon at baseURL responds to a health check at all, even if it reports bad health.
 func Responds(ctx context.Context, baseURL string) bool {
 	peers := peer.New(peer.Config{Network: network.FromContext(ctx)})
 	defer peers.Close()
-	x, err := peers.Begin(ctx, peer.Request{Route: protocol.Health, To: protocol.Target{URL: baseURL}, Anybody: true})
+	request := peer.Request{Route: protocol.Health, To: protocol.Target{URL: baseURL}, Anybody: true}
+	exchange, err := peers.Begin(ctx, request)
 	if err != nil {
 		return false
 	}
-	defer x.End()
-	response, err := x.Send()
+	defer exchange.End()
+	response, err := exchange.Send()
 	return err == nil && response.Body.Close() == nil
 }

@@ -16,7 +16,7 @@ type (
 	SecretReply = protocol.SyncSecretReply
 )
 
-// SyncSecret reports to the leader.
+// SyncSecret tells the leader which secrets a server holds, and returns which it should hold.
 func SyncSecret(ctx context.Context, c *client.Client, report SecretReport) (reply SecretReply, err error) {
 	err = clientcore.Of(c).Call(ctx, protocol.SyncSecretFile, leader.Request{Body: report, Out: &reply})
 	return reply, err
