@@ -11,22 +11,24 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// identity is that of every relay. Clients accept any NameNode, and nodes that look for a certain
-// member do not take the relay at its address for it.
+// identity is in the certificate of every relay. It has the role of a NameNode, so that clients accept the relay.
+// Its ID is no member's, so that a node which dials a certain member does not mistake a relay for that member.
 var identity = credential.Identity{Role: dfs.RoleNameNode, ID: "dfs-relay"}
 
-// Issue makes the certificate of a relay, with the names, the CA and the lineage of the gateway's.
-// So it needs no leader. It is never stored, since it has the rights of a NameNode.
+// Issue makes the certificate of a relay. It copies the names, the CA and the chain to earlier CAs from the gateway's
+// certificate, so no leader has to be asked. Never store the result: it has the rights of a NameNode.
 func Issue(secrets []credential.Secret, gateway *tls.Certificate, now time.Time) (*tls.Certificate, error) {
 	leaf := gateway.Leaf
-	// The certificate of the gateway begins a day before the earlier of this clock and the cluster's.
+	// The certificate must also be valid by the cluster's clock, so infer that time from the gateway's certificate.
+	// Its validity begins a day before the earlier of the two clocks, and ends LeafLife minus a day after the later.
 	issuer := credential.Issuer{Now: now, ClusterTime: leaf.NotBefore.Add(24 * time.Hour)}
-	if leaf.NotAfter.After(now.Add(credential.LeafLife)) {
+	if leaf.NotAfter.After(now.Add(credential.LeafLife)) { // the cluster's clock is the later one
 		issuer.ClusterTime = leaf.NotAfter.Add(24*time.Hour - credential.LeafLife)
 	}
 	for _, secret := range secrets {
-		if strings.HasPrefix(string(secret.Fingerprint()), hex.EncodeToString(leaf.AuthorityKeyId)) {
-			issuer.Secrets = slices.Insert(issuer.Secrets, 0, secret)
+		signedGateway := strings.HasPrefix(string(secret.Fingerprint()), hex.EncodeToString(leaf.AuthorityKeyId))
+		if signedGateway {
+			issuer.Secrets = slices.Insert(issuer.Secrets, 0, secret) // the first secret is the one in use
 			issuer.Lineage = gateway.Certificate[1:]
 		} else {
 			issuer.Secrets = append(issuer.Secrets, secret)
@@ -39,20 +41,21 @@ func Issue(secrets []credential.Secret, gateway *tls.Certificate, now time.Time)
 	return issuer.Issue(identity, hosts...)
 }
 
-// tlsConfig shows the operator's certificate to whoever asks for one of its names, and the
-// cluster's to all others, as a NameNode does.
+// tlsConfig presents the certificate of Config.CertFile to a client that asks for one of its names, and the
+// certificate from Issue to all others, as a NameNode does.
 func (r *Relay) tlsConfig() *tls.Config {
-	native := credential.ServerConfig(func() *credential.TLSIdentity { return &credential.TLSIdentity{Certificate: r.config.Certificate()} }, "http/1.1")
+	tlsIdentity := func() *credential.TLSIdentity { return &credential.TLSIdentity{Certificate: r.config.Certificate()} }
+	native := credential.ServerConfig(tlsIdentity, "http/1.1")
 	native.MinVersion = tls.VersionTLS12 // nginx before 1.23.4 offers no more by default
-	if r.operators == nil {
+	if r.customCert == nil {
 		return native
 	}
-	forBrowsers := &tls.Config{GetCertificate: r.operators.Get, NextProtos: native.NextProtos}
+	forBrowsers := &tls.Config{GetCertificate: r.customCert.Get, NextProtos: native.NextProtos}
 	native.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		if r.operators.Covers(hello.ServerName) {
+		if r.customCert.Covers(hello.ServerName) {
 			return forBrowsers, nil
 		}
-		return nil, nil
+		return nil, nil // keeps native
 	}
 	return native
 }

@@ -1,9 +1,9 @@
-// Package relay answers on the port of the NameNode of a server that has none, so that nobody
+// Package relay serves the NameNode port on a server that runs no NameNode, so that nobody
 // needs to know which servers vote. It does one of four things with a request:
 //
-//   - One for the dashboard goes to a NameNode. The relay proves that it has the secret, so the
-//     NameNode believes what it says of the browser's connection.
-//   - A query that any NameNode can serve, such as the status or the metrics, goes to one with
+//   - A request for the dashboard is proxied to a NameNode. The relay proves that it has the cluster
+//     secret, so the NameNode trusts the relay's X-Forwarded headers about the browser's connection.
+//   - A query that any NameNode can serve, such as the status or the metrics, is proxied with
 //     the rights of the caller, and no more.
 //   - It answers /health and /ready itself.
 //   - All others get the response of a follower: a redirect to the leader.

@@ -25,6 +25,7 @@ func askForText(h http.Header) {
 	h.Del("Accept-Encoding")
 }
 
+// keepClusterGauges removes all metrics but clusterGauges from a response in the Prometheus text format.
 func keepClusterGauges(response *http.Response) error {
 	text, err := io.ReadAll(io.LimitReader(response.Body, protocol.Metrics.ResponseLimit.Bytes))
 	if err := errors.Join(err, response.Body.Close()); err != nil {

@@ -28,37 +28,37 @@ var pace = admission.Pace{Idle: 30 * time.Second, Grace: time.Minute, Rate: 16 <
 // Config is what a Relay needs of its server.
 type Config struct {
 	Certificate       func() *tls.Certificate // from Issue
-	CertFile, KeyFile string                  // the operator's; "" for none
+	CertFile, KeyFile string                  // a custom certificate, for browsers; "" for none
 	Proxies           edge.TrustedProxies
 	Members           func() []string                // base URLs of the NameNodes
-	Leader            func() string                  // one of them; "" while none is known
-	TLSIdentity       func() *credential.TLSIdentity // with the role operator, which proves the cluster secret
+	Leader            func() string                  // base URL of the leader; "" while none is known
+	TLSIdentity       func() *credential.TLSIdentity // has the role operator, which proves the cluster secret
 	Network           network.Network                // nil is TCP
 	Logger            hclog.Logger
 }
 
-// Relay runs from Open to Close.
+// Relay is the HTTP server on the NameNode port. It runs from Open to Close.
 type Relay struct {
-	config    Config
-	operators *edge.CertFiles // the operator's certificate; nil for none
-	server    *http.Server
-	lines     []*leaderLine          // kept connections to the leader
-	responded atomic.Pointer[string] // the NameNode to try first, usually the last that responded
-	ctx       context.Context        // ends with Close
-	cancel    context.CancelFunc
-	tasks     sync.WaitGroup // also the requests
-	closing   sync.Mutex     // orders the beginning of a request and the end of ctx
+	config      Config
+	customCert  *edge.CertFiles // from Config.CertFile; nil for none
+	server      *http.Server
+	leaderPools []*leaderPool          // one for each reverse proxy that forwards queries
+	preferred   atomic.Pointer[string] // the NameNode to try first, usually the last that responded
+	ctx         context.Context        // ends with Close
+	cancel      context.CancelFunc
+	tasks       sync.WaitGroup // background goroutines, and requests in progress
+	closing     sync.Mutex     // keeps a request from joining tasks after Close has cancelled ctx
 }
 
-// Open serves a listener, which it closes in any case.
+// Open starts a relay on listener, and takes ownership of the listener: it is closed by Close, or if Open fails.
 func Open(listener net.Listener, config Config) (_ *Relay, err error) {
 	r := &Relay{config: config}
 	if config.CertFile != "" {
-		if r.operators, err = edge.LoadCertFiles(config.CertFile, config.KeyFile); err != nil {
+		if r.customCert, err = edge.LoadCertFiles(config.CertFile, config.KeyFile); err != nil {
 			return nil, errors.Join(err, listener.Close())
 		}
 	}
-	r.responded.Store(new(""))
+	r.preferred.Store(new(""))
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.server = &http.Server{
 		ErrorLog:          config.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
@@ -68,8 +68,9 @@ func Open(listener net.Listener, config Config) (_ *Relay, err error) {
 	connections := admission.NewConnections(maxConnections)
 	connections.Watch(r.server)
 	listener = edge.Listen(connections.Listen(listener), r.tlsConfig())
-	if r.operators != nil {
-		r.tasks.Go(func() { r.operators.Run(r.ctx, hclog.NewNullLogger()) }) // the gateway logs about the same files
+	if r.customCert != nil {
+		// Reload the files when they change, but silently: the gateway already logs about the same files.
+		r.tasks.Go(func() { r.customCert.Run(r.ctx, hclog.NewNullLogger()) })
 	}
 	r.tasks.Go(func() {
 		if err := r.server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
@@ -86,8 +87,8 @@ func (r *Relay) Close() error {
 	r.closing.Unlock()
 	err := r.server.Close()
 	r.tasks.Wait()
-	for _, line := range r.lines {
-		line.to("")
+	for _, pool := range r.leaderPools {
+		pool.switchTo(noLeader) // closes its connections
 	}
 	return err
 }
@@ -107,7 +108,7 @@ func (r *Relay) begin() bool {
 func (r *Relay) behindProxies(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		if !r.begin() {
-			panic(http.ErrAbortHandler) // a return would be a success
+			panic(http.ErrAbortHandler) // drop the connection; a plain return would send 200 OK
 		}
 		defer r.tasks.Done()
 		request, err := r.config.Proxies.Resolve(w, request)
@@ -121,13 +122,15 @@ func (r *Relay) behindProxies(next http.Handler) http.Handler {
 
 // withPacedBody returns request with a body that must keep to pace, but may have any length.
 func withPacedBody(w http.ResponseWriter, request *http.Request) (*http.Request, error) {
-	body, err := pace.Body(w, request, math.MaxInt64-1, nil, 0)
+	const noLimit = math.MaxInt64 - 1                   // admission.Body adds 1 to its limit
+	body, err := pace.Body(w, request, noLimit, nil, 0) // charged to no memory account
 	paced := *request
 	paced.Body = io.NopCloser(&pacedBody{Body: body, w: w})
 	return &paced, err
 }
 
-// pacedBody lifts the deadline at its end, since the response may take longer.
+// pacedBody is a request body that clears the connection's read deadline at EOF. Otherwise that deadline could
+// expire, and cancel the request, while the NameNode is still responding.
 type pacedBody struct {
 	admission.Body
 	w     http.ResponseWriter
@@ -148,7 +151,8 @@ func (b *pacedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// pacedWriter bounds the time of each write. The NameNode bounds that of the whole.
+// pacedWriter holds the caller to pace during each write of a response. The clock restarts with every write, so that
+// time spent waiting for the NameNode does not count against the caller. The NameNode limits the total time.
 type pacedWriter struct {
 	http.ResponseWriter
 	response *admission.Response

@@ -15,42 +15,52 @@ import (
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
-// queries are the routes that the relay proxies, because their callers follow no redirect: monitors drop their
-// credentials at a redirect, and clients ask each address that they know.
+// queries are the routes that the relay proxies, because a redirect would not work for their callers: monitors drop
+// their credentials at a redirect, and clients expect each address that they know to respond by itself.
 var queries = []protocol.Route{
 	protocol.GetLeader, protocol.GetStatus, protocol.GetHistory, protocol.GetLoginOptions,
 	protocol.Metrics, protocol.NodeMetrics, protocol.NodeHealth,
 }
 
+// routes returns the handler that proxies, answers or redirects each request; see the package comment.
 func (r *Relay) routes() http.Handler {
-	dashboard := r.newUpstream(way{dashboard: true, operator: true})
-	asOperator, asCaller := r.newUpstream(way{operator: true}), r.newUpstream(way{})
+	dashboard := r.newUpstream(proxyMode{dashboard: true, asOperator: true})
+	asOperator := r.newUpstream(proxyMode{asOperator: true})
+	asCaller := r.newUpstream(proxyMode{})
 	mux := http.NewServeMux()
 	for _, route := range queries {
 		mux.HandleFunc(route.Method+" "+route.Pattern, func(w http.ResponseWriter, request *http.Request) {
 			local := edge.CheckLocal(request, nil) == nil
 			hasKey := request.Header[protocol.HeaderAuthorization] != nil
 			hasCertificate := request.TLS != nil && len(request.TLS.PeerCertificates) > 0
+			remotePlainHTTP := request.TLS == nil && !local
+			needsTLS := hasKey || route.Permission != protocol.Public
 			switch {
 			case request.ContentLength != 0:
 				refuse(w, request, dfs.Errorf(dfs.Invalid, "%s %s takes no body; send none", route.Method, route.Pattern))
-			case request.TLS == nil && !local && (hasKey || route.Permission != protocol.Public):
+			case remotePlainHTTP && needsTLS:
 				refuse(w, request, dfs.Errorf(dfs.Unauthenticated, "this server serves plain HTTP only on its own machine: use https://, and log in with 'dfs login'"))
 			case hasCertificate && r.isOperator(request): // the caller has the cluster secret
-				pass(asOperator, w, request)
-			case hasCertificate && !hasKey: // a node, or an operator with another secret
+				forward(asOperator, w, request)
+			case hasCertificate && !hasKey:
+				// The caller is a node, or an operator with another secret. The relay cannot pass a client
+				// certificate on, so the caller has to show it to a NameNode directly.
 				r.redirect(w, request)
 			default: // the NameNode checks the caller's key, if any
-				pass(asCaller, w, request)
+				forward(asCaller, w, request)
 			}
 		})
 	}
-	mux.HandleFunc(protocol.Health.Method+" "+protocol.Health.Pattern, func(w http.ResponseWriter, _ *http.Request) { writeHealth(w, true) })
-	mux.HandleFunc(protocol.Ready.Method+" "+protocol.Ready.Pattern, func(w http.ResponseWriter, _ *http.Request) { writeHealth(w, r.config.Leader() != "") })
+	mux.HandleFunc(protocol.Health.Method+" "+protocol.Health.Pattern, func(w http.ResponseWriter, _ *http.Request) {
+		writeHealth(w, true)
+	})
+	mux.HandleFunc(protocol.Ready.Method+" "+protocol.Ready.Pattern, func(w http.ResponseWriter, _ *http.Request) {
+		writeHealth(w, r.config.Leader() != "")
+	})
 	mux.HandleFunc("/", r.redirect)
 	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		if protocol.IsForDashboard(request) {
-			pass(dashboard, w, request)
+			forward(dashboard, w, request)
 		} else {
 			mux.ServeHTTP(w, request)
 		}
@@ -62,8 +72,8 @@ func (r *Relay) isOperator(request *http.Request) bool {
 	return err == nil
 }
 
-// pass forwards a request, and holds the caller to pace in both directions.
-func pass(upstream *httputil.ReverseProxy, w http.ResponseWriter, request *http.Request) {
+// forward proxies a request, and holds the caller to pace in both directions.
+func forward(upstream *httputil.ReverseProxy, w http.ResponseWriter, request *http.Request) {
 	if request.ContentLength != 0 {
 		var err error
 		if request, err = withPacedBody(w, request); err != nil {
@@ -74,7 +84,7 @@ func pass(upstream *httputil.ReverseProxy, w http.ResponseWriter, request *http.
 	upstream.ServeHTTP(pacedWriter{w, pace.Response(w)}, request)
 }
 
-// redirect sends a caller to the leader. While none is known it names any member, which may know better.
+// redirect sends a caller to the leader. While no leader is known, it names a random member, which may know one.
 func (r *Relay) redirect(w http.ResponseWriter, request *http.Request) {
 	members, target := r.config.Members(), r.config.Leader()
 	if len(members) == 0 {
@@ -85,15 +95,16 @@ func (r *Relay) redirect(w http.ResponseWriter, request *http.Request) {
 		target = members[rand.N(len(members))]
 	}
 	if 0 < request.ContentLength && request.ContentLength <= admission.WorthReading {
-		request = drained(w, request)
+		request = drainBody(w, request)
 	}
 	w.Header().Set(protocol.HeaderLeader, target)
 	w.Header().Set("Location", target+request.URL.RequestURI())
 	refuse(w, request, dfs.Errorf(dfs.NotLeader, "this server has no vote; ask the NameNode at %s", target))
 }
 
-// drained reads the body of a request, so that its rejection need not end the connection.
-func drained(w http.ResponseWriter, request *http.Request) *http.Request {
+// drainBody discards the body of a request, and returns a copy with ContentLength 0, so that refuse keeps the
+// connection open. If the body cannot be read, it returns the request as it is.
+func drainBody(w http.ResponseWriter, request *http.Request) *http.Request {
 	body, err := admission.Calls.Body(w, request, admission.WorthReading, nil, 0)
 	if err == nil {
 		_, err = io.Copy(io.Discard, &body)
@@ -101,9 +112,9 @@ func drained(w http.ResponseWriter, request *http.Request) *http.Request {
 	if err != nil || body.Finish(w) != nil {
 		return request
 	}
-	without := *request
-	without.ContentLength = 0
-	return &without
+	bodiless := *request
+	bodiless.ContentLength = 0
+	return &bodiless
 }
 
 func unavailable(w http.ResponseWriter) {
@@ -112,6 +123,7 @@ func unavailable(w http.ResponseWriter) {
 	protocol.WriteError(w, dfs.Errorf(dfs.Unavailable, "this server has no vote, and no NameNode responds to it"))
 }
 
+// refuse responds with err. If the request has an unread body, the connection closes after the response.
 func refuse(w http.ResponseWriter, request *http.Request, err error) {
 	if request.ContentLength != 0 {
 		admission.TurnAway(w)
