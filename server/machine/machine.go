@@ -19,9 +19,9 @@ type Machine struct {
 	Now      func() time.Time // the wall clock
 	DiskHook disk.Hook        // sees each operation on a data directory
 	LogSync  testhook.LogSync // sees each fsync of the Raft log
-	Day      time.Duration    // the length of a day for lifecycle rules; 0 for a true one
+	Day      time.Duration    // the length of a day for lifecycle rules; 0 for 24 hours
 
-	StateBytes int64 // of memory for the namespace, below what the setting memory allows; 0 to go by that
+	StateBytes int64 // caps the memory for the namespace; with 0, the cap follows from the setting "memory"
 }
 
 type contextKey struct{}
@@ -39,7 +39,7 @@ func FromContext(ctx context.Context) *Machine {
 	return m
 }
 
-// Hostname returns "" if the machine has none.
+// Hostname returns the name of the machine, or "" if it has none.
 func (m *Machine) Hostname() string {
 	if m != nil {
 		return m.Name
