@@ -21,11 +21,11 @@ import (
 // checkTimeout bounds the check of one daemon: a disk may hang.
 const checkTimeout = 30 * time.Second
 
-// Check returns what a start would refuse, except for a port or a directory that another process
-// uses now, and for what only the cluster knows. It changes nothing. Errors: *arguments.Error.
+// Check returns the error with which the daemon would refuse to start, and changes nothing. It misses a port or a
+// directory that another process is using, and problems that only the cluster knows of. Errors: *arguments.Error.
 func (d Description) Check() error {
 	checked := make(chan error, 1)
-	go func() { // on a disk that hangs, it ends with the process
+	go func() { // if a disk hangs, this goroutine is abandoned
 		checked <- cmp.Or(d.CheckRole(), checkLocal(d.Listen), CheckOverlap(d))
 	}()
 	select {
@@ -40,7 +40,7 @@ func (d Description) Check() error {
 // alone: the daemon may be running or starting.
 func checkLocal(addresses []string) error {
 	for _, address := range addresses {
-		host, _, _ := net.SplitHostPort(address) // checkListen has seen it
+		host, _, _ := net.SplitHostPort(address) // checkListen has validated the address
 		if host == "" {
 			continue
 		}
@@ -76,14 +76,16 @@ func CheckOverlap(daemons ...Description) error {
 	return nil
 }
 
-// samePort tells whether two listen addresses collide. Port 0 never does; no host collides with every host.
+// samePort tells whether two listen addresses collide. Port 0 never collides. An address without a host
+// collides with every host.
 func samePort(a, b string) bool {
 	x, errX := net.ResolveTCPAddr("tcp", a)
 	y, errY := net.ResolveTCPAddr("tcp", b)
 	if errX != nil || errY != nil || x.Port == 0 || x.Port != y.Port {
 		return false
 	}
-	return x.IP == nil || y.IP == nil || x.IP.IsUnspecified() || y.IP.IsUnspecified() || x.IP.Equal(y.IP)
+	isWildcard := func(ip net.IP) bool { return ip == nil || ip.IsUnspecified() }
+	return isWildcard(x.IP) || isWildcard(y.IP) || x.IP.Equal(y.IP)
 }
 
 // Resolve returns the absolute path of a directory without symbolic links, as far as that is known.
@@ -97,36 +99,41 @@ func Resolve(dir string) string {
 	return dir
 }
 
-// CheckAuditFile refuses an audit file that cannot be written. Its directory may be missing if the start creates
-// it, as one of the directories in created or as a parent of one.
-func CheckAuditFile(flag, name string, created ...string) error {
+// CheckAuditFile refuses an audit file that cannot be written. The daemon creates the directories createdAtStart
+// and their parents, so the file may be in one of those even if it does not exist yet.
+func CheckAuditFile(flag, name string, createdAtStart ...string) error {
 	if name == "" {
 		return nil
 	}
 	err := owner.CanUseFile(name)
-	creates := func(dir string) bool { return strings.HasPrefix(Resolve(dir)+"/", Resolve(filepath.Dir(name))+"/") }
-	if err == nil || errors.Is(err, fs.ErrNotExist) && slices.ContainsFunc(created, creates) {
+	if err == nil {
+		return nil
+	}
+	withinAuditDir := func(dir string) bool {
+		return strings.HasPrefix(Resolve(dir)+"/", Resolve(filepath.Dir(name))+"/")
+	}
+	if errors.Is(err, fs.ErrNotExist) && slices.ContainsFunc(createdAtStart, withinAuditDir) {
 		return nil
 	}
 	return fmt.Errorf("%s cannot be written: %w", flag, err)
 }
 
-// Check returns what Open would refuse without asking the cluster.
-func (f *Protocols) Check() error {
-	gateway := &f.Gateway
+// Check returns the error with which Open would fail, as far as that can be known without asking the cluster.
+func (p *Protocols) Check() error {
+	gateway := &p.Gateway
 	if gateway.CertFile != "" {
 		if _, err := edge.LoadCertFiles(gateway.CertFile, gateway.KeyFile); err != nil {
 			return err
 		}
 	}
-	if f.SFTP != "" {
-		if err := sftp.CheckHostKey(f.SFTPConfig.HostKeyFile); err != nil {
+	if p.SFTP != "" {
+		if err := sftp.CheckHostKey(p.SFTPConfig.HostKeyFile); err != nil {
 			return fmt.Errorf("--sftp-host-key must name a private SSH key without a passphrase, or a place where one can be created: %w", err)
 		}
 	}
 	// Only a cluster with a secret serves HTTPS.
 	secured := slices.ContainsFunc(gateway.Client.NameNodes, func(url string) bool { return strings.HasPrefix(url, "https:") })
-	if f.S3 != "" && secured && gateway.Client.Credential == "" {
+	if p.S3 != "" && secured && gateway.Client.Credential == "" {
 		return errors.New("--s3 needs a credential to verify signatures: give the gateway --secret-file, or a key with admin or own in DFS_KEY_FILE")
 	}
 	return CheckAuditFile("--audit-file", gateway.AuditFile)

@@ -8,9 +8,9 @@ import (
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
-// WithDashboard has a NameNode serve the dashboard. That is a client of the cluster, which
-// package namenode must not be. Replicas are those of config.OwnDataNode, or nil. The gateway is
-// that of the same server, or zero.
+// WithDashboard makes a NameNode serve the dashboard. The two are joined here because the dashboard is a client of
+// the cluster, and package namenode must not depend on the client. The arguments replicas and gateway describe the
+// DataNode (config.OwnDataNode) and the gateway of the same server; without those they are nil and zero.
 func WithDashboard(config *namenode.Config, replicas byterange.LocalOpener, gateway OwnGateway) {
 	logger := config.Logger.Named("dashboard")
 	config.Page = func(ctx context.Context, site namenode.Site) namenode.Page {
@@ -20,10 +20,11 @@ func WithDashboard(config *namenode.Config, replicas byterange.LocalOpener, gate
 	}
 }
 
-// OwnGateway is what the dashboard tells viewers who may not ask the cluster for its gateways.
+// OwnGateway describes the gateway of this server. The dashboard shows it to viewers who lack the permission to
+// list the gateways of the cluster.
 type OwnGateway struct {
 	Endpoint       string // of S3
-	OwnCertificate bool   // the operator's, in place of one from the cluster's CA
+	OwnCertificate bool   // it has a certificate from the operator, and not from the cluster's CA
 }
 
 // S3Gateway returns the fields.

@@ -21,12 +21,15 @@ With several directories, it keeps running when the disk of one fails.
 
 SIGTERM or SIGINT stops it gracefully; a second signal makes it exit immediately.`
 
-// LoadDataNode reads and checks the settings of a DataNode. Config and the flags are as for LoadNameNode.
+// LoadDataNode reads and checks the settings of a DataNode, and returns config completed with them. A host command
+// presets config with its own decisions and defaults; a separate daemon passes the zero value. The returned Flags
+// tell which settings were given, and where.
 func (c *Loader) LoadDataNode(from Source, config datanode.Config) (datanode.Config, *settings.Flags, error) {
 	var id, nameNodes, dataDirs string
 	var reserve arguments.Size
 	scrubRate := scrubRateFlag{auto: true}
-	scrubInterval, repairShare := scrubIntervalFlag{auto: true}, percentFlag(50)
+	scrubInterval := scrubIntervalFlag{auto: true}
+	repairShare := percentFlag(50)
 	f := newDaemonFlags(settings.DataNode, from, dataNodeSynopsis, "namenode", "data-dir")
 	f.StringVar(&id, "id", cmp.Or(string(config.ID), "dn1"), "`ID` in the cluster; recorded in the data directory")
 	f.StringVar(&config.Addr, "addr", cmp.Or(config.Addr, ":9000"), "`address` to serve HTTP on")
@@ -42,8 +45,8 @@ func (c *Loader) LoadDataNode(from Source, config datanode.Config) (datanode.Con
 	f.Var(&repairShare, "repair-share", "`percentage` of the time that repair, the drain of a disk and a requested scrub get beside clients, from 5% to 100%; chunks without redundancy get all")
 	f.Var(&scrubInterval, "scrub-interval", "`duration` between the starts of two scrub passes; auto is 7 days on an SSD and 30 on a hard disk; a pass that takes longer is reported as overdue")
 	f.Var(&config.Memory, "memory", "total memory `SIZE` of the process, like 512MiB; it sets the limits for requests and connections (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
-	f.access("a DataNode token ('dfs secret join') or the secret of the cluster", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
-	keyring := f.masterKey("the data directories")
+	f.addAccessFlags("a DataNode token ('dfs secret join') or the secret of the cluster", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
+	newKeyring := f.addMasterKeyFlag("the data directories")
 	if err := f.parse(c.Stdout, c.Version, "trash-keep"); err != nil { // that flag may be 0
 		return config, f.settings, err
 	}
@@ -51,7 +54,8 @@ func (c *Loader) LoadDataNode(from Source, config datanode.Config) (datanode.Con
 		config.Memory = admission.DefaultMemory()
 	}
 	config.ID = dfs.NodeID(id)
-	if config.NameNodes == nil { // else the host has set them, as with DataDirs
+	// A host command presets NameNodes and DataDirs. Only a separate daemon takes them from the flags.
+	if config.NameNodes == nil {
 		config.NameNodes = arguments.SplitList(nameNodes)
 	}
 	if config.DataDirs == nil {
@@ -59,7 +63,8 @@ func (c *Loader) LoadDataNode(from Source, config datanode.Config) (datanode.Con
 			return config, f.settings, f.settings.Locate(err)
 		}
 	}
-	config.RepairShare, config.ScrubInterval = int(repairShare), scrubInterval.interval
+	config.RepairShare = int(repairShare)
+	config.ScrubInterval = scrubInterval.interval
 	if err := cmp.Or(checkDataNodeFlags(config), scrubInterval.check()); err != nil {
 		return config, f.settings, f.settings.Locate(err)
 	}
@@ -67,14 +72,14 @@ func (c *Loader) LoadDataNode(from Source, config datanode.Config) (datanode.Con
 	config.ScrubRate, config.ScrubAuto = int64(scrubRate.rate), scrubRate.auto
 	config.Logger = c.roleLogger(from, f.settings, id, f.logLevel, f.logFormat)
 	var err error
-	if config.Keyring, err = keyring(); err != nil {
+	if config.Keyring, err = newKeyring(); err != nil {
 		return config, f.settings, err
 	}
 	config.Now, err = wallClock(config.Logger)
 	return config, f.settings, err
 }
 
-// setDataDirs reads the value of -data-dir.
+// setDataDirs parses the value of -data-dir into config.DataDirs and config.Disks.Kinds.
 func setDataDirs(config *datanode.Config, list string) error {
 	config.Disks.Kinds = make(map[string]disk.Kind)
 	for _, item := range arguments.SplitList(list) {
@@ -88,7 +93,7 @@ func setDataDirs(config *datanode.Config, list string) error {
 	return nil
 }
 
-// checkDataNodeFlags finds what is wrong with the flags, and names them.
+// checkDataNodeFlags validates the values of the flags. The error names the flag.
 func checkDataNodeFlags(config datanode.Config) error {
 	switch {
 	case len(config.NameNodes) == 0:
@@ -114,7 +119,7 @@ func checkDataNodeFlags(config datanode.Config) error {
 	)
 }
 
-// How often a DataNode may report.
+// The range of -heartbeat. shortestHeartbeat is the minimum of -scrub-interval too.
 const (
 	shortestHeartbeat = 10 * time.Millisecond
 	longestHeartbeat  = time.Minute
@@ -128,7 +133,8 @@ type scrubRateFlag struct {
 
 // Set implements flag.Value.
 func (f *scrubRateFlag) Set(text string) error {
-	if *f = (scrubRateFlag{auto: text == "auto"}); f.auto {
+	*f = scrubRateFlag{auto: text == "auto"}
+	if f.auto {
 		return nil
 	}
 	return f.rate.Set(text)
@@ -150,7 +156,8 @@ type scrubIntervalFlag struct {
 
 // Set implements flag.Value.
 func (f *scrubIntervalFlag) Set(text string) (err error) {
-	if *f = (scrubIntervalFlag{auto: text == "auto"}); !f.auto {
+	*f = scrubIntervalFlag{auto: text == "auto"}
+	if !f.auto {
 		f.interval, err = arguments.ParseDuration(text)
 	}
 	return err

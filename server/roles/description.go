@@ -13,15 +13,15 @@ import (
 	"github.com/dfs-go/dfs-go/server/roles/settings"
 )
 
-// Description is what a config file and the environment make of one daemon. Defaults are filled
-// in unless a field says otherwise.
+// Description summarises the settings that one daemon gets from a config file and the environment. Defaults are
+// filled in unless a field says otherwise.
 type Description struct {
 	Role       settings.Role `json:"role"`
 	ID         string        `json:"id,omitempty"`             // a gateway has none
-	Listen     []string      `json:"listen"`                   // [HOST]:PORT; of a NameNode HTTP, then Raft
-	URL        string        `json:"url,omitempty"`            // that others are told; "" when it is left to be guessed
-	RaftAddr   string        `json:"raft_advertise,omitempty"` // HOST:PORT that other NameNodes are told; likewise
-	NameNodes  []string      `json:"namenodes,omitempty"`      // base URLs of those that it calls, or that are its peers
+	Listen     []string      `json:"listen"`                   // [HOST]:PORT; a NameNode has two: HTTP, then Raft
+	URL        string        `json:"url,omitempty"`            // advertised base URL; "" if it is not set
+	RaftAddr   string        `json:"raft_advertise,omitempty"` // advertised Raft HOST:PORT; "" if it is not set
+	NameNodes  []string      `json:"namenodes,omitempty"`      // base URLs of its NameNodes, or of its Raft peers
 	Dirs       []string      `json:"directories,omitempty"`    // the meta-dir, or the data directories
 	BackupDir  string        `json:"backup_dir,omitempty"`
 	Reserve    int64         `json:"reserve,omitempty"` // bytes of each data disk; 0 for the default, which depends on the disk
@@ -31,8 +31,8 @@ type Description struct {
 	CheckRole func() error    `json:"-"` // the checks that are specific to the role; see Check
 }
 
-// Describe returns the separate daemons of a config file, in its order. It reads no other file, and changes
-// nothing. Errors: *arguments.Error, with file and line.
+// Describe returns a Description for each section of the config file name, in the order of the file. It reads no
+// other file, and changes nothing. Errors: *arguments.Error, with file and line.
 func (c *Loader) Describe(name string) ([]Description, error) {
 	file, err := settings.Read(name)
 	if err != nil {
@@ -41,7 +41,8 @@ func (c *Loader) Describe(name string) ([]Description, error) {
 	if err := file.RequireSection(); err != nil {
 		return nil, err
 	}
-	quiet := &Loader{Stdout: io.Discard, ClientFlags: c.ClientFlags, Logger: func(_, _, _ string) hclog.Logger { return hclog.NewNullLogger() }}
+	noLog := func(_, _, _ string) hclog.Logger { return hclog.NewNullLogger() }
+	quiet := &Loader{Stdout: io.Discard, ClientFlags: c.ClientFlags, Logger: noLog}
 	describe := map[settings.Role]func(Source) (Description, error){
 		settings.NameNode: quiet.describeNameNode, settings.DataNode: quiet.describeDataNode, settings.Gateway: quiet.describeGateway,
 	}
@@ -54,7 +55,8 @@ func (c *Loader) Describe(name string) ([]Description, error) {
 	return daemons, nil
 }
 
-// DescribeNameNode describes a configuration as it stands. The argument check finds what a start would refuse.
+// DescribeNameNode describes the NameNode of config, without filling in defaults. The function check returns the
+// error with which the NameNode would refuse to start; it becomes part of Description.CheckRole.
 func DescribeNameNode(config namenode.Config, flags *settings.Flags, check func() error) Description {
 	d := Description{
 		Role: settings.NameNode, ID: string(config.ID), Listen: []string{config.Addr, config.RaftAddr}, URL: config.Advertise, RaftAddr: config.RaftAdvertise,
@@ -78,7 +80,7 @@ func DescribeDataNode(config datanode.Config, flags *settings.Flags, check func(
 	}
 }
 
-// DescribeGateway is DescribeNameNode for a gateway. The caller adds how it finds its cluster.
+// DescribeGateway is DescribeNameNode for a gateway. The caller fills in NameNodes and SecretFile.
 func DescribeGateway(protocols *Protocols, flags *settings.Flags, check func() error) Description {
 	return Description{Role: settings.Gateway, Listen: protocols.Addresses(), Flags: flags, CheckRole: check}
 }
@@ -120,12 +122,13 @@ func (c *Loader) describeGateway(from Source) (Description, error) {
 		}
 		return g.Protocols.Check()
 	})
+	// Loader.ClientFlags has defined these two flags.
 	d.NameNodes = arguments.SplitList(set.Lookup("namenodes").Value.String())
 	d.SecretFile = cmp.Or(set.Lookup("secret-file").Value.String(), arguments.EnvOr(arguments.SecretFileVariable, ""))
 	return d, nil
 }
 
-// Addresses are those that a gateway listens on.
-func (f *Protocols) Addresses() []string {
-	return slices.DeleteFunc([]string{f.S3, f.WebDAV, f.SFTP, f.Metrics}, func(address string) bool { return address == "" })
+// Addresses returns the addresses that the gateway listens on.
+func (p *Protocols) Addresses() []string {
+	return slices.DeleteFunc([]string{p.S3, p.WebDAV, p.SFTP, p.Metrics}, func(address string) bool { return address == "" })
 }

@@ -1,6 +1,7 @@
 package roles
 
 import (
+	"cmp"
 	"flag"
 	"net"
 	"slices"
@@ -11,13 +12,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// adapt makes a flag read durations as every subcommand does, and notice a list that is
-// given twice.
-func (f *daemonFlags) adapt(one *flag.Flag) {
-	if duration, ok := arguments.AsDuration(one.Value); ok {
-		one.Value = duration
-	} else if slices.Contains(f.settings.Lists, one.Name) {
-		one.Value = &arguments.Text{Value: one.Value}
+// adapt wraps the value of a flag. A duration flag then accepts the same syntax as in every other subcommand, and a
+// list flag records whether it was given more than once.
+func (f *daemonFlags) adapt(defined *flag.Flag) {
+	if duration, ok := arguments.AsDuration(defined.Value); ok {
+		defined.Value = duration
+	} else if slices.Contains(f.settings.Lists, defined.Name) {
+		defined.Value = &arguments.Text{Value: defined.Value}
 	}
 }
 
@@ -26,11 +27,16 @@ func (f *daemonFlags) adapt(one *flag.Flag) {
 func (f *daemonFlags) checkGiven(zeroIsOff ...string) (err error) {
 	f.VisitAll(func(given *flag.Flag) {
 		setting := f.settings.Set.Lookup(given.Name)
-		getter, plain := given.Value.(flag.Getter) // any other kind has validated its value in Set
-		if err != nil || !plain || setting == nil || !setting.Changed {
+		isSet := setting != nil && setting.Changed
+		if err != nil || !isSet {
 			return
 		}
-		sign, text := 1, given.Value.String() // a value of any other type passes
+		getter, ok := given.Value.(flag.Getter)
+		if !ok {
+			return // any other kind of value has validated itself in Set
+		}
+		text := given.Value.String()
+		sign := 1 // so that a value of a type that is not listed below passes
 		switch value := getter.Get().(type) {
 		case string:
 			if strings.TrimSpace(value) == "" {
@@ -38,15 +44,13 @@ func (f *daemonFlags) checkGiven(zeroIsOff ...string) (err error) {
 			}
 			return
 		case time.Duration:
-			sign = compare(value, 0)
+			sign = cmp.Compare(value, 0)
 		case int:
-			sign = compare(value, 0)
+			sign = cmp.Compare(value, 0)
 		case uint64:
-			sign = compare(value, 0)
+			sign = cmp.Compare(value, 0)
 		case arguments.Size:
-			if sign = compare(value, 0); sign == 0 {
-				text = "0"
-			}
+			sign = cmp.Compare(value, 0)
 		}
 		switch {
 		case sign < 0:
@@ -56,16 +60,6 @@ func (f *daemonFlags) checkGiven(zeroIsOff ...string) (err error) {
 		}
 	})
 	return err
-}
-
-func compare[T int | uint64 | time.Duration | arguments.Size](a, b T) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
 }
 
 // CheckEach calls check on each value of a flag, and skips empty values. The error names the flag.
@@ -81,7 +75,7 @@ func CheckEach[T any](name string, check func(string) (T, error), values ...stri
 	return nil
 }
 
-// checkListen reads an address to listen on: with a host or without.
+// checkListen validates a listen address, [HOST]:PORT. It returns the address as well, to fit CheckEach.
 func checkListen(addr string) (string, error) {
 	_, port, err := net.SplitHostPort(addr)
 	if err == nil {

@@ -31,8 +31,8 @@ func CheckLogFormat(flag, format string) error {
 	return nil
 }
 
-// daemonFlags are the flags that both daemons have, in the classic form with
-// one dash.
+// daemonFlags is the flag set of a NameNode or a DataNode. The standard flag package parses the command line, so
+// that flags may have a single dash. Package settings works on pflag, so fill mirrors the flags into settings.Set.
 type daemonFlags struct {
 	*flag.FlagSet
 	logLevel  string
@@ -43,7 +43,8 @@ type daemonFlags struct {
 	settings  *settings.Flags // the same flags, for package settings to fill
 }
 
-// newDaemonFlags begins the flags of a daemon. Lists are those that take several values.
+// newDaemonFlags returns a flag set with the flags that both daemons have. The argument lists names the flags, to be
+// added by the caller, that take comma-separated values.
 func newDaemonFlags(role settings.Role, from Source, synopsis string, lists ...string) *daemonFlags {
 	f := &daemonFlags{FlagSet: flag.NewFlagSet(string(role), flag.ContinueOnError), from: from}
 	f.settings = &settings.Flags{Role: role, Set: pflag.NewFlagSet(string(role), pflag.ContinueOnError), Lists: lists, File: from.File}
@@ -55,17 +56,18 @@ func newDaemonFlags(role settings.Role, from Source, synopsis string, lists ...s
 	return f
 }
 
-// access adds the flags -secret-file, -insecure and -allow-link-local. The argument what describes the content of
-// the secret file, for the help.
-func (f *daemonFlags) access(what string, secretFile *string, insecure, linkLocal *bool) {
-	f.StringVar(secretFile, "secret-file", f.from.inherited(arguments.SecretFileVariable, *secretFile), "`file` with "+what+"; without it, only this machine is served; the default is $"+arguments.SecretFileVariable)
+// addAccessFlags adds -secret-file, -insecure and -allow-link-local. For the help, content says what the secret
+// file holds.
+func (f *daemonFlags) addAccessFlags(content string, secretFile *string, insecure, linkLocal *bool) {
+	f.StringVar(secretFile, "secret-file", f.from.inherited(arguments.SecretFileVariable, *secretFile), "`file` with "+content+"; without it, only this machine is served; the default is $"+arguments.SecretFileVariable)
 	f.BoolVar(insecure, "insecure", false, "give everyone on the network full access; with -secret-file, until 'dfs admin secure require'")
 	f.BoolVar(linkLocal, "allow-link-local", false, "also connect to link-local addresses, where clouds serve credentials; backups to S3 need it to use the role of the machine")
 }
 
-// masterKey adds the flag -master-key. Call the returned function after parse to get the keyring.
-func (f *daemonFlags) masterKey(what string) func() (*encryption.Keyring, error) {
-	file := f.String("master-key", "", "`file` with the key that unlocks or encrypts "+what+"; SIGHUP reloads it; the default is $"+arguments.MasterKeyVariable)
+// addMasterKeyFlag adds -master-key. For the help, protected says what the key encrypts. Call the returned function
+// after parse to get the keyring.
+func (f *daemonFlags) addMasterKeyFlag(protected string) func() (*encryption.Keyring, error) {
+	file := f.String("master-key", "", "`file` with the key that unlocks or encrypts "+protected+"; SIGHUP reloads it; the default is $"+arguments.MasterKeyVariable)
 	return func() (*encryption.Keyring, error) {
 		if *file != "" || f.from.Host != "" { // a host, such as 'dfs server', ignores the variable
 			return encryption.NewKeyring(*file), nil
@@ -76,10 +78,10 @@ func (f *daemonFlags) masterKey(what string) func() (*encryption.Keyring, error)
 }
 
 // parse reads the flags, their variables and the config file. It returns flag.ErrHelp after it has
-// printed the help or the version. Zero means "off" for those of zeroIsOff.
+// printed the help or the version. A value of zero is refused, except for the flags in zeroIsOff.
 func (f *daemonFlags) parse(stdout io.Writer, version string, zeroIsOff ...string) error {
-	help := f.help()        // now, while the flag package knows the types of the values
-	f.SetOutput(io.Discard) // what is wrong is told below
+	help := f.help()        // before adapt wraps the values, which hides their types from the flag package
+	f.SetOutput(io.Discard) // errors and the help are reported below, and not by the flag package
 	f.Usage = func() {}
 	f.VisitAll(f.adapt)
 	err := f.Parse(f.from.Args)
@@ -103,14 +105,16 @@ func (f *daemonFlags) parse(stdout io.Writer, version string, zeroIsOff ...strin
 	if err := f.from.refuseOwned(f.settings); err != nil {
 		return err
 	}
-	// Refuse a variable that is set but empty, unless the flag overrides it.
-	if f.from.inherited(arguments.SecretFileVariable, "unset") == "" && !f.settings.Set.Changed("secret-file") {
+	// The fallback is not empty, so "" means that the variable is set to the empty string.
+	emptyVariable := f.from.inherited(arguments.SecretFileVariable, "unset") == ""
+	if emptyVariable && !f.settings.Set.Changed("secret-file") {
 		return arguments.Empty("$" + arguments.SecretFileVariable) // the daemon would run without a secret
 	}
 	if dfs.CheckLogLevel(f.logLevel) != nil {
 		return f.settings.Locate(arguments.Errorf("-log-level cannot be %q: choose trace, debug, info, warn or error", f.logLevel))
 	}
-	return f.settings.Locate(cmp.Or(CheckLogFormat("-log-format", f.logFormat), f.checkGiven(zeroIsOff...)))
+	err = cmp.Or(CheckLogFormat("-log-format", f.logFormat), f.checkGiven(zeroIsOff...))
+	return f.settings.Locate(err)
 }
 
 // help lists the flags.
@@ -119,7 +123,8 @@ func (f *daemonFlags) help() string {
 	f.SetOutput(&printed)
 	f.PrintDefaults()
 	help := printed.String()
-	for _, key := range clusterconfig.Keys { // the flag package calls a type that it does not know "value"
+	// The flag package prints "value" for a type that it does not know. Put in the true type of each cluster setting.
+	for _, key := range clusterconfig.Keys {
 		help = strings.Replace(help, " -"+key.Name+" value\n", " -"+key.Name+" "+key.Flag().Type()+"\n", 1)
 	}
 	return help
@@ -127,9 +132,10 @@ func (f *daemonFlags) help() string {
 
 // fill sets the flags that are not on the command line from their variables and the config file.
 func (f *daemonFlags) fill() error {
-	f.VisitAll(func(one *flag.Flag) {
-		if one.Name != "version" {
-			f.settings.Set.AddFlag(pflag.PFlagFromGoFlag(one))
+	// Mirror the flags into settings.Set, where they share their values, and mark those of the command line.
+	f.VisitAll(func(defined *flag.Flag) {
+		if defined.Name != "version" {
+			f.settings.Set.AddFlag(pflag.PFlagFromGoFlag(defined))
 		}
 	})
 	f.Visit(func(given *flag.Flag) {

@@ -17,7 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/server/roles/settings"
 )
 
-// Connect says in a configuration which cluster a gateway serves, and with which credential.
+// Connect reads the client flags, and writes into the gateway's Config which cluster to use, and with which credential.
 type Connect func(*pflag.FlagSet, *gateway.Config) error
 
 // Gateway has the settings of a gateway.
@@ -39,7 +39,7 @@ func (c *Loader) GatewayLogger(g *Gateway) hclog.Logger {
 	return c.roleLogger(g.from, g.Settings, "gateway", g.logLevel, g.logFormat)
 }
 
-// CommonFlags defines the flags that the commands for a single protocol have too.
+// CommonFlags defines the flags that every gateway command has, whether it serves one protocol or several.
 func (g *Gateway) CommonFlags(f *pflag.FlagSet) {
 	config := &g.Protocols.Gateway
 	f.StringVar(&config.CertFile, "tls-cert", "", "`FILE` with a certificate in PEM: S3 and WebDAV then use TLS; reloaded when it changes")
@@ -93,19 +93,23 @@ func (g *Gateway) check(flags *pflag.FlagSet) (err error) {
 			err = arguments.Empty("--" + f.Name)
 		}
 	})
-	f := &g.Protocols
-	switch err = cmp.Or(err, CheckLogFormat("--log-format", g.logFormat)); {
-	case err != nil:
+	if err != nil {
 		return err
-	case f.S3+f.WebDAV+f.SFTP == "":
+	}
+	if err := CheckLogFormat("--log-format", g.logFormat); err != nil {
+		return err
+	}
+	p := &g.Protocols
+	switch {
+	case p.S3+p.WebDAV+p.SFTP == "":
 		return arguments.Errorf("no protocol is chosen: give --s3 :9100, --webdav :9101 or --sftp :9102")
-	case (f.Gateway.CertFile == "") != (f.Gateway.KeyFile == ""):
+	case (p.Gateway.CertFile == "") != (p.Gateway.KeyFile == ""):
 		return arguments.Errorf("--tls-cert and --tls-key must be given together")
 	case dfs.CheckLogLevel(g.logLevel) != nil:
 		return arguments.Errorf("--log-level cannot be %q: choose trace, debug, info, warn or error", g.logLevel)
 	}
 	flags.VisitAll(func(given *pflag.Flag) {
-		switch name := given.Name; name {
+		switch name := given.Name; name { // "listen" and "root" belong to the commands for a single protocol
 		case "s3", "webdav", "sftp", "metrics", "listen":
 			err = cmp.Or(err, CheckEach("--"+name, checkListen, given.Value.String()))
 		case "webdav-root", "sftp-root", "root":
@@ -115,38 +119,45 @@ func (g *Gateway) check(flags *pflag.FlagSet) (err error) {
 	if err != nil {
 		return err
 	}
-	f.S3Config = WithS3Settings(f.S3Config, clusterconfig.LocalValues(givenSettings(flags)))
-	if f.Gateway.TrustedProxies, err = ParseProxies("--"+TrustedProxyFlag, g.proxies); err != nil {
+	values := clusterconfig.LocalValues(givenSettings(flags))
+	p.S3Config = WithS3Settings(p.S3Config, values)
+	if p.Gateway.TrustedProxies, err = ParseProxies("--"+TrustedProxyFlag, g.proxies); err != nil {
 		return err
 	}
-	if f.SFTP != "" && f.SFTPConfig.HostKeyFile == "" {
+	if p.SFTP != "" && p.SFTPConfig.HostKeyFile == "" {
 		home, err := os.UserConfigDir()
 		if err != nil {
 			return arguments.Errorf("there is no home directory for the SFTP host key: name a file for it, see --help")
 		}
-		f.SFTPConfig.HostKeyFile = filepath.Join(home, "dfs", "sftp_host_key")
+		p.SFTPConfig.HostKeyFile = filepath.Join(home, "dfs", "sftp_host_key")
 	}
 	return nil
 }
 
-// configure sets what the command line has left open, and checks it all.
-func (g *Gateway) configure(set *pflag.FlagSet) error {
-	flags := &settings.Flags{Role: settings.Gateway, Set: pflag.NewFlagSet("gateway", pflag.ContinueOnError), Lists: []string{"namenodes", TrustedProxyFlag}, File: g.from.File}
-	g.Settings = flags
-	if set.Lookup(settings.ConfigFlag) != nil { // the commands for one protocol take flags only
-		set.VisitAll(func(f *pflag.Flag) {
-			if !slices.Contains([]string{"help", "json", "quiet", "verbose"}, f.Name) { // they change nothing of a gateway
-				flags.Set.AddFlag(f)
+// configure fills the flags that were not on the command line from variables and the config file, and then
+// validates all flags. It sets g.Settings.
+func (g *Gateway) configure(flags *pflag.FlagSet) error {
+	g.Settings = &settings.Flags{
+		Role: settings.Gateway, Set: pflag.NewFlagSet("gateway", pflag.ContinueOnError),
+		Lists: []string{"namenodes", TrustedProxyFlag}, File: g.from.File,
+	}
+	// The commands for a single protocol have no --config, and take their settings from the command line only.
+	if flags.Lookup(settings.ConfigFlag) != nil {
+		notSettings := []string{"help", "json", "quiet", "verbose"} // general flags, without effect on a gateway
+		flags.VisitAll(func(f *pflag.Flag) {
+			if !slices.Contains(notSettings, f.Name) {
+				g.Settings.Set.AddFlag(f)
 			}
 		})
-		if err := cmp.Or(flags.Fill(), g.from.refuseOwned(flags)); err != nil {
+		if err := cmp.Or(g.Settings.Fill(), g.from.refuseOwned(g.Settings)); err != nil {
 			return err
 		}
 	}
-	return flags.Locate(g.check(set))
+	return g.Settings.Locate(g.check(flags))
 }
 
-// Connect checks the parsed flags, completes them from variables and the config file, and finds the cluster.
+// Connect completes the parsed flags from variables and the config file, and validates them. It then records in
+// g.Protocols.Gateway which cluster to use.
 func (g *Gateway) Connect(set *pflag.FlagSet) error {
 	if err := g.configure(set); err != nil {
 		return err

@@ -11,29 +11,32 @@ import (
 	"github.com/dfs-go/dfs-go/server/roles/settings"
 )
 
-// localKeys returns the settings of the cluster for which the nodes of a role have a flag.
+// localKeys returns the cluster settings that the nodes of a role can also set for themselves, with a flag.
 func localKeys(role string) []*clusterconfig.Key {
 	return slices.DeleteFunc(slices.Clone(clusterconfig.Keys), func(key *clusterconfig.Key) bool { return !key.Local || key.Role != role })
 }
 
-// LocalSettings returns the settings of the cluster that were given to some roles, by flags,
-// variables or a config file.
+// LocalSettings returns the cluster settings that the given roles have set for themselves, by flags, variables or a
+// config file.
 func LocalSettings(roles ...*settings.Flags) *health.LocalSettings {
 	local := new(health.LocalSettings)
 	for _, flags := range roles {
 		local.Values = append(local.Values, givenSettings(flags.Set).Values...)
+		if !flags.Set.Changed("audit-file") {
+			continue
+		}
 		// A role that names its audit file asks for an audit log.
-		switch {
-		case !flags.Set.Changed("audit-file"):
-		case flags.Role == settings.NameNode:
+		switch flags.Role {
+		case settings.NameNode:
 			clusterconfig.Audit.Declare(local, "true")
-		case flags.Role == settings.Gateway:
+		case settings.Gateway:
 			clusterconfig.GatewayAudit.Declare(local, "true")
 		}
 	}
 	return local
 }
 
+// givenSettings returns the cluster settings among the flags that were set.
 func givenSettings(set *pflag.FlagSet) *health.LocalSettings {
 	local := new(health.LocalSettings)
 	set.VisitAll(func(flag *pflag.Flag) {

@@ -31,8 +31,9 @@ are started with the same -peers and the same secret:
 
 SIGTERM or SIGINT stops it gracefully; a second signal makes it exit immediately.`
 
-// LoadNameNode reads and checks the settings of a NameNode. Config has what a host decides, and its
-// defaults; it is empty for a separate daemon. The flags tell which settings were given, and where.
+// LoadNameNode reads and checks the settings of a NameNode, and returns config completed with them. A host command
+// presets config with its own decisions and defaults; a separate daemon passes the zero value. The returned Flags
+// tell which settings were given, and where.
 func (c *Loader) LoadNameNode(from Source, config namenode.Config) (namenode.Config, *settings.Flags, error) {
 	config.SetDefaults()
 	var id, peers, join, proxies string
@@ -56,14 +57,14 @@ func (c *Loader) LoadNameNode(from Source, config namenode.Config) (namenode.Con
 	f.DurationVar(&config.SuspectAfter, "suspect-after", config.SuspectAfter, "time without a heartbeat after which a DataNode gets no new chunks")
 	f.StringVar(&config.BackupDir, "backup-dir", "", "`directory` for backups of the namespace, preferably on another machine's disk; or s3://BUCKET/PREFIX, with endpoint and key in the usual AWS_ variables or files (default: none)")
 	f.Var(&config.Memory, "memory", "total memory `SIZE` of the process, like 512MiB; it sets the limits for requests and connections (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
-	f.access("the secret of the cluster ('dfs secret new'), which SIGHUP reloads", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
+	f.addAccessFlags("the secret of the cluster ('dfs secret new'), which SIGHUP reloads", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
 	f.BoolVar(&config.AdoptSecret, "adopt-secret", false, "replace a lost cluster secret with the one in -secret-file")
 	f.StringVar(&config.DashboardURL, "dashboard-url", "", "`URL` at which browsers reach the dashboard; needed to sign in at an identity provider")
 	f.StringVar(&config.CertFile, "tls-cert", "", "`file` with a certificate in PEM, for browsers that ask for a name in it; reloaded when it changes")
 	f.StringVar(&config.KeyFile, "tls-key", "", "`file` with the key of that certificate")
 	f.StringVar(&proxies, TrustedProxyFlag, "", TrustedProxyUsage)
 	f.StringVar(&config.AuditFile, "audit-file", "", "`file` that gets a line of JSON for each request (default: none)")
-	keyring := f.masterKey("the meta-dir, and encrypts the backups")
+	newKeyring := f.addMasterKeyFlag("the meta-dir, and encrypts the backups")
 	for _, key := range localKeys(clusterconfig.NameNode) {
 		f.Var(key.Flag(), key.Name, key.Help)
 	}
@@ -75,16 +76,18 @@ func (c *Loader) LoadNameNode(from Source, config namenode.Config) (namenode.Con
 	}
 	local := LocalSettings(f.settings)
 	config.LocalSettings = func() *health.LocalSettings { return local }
-	if err := setBackupShelf(&config); err != nil && writesBackups(&config) {
-		return config, f.settings, err
-	} else if err != nil {
-		config.BackupDir = "" // this NameNode is to write none
+	if err := setBackupShelf(&config); err != nil {
+		if writesBackups(&config) {
+			return config, f.settings, err
+		}
+		config.BackupDir = "" // backups are off, so an unusable bucket need not prevent the start
 	}
-	if config.Join = arguments.SplitList(join); join != "" && len(config.Join) == 0 { // it would found a cluster of its own
+	config.Join = arguments.SplitList(join)
+	if join != "" && len(config.Join) == 0 { // as with -join ",": the NameNode would found a cluster of its own
 		return config, f.settings, f.settings.Locate(arguments.Errorf("-join lists no NameNode"))
 	}
 	var err error
-	if config.Keyring, err = keyring(); err != nil {
+	if config.Keyring, err = newKeyring(); err != nil {
 		return config, f.settings, err
 	}
 	if config.TrustedProxies, err = ParseProxies("-"+TrustedProxyFlag, proxies); err != nil {
@@ -105,20 +108,20 @@ func (c *Loader) LoadNameNode(from Source, config namenode.Config) (namenode.Con
 	config.ID = dfs.NodeID(id)
 	config.Timing = timing
 	config.Logger = c.roleLogger(from, f.settings, id, f.logLevel, f.logFormat)
-	if err := setDay(&config); err != nil {
+	if err := shortenDayForTests(&config); err != nil {
 		return config, f.settings, err
 	}
 	config.Now, err = wallClock(config.Logger)
 	return config, f.settings, err
 }
 
-// writesBackups is false for a NameNode whose own backup-interval is 0.
+// writesBackups tells whether the NameNode's local settings leave backups on: a backup-interval of 0 turns them off.
 func writesBackups(config *namenode.Config) bool {
 	return config.LocalValues().Duration(clusterconfig.BackupInterval) > 0
 }
 
-// setBackupShelf opens the bucket, if -backup-dir names one. That is done here so that whoever
-// imports package namenode does not link the library of AWS.
+// setBackupShelf sets config.BackupShelf, the store for backups, if -backup-dir names an S3 bucket. The bucket is
+// opened here so that programs which import package namenode do not link the AWS SDK.
 func setBackupShelf(config *namenode.Config) error {
 	if !bucket.IsURL(config.BackupDir) {
 		return nil
@@ -131,7 +134,7 @@ func setBackupShelf(config *namenode.Config) error {
 	return nil
 }
 
-// checkNameNodeFlags finds what is wrong with the flags, and names them.
+// checkNameNodeFlags validates the flags, each alone and against each other. The error names the flags.
 func checkNameNodeFlags(config namenode.Config, timing cluster.Timing, id string) error {
 	err := cmp.Or(
 		CheckEach("-id", dfs.ParseNodeID, id),
@@ -171,10 +174,11 @@ const fewestSnapshotEntries = 8192
 // shortestTimeout is the shortest -heartbeat-timeout that Raft can keep to.
 const shortestTimeout = 10 * time.Millisecond
 
-// dayVariable is machine.ShortenDay for tests of real processes.
+// dayVariable sets the length of a day for lifecycle rules, in tests that run real processes.
 const dayVariable = "DFS_TEST_DAY"
 
-func setDay(config *namenode.Config) error {
+// shortenDayForTests applies machine.ShortenDay if dayVariable is set.
+func shortenDayForTests(config *namenode.Config) error {
 	text := os.Getenv(dayVariable)
 	if text == "" {
 		return nil

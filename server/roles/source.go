@@ -16,18 +16,18 @@ type Loader struct {
 	Stdout  io.Writer // gets the help and the version
 	Version string
 	Logger  func(name, level, format string) hclog.Logger // makes the log of a separate daemon
-	// ClientFlags defines the flags by which a gateway finds its cluster, and returns what reads them.
+	// ClientFlags defines the flags by which a gateway finds its cluster, and returns the function that reads them.
 	ClientFlags func(*pflag.FlagSet) Connect
 }
 
-// ServerHost is the Host of the roles of a server.
+// ServerHost is the value of Source.Host for the roles that 'dfs server' runs.
 const ServerHost = "dfs server"
 
 // Source says where the settings of a role come from, besides its variables. Each role has one
 // loader that takes it: LoadNameNode, LoadDataNode and LoadGateway.
 type Source struct {
 	Args []string       // the command line of a separate daemon
-	File *settings.File // already read; it counts before --config
+	File *settings.File // a config file that was already read; it takes precedence over --config
 
 	// Host is the command that runs the role beside others, like "dfs server"; "" for a separate
 	// daemon. It provides the logger, and decides HostedSettings and those in Owned.
@@ -36,10 +36,11 @@ type Source struct {
 	Owned  []string     // further settings that this host decides
 }
 
-// HostedSettings are those that every host decides.
+// HostedSettings are the settings that every host command decides. The user may not set them for a hosted role.
 var HostedSettings = []string{"id", "meta-dir", "data-dir", "peers", "join", "namenode", "namenodes", "cluster", "secret-file", "advertise", "raft-advertise", "insecure", "master-key"}
 
-// inherited returns a default that clients take from a variable, too. A host ignores those variables.
+// inherited returns the value of an environment variable that daemons share with clients, or fallback if it is not
+// set. A hosted role ignores these variables, and always gets fallback.
 func (from Source) inherited(variable, fallback string) string {
 	if from.Host != "" {
 		return fallback
@@ -47,7 +48,7 @@ func (from Source) inherited(variable, fallback string) string {
 	return arguments.EnvOr(variable, fallback)
 }
 
-// refuseOwned refuses the settings that the host decides.
+// refuseOwned returns an error if the user has given a setting that the host command decides.
 func (from Source) refuseOwned(flags *settings.Flags) error {
 	if from.Host == "" {
 		return nil
@@ -57,7 +58,8 @@ func (from Source) refuseOwned(flags *settings.Flags) error {
 			continue
 		}
 		advice := "remove it"
-		if from.Host == ServerHost && slices.Contains([]string{"id", "data-dir", "secret-file", "advertise", "master-key"}, name) {
+		isServerFlag := slices.Contains([]string{"id", "data-dir", "secret-file", "advertise", "master-key"}, name)
+		if from.Host == ServerHost && isServerFlag {
 			advice = "remove it, and give the server the flag --" + name
 		}
 		return flags.Locate(arguments.Errorf("-%s of the %s cannot be set, because '%s' decides it; %s", name, flags.Role, from.Host, advice))
@@ -82,8 +84,8 @@ func (c *Loader) roleLogger(from Source, flags *settings.Flags, name, level, for
 	return logger
 }
 
-// LoadGateway reads and checks the settings of a gateway that has no command line. Defaults are
-// those of its host.
+// LoadGateway reads and checks the settings of a gateway from variables and the config file; it ignores from.Args.
+// The argument defaults has the values that a host command presets.
 func (c *Loader) LoadGateway(from Source, defaults Protocols) (*Gateway, error) {
 	set := pflag.NewFlagSet("gateway", pflag.ContinueOnError)
 	g := &Gateway{connect: c.ClientFlags(set), from: from, Protocols: defaults}
