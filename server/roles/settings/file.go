@@ -30,10 +30,10 @@ const (
 // File is a config file that was read. Its keys are not validated yet.
 type File struct {
 	Name     string
-	Sections []Section // in their order, none twice; none if it has only comments
+	Sections []Section // in the order of the file, at most one for each role; empty if the file has only comments
 }
 
-// section returns that of a role, nil if there is none or no file.
+// section returns the section of a role, or nil if there is none. f may be nil.
 func (f *File) section(role Role) *Section {
 	if f == nil {
 		return nil
@@ -45,7 +45,7 @@ func (f *File) section(role Role) *Section {
 	return &f.Sections[i]
 }
 
-// RequireSection refuses a file that says nothing. Only a server can do without one.
+// RequireSection refuses a file without any section. Only 'dfs server' accepts such a file.
 func (f *File) RequireSection() error {
 	if len(f.Sections) == 0 {
 		return noSettings(f.Name)
@@ -53,19 +53,20 @@ func (f *File) RequireSection() error {
 	return nil
 }
 
-// begin is the advice for a file without a valid section.
-const begin = "begin a section with namenode:, datanode: or gateway:, and indent its settings below it"
+// sectionAdvice is the advice for a file without a valid section.
+const sectionAdvice = "begin a section with namenode:, datanode: or gateway:, and indent its settings below it"
 
 func noSettings(name string) error {
-	return arguments.Errorf("%s:1: there are no settings; %s", name, begin)
+	return arguments.Errorf("%s:1: there are no settings; %s", name, sectionAdvice)
 }
 
-// Section is what a file says to one daemon.
+// Section has the settings of one daemon in a config file.
 type Section struct {
 	Role    Role
 	entries []entry
 }
 
+// entry is one setting in a section.
 type entry struct {
 	key, value string // the items of a list are joined by commas
 	list       bool   // it was written as a YAML list
@@ -90,17 +91,22 @@ func Read(name string) (*File, error) {
 	return &File{Name: name, Sections: sections}, nil
 }
 
+// parse splits the text of a config file into sections. The name of the file is only for messages.
 func parse(name string, text []byte) (sections []Section, err error) {
 	var document, second yaml.Node
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	if err = decoder.Decode(&document); err == nil {
+	// A valid file has at most one YAML document, so one of these two calls must return io.EOF.
+	err = decoder.Decode(&document)
+	if err == nil {
 		err = decoder.Decode(&second)
 	}
 	switch {
 	case err == nil:
 		return nil, arguments.Errorf("%s:%d: a second document begins here; remove the ---", name, second.Line)
-	case !errors.Is(err, io.EOF): // EOF is the good case: there is at most one document
-		problem, place := strings.TrimPrefix(err.Error(), "yaml: "), name+": "
+	case !errors.Is(err, io.EOF):
+		// Reword "yaml: line 3: PROBLEM" as "FILE:3: PROBLEM".
+		problem := strings.TrimPrefix(err.Error(), "yaml: ")
+		place := name + ": "
 		if rest, numbered := strings.CutPrefix(problem, "line "); numbered {
 			problem, place = rest, name+":"
 		}
@@ -110,17 +116,19 @@ func parse(name string, text []byte) (sections []Section, err error) {
 	case document.Content[0].Kind != yaml.MappingNode:
 		return nil, noSettings(name)
 	}
-	for pair := range slices.Chunk(document.Content[0].Content, 2) { // key, value
-		role, place := Role(pair[0].Value), fmt.Sprintf("%s:%d", name, pair[0].Line)
+	for pair := range slices.Chunk(document.Content[0].Content, 2) {
+		key, body := pair[0], pair[1]
+		role := Role(key.Value)
+		place := fmt.Sprintf("%s:%d", name, key.Line)
 		switch {
 		case role != NameNode && role != DataNode && role != Gateway:
-			return nil, arguments.Errorf("%s: %.40q is not a daemon; %s", place, role, begin)
+			return nil, arguments.Errorf("%s: %.40q is not a daemon; %s", place, role, sectionAdvice)
 		case slices.ContainsFunc(sections, func(s Section) bool { return s.Role == role }):
 			return nil, arguments.Errorf("%s: there is a section %s already; give each %s a file of its own", place, role, role)
-		case pair[1].Kind != yaml.MappingNode && !isNull(pair[1]): // all its lines may be comments
+		case body.Kind != yaml.MappingNode && !isNull(body): // a section with only comments is null, and is allowed
 			return nil, arguments.Errorf("%s: the section %s has no settings; indent them below it, like 'log-level: info'", place, role)
 		}
-		entries, err := parseEntries(name, pair[1])
+		entries, err := parseEntries(name, body)
 		if err != nil {
 			return nil, err
 		}
@@ -129,10 +137,11 @@ func parse(name string, text []byte) (sections []Section, err error) {
 	return sections, nil
 }
 
+// parseEntries returns the settings in the body of one section.
 func parseEntries(name string, section *yaml.Node) (entries []entry, err error) {
 	for pair := range slices.Chunk(section.Content, 2) {
-		value := resolved(pair[1])
-		e := entry{key: pair[0].Value, list: value.Kind == yaml.SequenceNode, location: fmt.Sprintf("%s:%d", name, pair[0].Line)}
+		key, value := pair[0], resolved(pair[1])
+		e := entry{key: key.Value, list: value.Kind == yaml.SequenceNode, location: fmt.Sprintf("%s:%d", name, key.Line)}
 		if i := slices.IndexFunc(entries, func(other entry) bool { return other.key == e.key }); i >= 0 {
 			return nil, arguments.Errorf("%s: %.40q is set at %s already; keep one of them", e.location, e.key, entries[i].location)
 		}
@@ -144,7 +153,8 @@ func parseEntries(name string, section *yaml.Node) (entries []entry, err error) 
 		size := 0 // aliases can make a value larger than the file
 		for _, item := range items {
 			item = resolved(item)
-			switch size += len(item.Value); {
+			size += len(item.Value)
+			switch {
 			case item.Kind != yaml.ScalarNode || isNull(item):
 				return nil, arguments.Errorf("%s: %.40q needs a value, or a list of values; to use the default, leave it out", e.location, e.key)
 			case e.list && strings.Contains(item.Value, ","):
@@ -152,7 +162,7 @@ func parseEntries(name string, section *yaml.Node) (entries []entry, err error) 
 			case size > maxFile || len(entries) == maxEntries:
 				return nil, arguments.Errorf("%s: there are too many settings; is it the right file?", e.location)
 			}
-			texts = append(texts, item.Value) // as it is written: 010 and no are not YAML's to interpret
+			texts = append(texts, item.Value) // the raw text, so that YAML does not convert values like "010" or "no"
 		}
 		e.value = strings.Join(texts, ",")
 		entries = append(entries, e)

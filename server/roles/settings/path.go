@@ -14,12 +14,15 @@ import (
 
 var (
 	// pathFlag matches the flags that name a local file or directory.
-	pathFlag   = regexp.MustCompile(`-dir$|-file$|tls-cert$|tls-key$|host-key$|master-key$`)
+	pathFlag = regexp.MustCompile(`-dir$|-file$|tls-cert$|tls-key$|host-key$|master-key$`)
+	// unexpanded matches ~/x, $HOME, ${X}, $(X) and %X%.
 	unexpanded = regexp.MustCompile(`^~|\$[A-Za-z_{(]|%[A-Za-z_]+%`)
-	pattern    = regexp.MustCompile(`[*{}]|\[\w+-\w+\]`)
-	// bullet matches the marks of a list, also as a word processor writes them. YAML takes a list
-	// without a space after each dash for one text.
+	// glob matches /disk*, /disk{1,2} and /disk[1-4].
+	glob = regexp.MustCompile(`[*{}]|\[\w+-\w+\]`)
+	// bullet matches list markers, as in "-/a -/b", including the dashes and bullets of a word processor. YAML reads
+	// a list as a single string if no space follows the dashes.
 	bullet = regexp.MustCompile(`^[\p{Pd}−•*+]\s*[./~]|^[\p{Pd}−•].|\s[\p{Pd}−•*+](/|\./|~)`)
+	// joined matches several paths in one string, as in "/a /b" or "/a:/b".
 	joined = regexp.MustCompile(`[\s;:,|](/|\./|~)|[\n\r]\S`)
 )
 
@@ -36,7 +39,7 @@ func CheckPath(path string) error {
 		return fmt.Errorf("the quotes or brackets in %.200q would become part of the name; remove them", path)
 	case bullet.MatchString(path):
 		return fmt.Errorf("%.200q looks like a list or a flag, not like a path; in YAML, begin each item of a list with a plain dash and a space", path)
-	case pattern.MatchString(path):
+	case glob.MatchString(path):
 		return fmt.Errorf("patterns are not expanded in %.200q; write each path in full", path)
 	case joined.MatchString(path):
 		return fmt.Errorf("%.200q looks like several paths; where a list is allowed, separate them with commas", path)
@@ -49,9 +52,12 @@ func CheckPath(path string) error {
 // checkPaths applies CheckPath to the flags that were set.
 func (f *Flags) checkPaths() (err error) {
 	f.Set.VisitAll(func(flag *pflag.Flag) {
+		if err != nil || !flag.Changed || !pathFlag.MatchString(flag.Name) {
+			return
+		}
 		value := flag.Value.String()
 		isURL := strings.Contains(value, "://")
-		if err != nil || !flag.Changed || !pathFlag.MatchString(flag.Name) || isURL || strings.TrimSpace(value) == "" {
+		if isURL || strings.TrimSpace(value) == "" {
 			return
 		}
 		paths := []string{value}

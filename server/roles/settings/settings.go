@@ -15,7 +15,7 @@ import (
 // ConfigFlag is the name of the flag that names the file.
 const ConfigFlag = "config"
 
-// Flags are those of one daemon.
+// Flags are the flags of one daemon, together with the place where each was set.
 type Flags struct {
 	Role Role
 	// Set has the flags that are settings, and ConfigFlag. Those that stood on the command
@@ -23,11 +23,11 @@ type Flags struct {
 	Set *pflag.FlagSet
 	// Lists are the names of the flags that take values with commas between them.
 	Lists []string
-	// File, if it has a section for the role, is used in place of the one that ConfigFlag names.
+	// File, if it has a section for the role, is used in place of the file that ConfigFlag names.
 	File *File
 
-	file    string            // the name of the config file in use; "" for none
-	origins map[string]string // by flag: FILE:LINE or $VARIABLE; "" for the command line
+	fileName string            // the name of the config file in use; "" for none
+	origins  map[string]string // by flag: FILE:LINE or $VARIABLE; "" for the command line
 }
 
 // Variable returns the name of the variable of a flag: DFS_NAMENODE_META_DIR for meta-dir.
@@ -35,7 +35,8 @@ func Variable(role Role, flag string) string {
 	return strings.ToUpper("DFS_" + string(role) + "_" + strings.ReplaceAll(flag, "-", "_"))
 }
 
-// Help says the rule by an example of a flag and its value, for the help of a daemon.
+// Help returns the paragraph of a daemon's help that explains flags, variables and the config file, with the given
+// flag and value as the example.
 func Help(role Role, flag, value string) string {
 	return fmt.Sprintf(`Each setting is a flag, an environment variable, and a key in the YAML file of
 --config. The flag overrides the variable, which overrides the file:
@@ -54,7 +55,7 @@ func (f *Flags) Fill() (err error) {
 		variable := Variable(f.Role, flag.Name)
 		if flag.Changed {
 			f.origins[flag.Name] = ""
-		} else if value, there := arguments.LookupEnv(variable); there && err == nil {
+		} else if value, found := arguments.LookupEnv(variable); found && err == nil {
 			err = f.set(flag, value, "$"+variable)
 		}
 	})
@@ -66,28 +67,28 @@ func (f *Flags) Fill() (err error) {
 		return err
 	}
 	for _, e := range entries {
-		if err := f.take(e); err != nil {
+		if err := f.applyEntry(e); err != nil {
 			return err
 		}
 	}
 	return f.checkPaths()
 }
 
-// entries returns what the config file says to this role.
+// entries returns the settings of this role in the config file, and records the name of that file in f.fileName.
 func (f *Flags) entries() ([]entry, error) {
 	if section := f.File.section(f.Role); section != nil {
-		f.file = f.File.Name
+		f.fileName = f.File.Name
 		return section.entries, nil
 	}
 	config := f.Set.Lookup(ConfigFlag)
 	if !config.Changed {
 		return nil, nil
 	}
-	f.file = config.Value.String()
-	if f.file == "" {
+	f.fileName = config.Value.String()
+	if f.fileName == "" {
 		return nil, f.Locate(arguments.Empty("-" + ConfigFlag))
 	}
-	file, err := Read(f.file)
+	file, err := Read(f.fileName)
 	if err != nil {
 		return nil, err
 	}
@@ -96,13 +97,13 @@ func (f *Flags) entries() ([]entry, error) {
 	}
 	section := file.section(f.Role)
 	if section == nil {
-		return nil, arguments.Errorf("%s: there is no section %s; add one, or name the file that has it", f.file, f.Role)
+		return nil, arguments.Errorf("%s: there is no section %s; add one, or name the file that has it", f.fileName, f.Role)
 	}
 	return section.entries, nil
 }
 
-// take sets the flag of one entry of the config file.
-func (f *Flags) take(e entry) error {
+// applyEntry sets the flag of one entry of the config file.
+func (f *Flags) applyEntry(e entry) error {
 	flag := f.Set.Lookup(e.key)
 	switch {
 	case e.key == ConfigFlag:
@@ -117,13 +118,19 @@ func (f *Flags) take(e entry) error {
 	return f.set(flag, e.value, e.location)
 }
 
-// suggestion names the flags that are spelt almost like a key.
+// suggestion returns a "did you mean" sentence with the flags that are spelt almost like key, or "" if there are none.
 func (f *Flags) suggestion(key string) string {
-	plain := strings.NewReplacer("-", "", "_", "")
-	key = plain.Replace(strings.ToLower(key))
+	const minLength = 3 // a shorter text would match too much
+	noSeparators := strings.NewReplacer("-", "", "_", "")
+	key = noSeparators.Replace(strings.ToLower(key))
+	if len(key) < minLength {
+		return ""
+	}
 	var near []string
 	f.Set.VisitAll(func(flag *pflag.Flag) {
-		if name := plain.Replace(flag.Name); len(key) > 2 && (strings.Contains(name, key) || len(name) > 2 && strings.HasPrefix(key, name)) {
+		name := noSeparators.Replace(flag.Name)
+		startsWithName := len(name) >= minLength && strings.HasPrefix(key, name)
+		if startsWithName || strings.Contains(name, key) {
 			near = append(near, flag.Name)
 		}
 	})
@@ -133,6 +140,7 @@ func (f *Flags) suggestion(key string) string {
 	return "did you mean " + strings.Join(near, " or ") + "? "
 }
 
+// set gives a flag its value, marks it as Changed, and records its origin, which is FILE:LINE or $VARIABLE.
 func (f *Flags) set(flag *pflag.Flag, value, origin string) error {
 	if err := flag.Value.Set(value); err != nil {
 		advice := err.Error()
@@ -144,44 +152,48 @@ func (f *Flags) set(flag *pflag.Flag, value, origin string) error {
 		}
 		return arguments.Errorf("%s: %s cannot have this value: %s", origin, flag.Name, advice)
 	}
-	flag.Changed, f.origins[flag.Name] = true, origin
+	flag.Changed = true
+	f.origins[flag.Name] = origin
 	return nil
 }
 
-// Locate prefixes an error with the place where the bad setting was written: the FILE:LINE or the variable of the
-// first flag that the message names and that was set, or else the config file. Nil stays nil; any other error
-// becomes an *arguments.Error.
-func (f *Flags) Locate(complaint error) error {
-	if complaint == nil {
+// Locate prefixes an error with the place where the bad setting was written. It finds the first flag in the message
+// that was set, and uses that flag's FILE:LINE or variable; a flag from the command line gets no prefix. Without such
+// a flag, the prefix is the config file, if any. Nil stays nil; any other error becomes an *arguments.Error.
+func (f *Flags) Locate(err error) error {
+	if err == nil {
 		return nil
 	}
-	place := f.file
-	for _, named := range regexp.MustCompile(`(?:^| )--?([a-z0-9-]+)`).FindAllStringSubmatch(complaint.Error(), -1) {
-		if origin, set := f.origins[named[1]]; set {
+	place := f.fileName
+	flagName := regexp.MustCompile(`(?:^| )--?([a-z0-9-]+)`)
+	for _, match := range flagName.FindAllStringSubmatch(err.Error(), -1) {
+		if origin, wasSet := f.origins[match[1]]; wasSet {
 			place = origin
 			break
 		}
 	}
 	if place == "" {
-		return arguments.Errorf("%s", complaint)
+		return arguments.Errorf("%s", err)
 	}
-	return arguments.Errorf("%s: %s", place, complaint)
+	return arguments.Errorf("%s: %s", place, err)
 }
 
-// Strays returns the variables that begin like those of this daemon and belong to no flag. They
-// are not refused: Kubernetes makes such names for a service that is called like a daemon.
+// Strays returns the environment variables that have this daemon's prefix but belong to no flag. They are not
+// refused, because Kubernetes sets such variables, like DFS_NAMENODE_PORT, for a Service named dfs-namenode.
 func (f *Flags) Strays() (names []string) {
 	known := make(map[string]bool)
 	f.Set.VisitAll(func(flag *pflag.Flag) { known[Variable(f.Role, flag.Name)] = true })
+	prefix := Variable(f.Role, "")
 	for _, variable := range os.Environ() {
-		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, Variable(f.Role, "")) && !known[name] {
+		name, _, _ := strings.Cut(variable, "=")
+		if strings.HasPrefix(name, prefix) && !known[name] {
 			names = append(names, name)
 		}
 	}
 	return names
 }
 
-// Repeated returns the lists that stood on the command line more than once. Only the last value
+// Repeated returns the list flags that stood on the command line more than once. Only the last value
 // counts, so that a wrapper script can set a default.
 func (f *Flags) Repeated() (names []string) {
 	f.Set.VisitAll(func(flag *pflag.Flag) {
