@@ -12,34 +12,38 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 )
 
-// A meta-dir is set aside and deleted when its vote moves, so the audit log lives beside it. Up to
-// version 0.8.0 it was in the meta-dir.
+// When a server loses its vote, its meta-dir is renamed to meta.old-TIME and later deleted. The audit log must
+// survive that, so it lives beside the meta-dir. A directory from version 0.8.0 or earlier has it inside.
 
-// RescueAuditLogs moves the audit logs out of meta/, and out of the meta-dirs that were set aside.
-// Configured is the audit-file of the NameNode, or "". The NameNode must not run.
-func (d *Dir) RescueAuditLogs(configured string) error {
+// RescueAuditLogs moves the audit logs from meta/ and from each meta.old-TIME/ into the server's directory.
+// auditFile is the NameNode's setting audit-file, or "". The NameNode must not be running.
+func (d *Dir) RescueAuditLogs(auditFile string) error {
 	entries, err := os.ReadDir(d.Path)
 	if err != nil {
 		return err
 	}
 	var failures error
 	for _, e := range entries {
-		suffix, isMeta := strings.CutPrefix(e.Name(), Meta) // "" for meta/, ".old-TIME" for one that was set aside
-		if !isMeta || suffix != "" && !strings.HasPrefix(suffix, ".old-") {
+		suffix, hasPrefix := strings.CutPrefix(e.Name(), Meta)
+		isCurrent := hasPrefix && suffix == ""
+		isOld := hasPrefix && strings.HasPrefix(suffix, ".old-")
+		if !isCurrent && !isOld {
 			continue
 		}
-		failures = errors.Join(failures, d.rescue(d.File(e.Name()), Audit, suffix))
-		if suffix != "" && filepath.Dir(configured) == d.File(Meta) {
-			failures = errors.Join(failures, d.rescue(d.File(e.Name()), filepath.Base(configured), suffix))
+		metaDir := d.File(e.Name())
+		failures = errors.Join(failures, d.rescue(metaDir, Audit, suffix))
+		// The operator may have put audit-file inside meta/. There it stays in use, so rescue only the old ones.
+		if isOld && filepath.Dir(auditFile) == d.File(Meta) {
+			failures = errors.Join(failures, d.rescue(metaDir, filepath.Base(auditFile), suffix))
 		}
 	}
 	return failures
 }
 
-// rescue moves a log and its rotated files from a directory into d, with a suffix to their names.
-// It replaces no file.
-func (d *Dir) rescue(from, log, suffix string) error {
-	entries, err := os.ReadDir(from)
+// rescue moves the log logName and its rotated files from metaDir into d, and appends suffix to their names.
+// It replaces no file: a name that is taken gets a number.
+func (d *Dir) rescue(metaDir, logName, suffix string) error {
+	entries, err := os.ReadDir(metaDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -47,14 +51,15 @@ func (d *Dir) rescue(from, log, suffix string) error {
 		return err
 	}
 	for _, e := range entries {
-		if !e.Type().IsRegular() || e.Name() != log && !strings.HasPrefix(e.Name(), log+".") {
+		isLog := e.Name() == logName || strings.HasPrefix(e.Name(), logName+".")
+		if !isLog || !e.Type().IsRegular() {
 			continue
 		}
 		target := d.File(e.Name() + suffix)
 		for n := 1; exists(target); n++ {
 			target = d.File(fmt.Sprintf("%s%s.old-%d", e.Name(), suffix, n))
 		}
-		if err := move(filepath.Join(from, e.Name()), target); err != nil {
+		if err := move(filepath.Join(metaDir, e.Name()), target); err != nil {
 			return err
 		}
 	}
@@ -87,10 +92,10 @@ func move(source, target string) error {
 	return durable.Remove(source)
 }
 
-// LinkAuditLog makes meta/audit.log lead to the audit log, for those who read it there.
+// LinkAuditLog makes meta/audit.log a symbolic link to the audit log, for readers that look for it in the meta-dir.
 func (d *Dir) LinkAuditLog() error {
 	target := filepath.Join("..", Audit)
-	if info, err := os.Lstat(d.File(Meta)); err == nil && !info.IsDir() { // it is a link, so its parent is elsewhere
+	if info, err := os.Lstat(d.File(Meta)); err == nil && !info.IsDir() { // meta is a link, so ".." leads elsewhere
 		target = d.File(Audit)
 	}
 	link := filepath.Join(d.File(Meta), Audit)

@@ -20,10 +20,14 @@ import (
 )
 
 const (
-	backupShare = 20 // the backups take a twentieth of their disk at most, or else only the newest stays
-	// raftSpace stays free for the Raft log, besides space for two snapshots, each as large as an uncompressed
-	// backup. It is below the reserve of a DataNode, so a disk that is full of chunks still takes backups.
+	backupShare = 20 // old backups are deleted while all together take more than 1/backupShare of their disk
+	// raftSpace is the space that backups leave free for the Raft log. It is less than a DataNode leaves free, so a
+	// disk that is full of chunks still takes backups.
 	raftSpace = 64 << 20
+
+	// Arguments of prune.
+	newestByModTime     = "" // no backup was just written, so the modification times tell which is the newest
+	unknownSnapshotSize = 0
 )
 
 // boundedShelf is a backup.Shelf, a place for backups, on the disk of the meta-dir. It deletes old backups, and
@@ -33,24 +37,27 @@ type boundedShelf struct {
 	space func(dir string) (free, size int64, err error)
 }
 
-// BackupShelf returns backups/.
+// BackupShelf returns the directory backups/ as a place for backups that does not fill its disk.
 func (d *Dir) BackupShelf() backup.Shelf {
 	return boundedShelf{backup.Directory(d.File(Backups)), diskSpace}
 }
 
-// OutdatedBackups is where in a directory of backups those of a former voter are. A restore does not look there.
+// OutdatedBackups is the subdirectory that holds the backups of former voters. A restore does not look there.
 const OutdatedBackups = "outdated"
 
-// RetireBackups moves the backups of one NameNode out of the way of a restore, and returns how many
-// there were. Other NameNodes may share the directory.
+// RetireBackups moves the backups of one NameNode from dir into its subdirectory OutdatedBackups, and returns how
+// many there were. It leaves the backups of other NameNodes, which may share dir.
 func RetireBackups(dir string, cluster dfs.ClusterID, id dfs.NodeID) (moved int, err error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !backup.IsNameOf(e.Name(), cluster, id) })
-	if err != nil || len(entries) == 0 {
+	if err != nil {
 		return 0, err
+	}
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !backup.IsNameOf(e.Name(), cluster, id) })
+	if len(entries) == 0 {
+		return 0, nil
 	}
 	outdated := filepath.Join(dir, OutdatedBackups)
 	if err := os.MkdirAll(outdated, 0o700); err != nil {
@@ -70,46 +77,56 @@ func diskSpace(dir string) (free, size int64, err error) {
 	return int64(space.Bavail) * int64(space.Bsize), int64(space.Blocks) * int64(space.Bsize), err
 }
 
-// Put is part of backup.Shelf. It fails rather than fill the disk.
+// Put stores a backup, as backup.Shelf requires, but fails rather than fill the disk. It prunes old backups three
+// times: before it creates the file, when the first write reveals the size of a snapshot, and once the new backup
+// is complete.
 func (s boundedShelf) Put(ctx context.Context, name string, write func(io.Writer) error, check func(io.Reader) error) error {
-	var snapshot int64
-	bounded := &boundedWriter{freeSpace: func(first []byte) (int64, error) {
-		if header, err := backup.ReadHeader(bytes.NewReader(first)); err == nil { // an encrypted one does not tell
-			snapshot = header.FilesSize + header.NodesSize
-		}
-		return s.prune(ctx, "", snapshot)
-	}}
-	if _, err := s.prune(ctx, "", 0); err != nil { // even an empty file needs free space
+	if _, err := s.prune(ctx, newestByModTime, unknownSnapshotSize); err != nil { // even an empty file needs free space
 		return err
 	}
-	err := s.Directory.Put(ctx, name, func(w io.Writer) error {
+	var snapshotSize int64 = unknownSnapshotSize
+	bounded := &boundedWriter{findLimit: func(firstWrite []byte) (int64, error) {
+		// The header of an encrypted backup cannot be read here, so its snapshot size stays unknown.
+		if header, err := backup.ReadHeader(bytes.NewReader(firstWrite)); err == nil {
+			snapshotSize = header.FilesSize + header.NodesSize
+		}
+		return s.prune(ctx, newestByModTime, snapshotSize)
+	}}
+	writeBounded := func(w io.Writer) error {
 		bounded.w = w
 		return write(bounded)
-	}, check)
-	if err != nil {
+	}
+	if err := s.Directory.Put(ctx, name, writeBounded, check); err != nil {
 		return err
 	}
-	_, err = s.prune(ctx, name, snapshot)
+	_, err := s.prune(ctx, name, snapshotSize)
 	return err
 }
 
 // prune removes the oldest backups until the rest fit into their share of the disk, and there is free space for a
-// backup of twice the size of the newest. The newest backup always stays. It returns how large the next backup may
-// be. Snapshot is the size of a Raft snapshot in bytes, or 0 if that is not known.
-func (s boundedShelf) prune(ctx context.Context, newest string, snapshot int64) (freeSpace int64, err error) {
+// backup of twice the size of the newest. The newest backup, which the caller may name, always stays. prune returns
+// how large the next backup may be. snapshotSize is the size of a Raft snapshot in bytes.
+func (s boundedShelf) prune(ctx context.Context, newest string, snapshotSize int64) (limit int64, err error) {
 	files, total, err := s.files(ctx, newest)
 	if err != nil {
 		return 0, err
 	}
-	free, size, err := s.space(string(s.Directory))
+	free, diskSize, err := s.space(string(s.Directory))
 	if err != nil {
 		return 0, err
 	}
 	for {
-		// A backup may take a third of the usable space, and must leave space for two snapshots.
-		freeSpace = max(min((free-raftSpace)/3, free-raftSpace-2*snapshot), 0)
-		if len(files) <= 1 || total <= size/backupShare && freeSpace >= 2*files[len(files)-1].Size() {
-			return freeSpace, nil
+		// A backup must leave space for two snapshots. A snapshot is as large as an uncompressed backup, so a backup
+		// may take a third of the usable space at most, and less if the snapshots are known to be larger.
+		usable := free - raftSpace
+		limit = max(min(usable/3, usable-2*snapshotSize), 0)
+		if len(files) <= 1 {
+			return limit, nil
+		}
+		withinShare := total <= diskSize/backupShare
+		nextFits := limit >= 2*files[len(files)-1].Size()
+		if withinShare && nextFits {
+			return limit, nil
 		}
 		if err := s.Remove(ctx, files[0].Name()); err != nil {
 			return 0, err
@@ -120,8 +137,8 @@ func (s boundedShelf) prune(ctx context.Context, newest string, snapshot int64) 
 	}
 }
 
-// files returns the backups, the oldest first, and their total size. The one called newest comes
-// last, whatever the clock has said.
+// files returns the backups, the oldest first, and their total size. The backup whose name is in newest
+// comes last even if its modification time is older, because the clock may have been set back.
 func (s boundedShelf) files(ctx context.Context, newest string) (files []fs.FileInfo, total int64, err error) {
 	names, err := s.List(ctx, "")
 	if err != nil {
@@ -153,13 +170,13 @@ func (s boundedShelf) files(ctx context.Context, newest string) (files []fs.File
 // boundedWriter fails once more than limit bytes are written to it.
 type boundedWriter struct {
 	w              io.Writer
-	freeSpace      func(first []byte) (int64, error) // called with the first write; returns limit
+	findLimit      func(firstWrite []byte) (int64, error) // called with the first write, to set limit
 	written, limit int64
 }
 
 func (b *boundedWriter) Write(p []byte) (_ int, err error) {
 	if b.written == 0 {
-		if b.limit, err = b.freeSpace(p); err != nil {
+		if b.limit, err = b.findLimit(p); err != nil {
 			return 0, err
 		}
 	}

@@ -22,17 +22,17 @@ import (
 // and the Raft log needs some.
 const minFree = 256 << 20
 
-// Dir is a directory that this process has locked, unless it comes from Inspect.
+// Dir is the directory of a server. Open returns it locked, and Inspect without the lock.
 type Dir struct {
 	Path    string              // absolute
-	Keyring *encryption.Keyring // encrypts new directories; at first one without a master key
+	Keyring *encryption.Keyring // encrypts new directories; it has no master key until the caller replaces it
 
 	lock    *os.File // the directory itself, with flock
 	created []string // for Undo: new directories, the outermost first
 	written []string // for Undo: new files
 }
 
-// Open locks a directory. With create it makes one that is missing. Otherwise it changes nothing.
+// Open locks the directory of a server. If create is set, it makes a missing directory; otherwise it changes nothing.
 func Open(path string, create bool) (*Dir, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -46,11 +46,11 @@ func Open(path string, create bool) (*Dir, error) {
 		if err := d.checkFirstStart(); err != nil {
 			return nil, err
 		}
-		err = d.mkdirAll(path)
+		if err := d.mkdirAll(path); err != nil {
+			return nil, errors.Join(unusable(path, err), d.Undo())
+		}
 	}
-	if err == nil {
-		d.lock, err = os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY, 0)
-	}
+	d.lock, err = os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY, 0)
 	if err != nil {
 		return nil, errors.Join(unusable(path, err), d.Undo())
 	}
@@ -63,8 +63,8 @@ func Open(path string, create bool) (*Dir, error) {
 	return d, nil
 }
 
-// Inspect returns a directory, given by its absolute path, that is only to be read. A server may be
-// running in it.
+// Inspect returns the Dir at an absolute path without locking it, for callers that only read it, or change the flags
+// for the next start. A server may be running in it.
 func Inspect(path string) *Dir { return &Dir{Path: path, Keyring: new(encryption.Keyring)} }
 
 // IsServer tells whether a server has completed its setup in a directory.
@@ -73,7 +73,8 @@ func IsServer(path string) bool {
 	return err == nil
 }
 
-// checkFirstStart keeps a new server off the system disk while the disk of its directory is not mounted.
+// checkFirstStart refuses to set up a new server while the disk that is meant for its directory is not mounted.
+// The server would otherwise end up on the system disk.
 func (d *Dir) checkFirstStart() error {
 	if IsServer(d.Path) {
 		return nil
@@ -88,14 +89,15 @@ func checkMounted(dir string) error {
 	return nil
 }
 
+// unusable returns the error that dir cannot be used. It strips the path from cause, since the message names dir.
 func unusable(dir string, cause error) error {
-	if path, ok := errors.AsType[*fs.PathError](cause); ok {
-		cause = path.Err
+	if pathErr, ok := errors.AsType[*fs.PathError](cause); ok {
+		cause = pathErr.Err
 	}
 	return fmt.Errorf("the directory %s cannot be used: %w", dir, cause)
 }
 
-// unwritable is unusable for a new directory, which root may have to create for the server's user.
+// unwritable is like unusable, but if permission is denied, it adds how root can create dir for the server's user.
 func unwritable(dir string, cause error) error {
 	err := unusable(dir, cause)
 	if !errors.Is(cause, fs.ErrPermission) {
@@ -110,15 +112,16 @@ func (d *Dir) Close() error { return owner.UnlockAndClose(d.lock) }
 // File returns the path of a name in the directory.
 func (d *Dir) File(name string) string { return filepath.Join(d.Path, name) }
 
+// mkdirAll makes a directory and its missing parents durably, and records them for Undo.
 func (d *Dir) mkdirAll(path string) error {
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-		return err
+		return err // nil if path exists
 	}
 	if err := d.mkdirAll(filepath.Dir(path)); err != nil {
 		return err
 	}
-	if err := os.Mkdir(path, 0o700); errors.Is(err, fs.ErrExist) { // a server beside this one shares a parent
-		return nil
+	if err := os.Mkdir(path, 0o700); errors.Is(err, fs.ErrExist) {
+		return nil // another server, which shares this parent directory, has just made it
 	} else if err != nil {
 		return err
 	}
@@ -135,7 +138,8 @@ func (d *Dir) Prepare(dir string) error {
 	if err := d.mkdirAll(dir); err != nil {
 		return unwritable(dir, err)
 	}
-	if dir != d.Path || !d.hasRoleState() { // a server's directory with adopted state is not new
+	adopted := dir == d.Path && d.hasRoleState() // such a directory is not new, and is not encrypted now
+	if !adopted {
 		if err := d.Keyring.Prepare(dir); err != nil {
 			return err
 		}
@@ -154,8 +158,8 @@ func (d *Dir) Prepare(dir string) error {
 	return nil
 }
 
-// hasRoleState tells whether the directory has a meta-dir or a data directory that is in use, so
-// that it is not new although it has no record.
+// hasRoleState tells whether a NameNode has already used meta/, or a DataNode data/. Such a directory is not new,
+// even without server.json.
 func (d *Dir) hasRoleState() bool {
 	return slices.ContainsFunc([]string{Meta, Data}, func(name string) bool {
 		_, err := os.Lstat(filepath.Join(d.File(name), owner.IdentityFile))

@@ -34,7 +34,8 @@ const (
 	GatewayAudit  = "gateway-audit.log"
 )
 
-// Write replaces a file by one of mode 0600, unless it has that content already.
+// Write durably replaces a file in the directory, with mode 0600, unless the file has that content already.
+// It records a new file for Undo.
 func (d *Dir) Write(name string, content []byte) error {
 	old, err := owner.ReadFile(d.File(name), maxFile)
 	if err == nil && bytes.Equal(old, content) {
@@ -63,8 +64,9 @@ func (d *Dir) WriteEnv(variables []Variable) error {
 	return d.Write(Env, text)
 }
 
-// WriteCertificates writes the CAs of all secrets, and a new certificate for the gateway under the first.
-// issuer.Lineage, the chain to earlier CAs, follows the certificate, for clients that trust one of those.
+// WriteCertificates writes two files. CA gets the CA certificates of all of issuer.Secrets. Certificate gets a new
+// certificate for the gateway, signed by the first secret's CA; then issuer.Lineage, the chain to earlier CAs, for
+// clients that trust one of those; and then the private key.
 func (d *Dir) WriteCertificates(issuer credential.Issuer, hosts []string) error {
 	var authorities []byte
 	for _, secret := range issuer.Secrets {
@@ -74,8 +76,9 @@ func (d *Dir) WriteCertificates(issuer credential.Issuer, hosts []string) error 
 		}
 		authorities = append(authorities, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
 	}
+	firstOnly := credential.Issuer{Secrets: issuer.Secrets[:1], Now: issuer.Now, ClusterTime: issuer.ClusterTime}
 	// No daemon accepts the role "gateway", so this certificate gives no rights in the cluster.
-	issued, err := credential.Issuer{Secrets: issuer.Secrets[:1], Now: issuer.Now, ClusterTime: issuer.ClusterTime}.Issue(credential.Identity{Role: "gateway", ID: "server"}, hosts...)
+	issued, err := firstOnly.Issue(credential.Identity{Role: "gateway", ID: "server"}, hosts...)
 	if err != nil {
 		return err
 	}
@@ -90,5 +93,6 @@ func (d *Dir) WriteCertificates(issuer credential.Issuer, hosts []string) error 
 	for _, der := range slices.Concat(issued.Certificate[:1], issuer.Lineage) {
 		chain = append(chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
 	}
-	return d.Write(Certificate, append(chain, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...))
+	keyPEM := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})
+	return d.Write(Certificate, append(chain, keyPEM...))
 }

@@ -33,7 +33,7 @@ func (d *Dir) NextStart() (flags []string, err error) {
 	return flags, nil
 }
 
-// SetNextStart replaces those flags. It makes the directory if that is missing, and needs no lock.
+// SetNextStart replaces the flags for the next start. It makes the directory if that is missing, and needs no lock.
 // Root may call it for the user that the directory belongs to.
 func (d *Dir) SetNextStart(flags []string) error {
 	if err := d.checkFirstStart(); err != nil {
@@ -42,7 +42,8 @@ func (d *Dir) SetNextStart(flags []string) error {
 	if err := d.mkdirAll(d.Path); err != nil {
 		return unusable(d.Path, err)
 	}
-	if entries, err := os.ReadDir(d.Path); err == nil && len(entries) == 0 { // only an empty one can be encrypted
+	// Only an empty directory can be encrypted, so do that before the first file goes in.
+	if entries, err := os.ReadDir(d.Path); err == nil && len(entries) == 0 {
 		if err := d.Keyring.Prepare(d.Path); err != nil {
 			return err
 		}
@@ -57,7 +58,7 @@ func (d *Dir) SetNextStart(flags []string) error {
 	return nil
 }
 
-// ClearNextStart removes those flags, if there are any.
+// ClearNextStart removes the flags for the next start, if there are any.
 func (d *Dir) ClearNextStart() error {
 	if _, err := os.Lstat(d.File(nextStartFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -68,7 +69,8 @@ func (d *Dir) ClearNextStart() error {
 	return durable.SyncDir(d.Path)
 }
 
-// replaceForOwner is durable.Replace with a file that the server's user can read.
+// replaceForOwner durably replaces a file. When run as root, it gives the file to the server's user, who must be
+// able to read it. That user is the owner of server.json, or else of the directory.
 func (d *Dir) replaceForOwner(name string, content []byte) error {
 	uid, known := ownerOf(d.File(recordFile))
 	if !known {

@@ -24,12 +24,12 @@ type Settings struct {
 	Bind       string   `json:"bind,omitempty"`        // "" for all addresses
 	PortBase   int      `json:"port_base,omitempty"`   // 0 for the usual ports
 	DataDirs   []string `json:"data_dirs,omitempty"`   // none for data/ in the directory
-	SecretFile string   `json:"secret_file,omitempty"` // "" for that in the directory
+	SecretFile string   `json:"secret_file,omitempty"` // "" for the file secret in the directory
 	Config     string   `json:"config,omitempty"`      // "" for config.yaml in the directory
 	TLSNames   []string `json:"tls_names,omitempty"`
 	Voters     int      `json:"voters"` // 0 keeps this server from voting
 
-	DataDirKinds map[string]string `json:"data_dir_kinds,omitempty"` // ssd or hdd, where that was given
+	DataDirKinds map[string]string `json:"data_dir_kinds,omitempty"` // ssd or hdd, where --data-dir gave a kind
 
 	TLSCert        string   `json:"tls_cert,omitempty"`
 	TLSKey         string   `json:"tls_key,omitempty"`
@@ -49,20 +49,20 @@ type Record struct {
 	Founder   bool          `json:"founder,omitempty"`  // it makes the first key and bucket
 	Welcomed  bool          `json:"welcomed,omitempty"` // the first start is complete
 	Replaces  bool          `json:"replaces,omitempty"` // it still has to take the place of an earlier server of its name
-	// HasStore says that the DataNode has started once, so all of DataDirs have had a store.
+	// HasStore says that the DataNode has started once, so each of DataDirs has been set up as a chunk store.
 	// Version 0.6.0 does not write it; there Welcomed says the same.
 	HasStore bool `json:"has_store,omitempty"`
 	// Dropped is --drop-data-dir of the last start. While the flag stays, it is not applied again.
 	Dropped []string `json:"dropped_data_dirs,omitempty"`
 	// Draining are those of DataDirs whose removal has begun.
 	Draining []string `json:"draining_data_dirs,omitempty"`
-	// Removed are the latest that a running server has removed, so that a repeated removal succeeds.
+	// Removed are the data directories that a running server has removed last, so that a repeated removal succeeds.
 	Removed []string `json:"removed_data_dirs,omitempty"`
 	// IgnoredDataDirs were removed while --data-dir named them. While the flag stays, it does not add them again.
 	IgnoredDataDirs []string `json:"ignored_data_dirs,omitempty"`
 
 	Backups bool `json:"backups,omitempty"` // namespace backups go to backups/ by default
-	// Encrypted is only kept for a rollback: by it, 0.11.0 knows that the cluster's chunk traffic uses TLS.
+	// Encrypted says that the cluster's chunk traffic uses TLS. It is kept only for a rollback to version 0.11.0.
 	Encrypted bool `json:"encrypted,omitempty"`
 	// RequiresEncryption says that the cluster refuses directories that are not encrypted at rest.
 	RequiresEncryption bool `json:"requires_encryption,omitempty"`
@@ -85,6 +85,7 @@ func (d *Dir) Load() (*Record, error) {
 	if err == nil && r.Format > format {
 		return nil, fmt.Errorf("%s has format %d and this version knows %d; upgrade this server", d.File(recordFile), r.Format, format)
 	}
+	// The record is damaged if it cannot be decoded, or if one of its IDs is invalid.
 	_, badNameNode := dfs.ParseNodeID(string(r.NameNodeID))
 	_, badDataNode := dfs.ParseNodeID(string(r.DataNodeID))
 	if err := cmp.Or(err, badNameNode, badDataNode); err != nil {
@@ -97,11 +98,12 @@ func (d *Dir) Load() (*Record, error) {
 func (d *Dir) Save(r *Record) error {
 	r.Format = format
 	content, err := json.MarshalIndent(r, "", "  ")
-	if err == nil {
-		err = d.Write(recordFile, append(content, '\n'))
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		d.created, d.written = nil, nil
+	if err := d.Write(recordFile, append(content, '\n')); err != nil {
+		return err
 	}
-	return err
+	d.created, d.written = nil, nil
+	return nil
 }

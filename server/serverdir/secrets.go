@@ -16,15 +16,15 @@ import (
 	"github.com/dfs-go/dfs-go/server/internal/entry"
 )
 
-// addedMark begins the comment that names the secret which a rotation has added. A file without
-// it is left as it is until the next such rotation: the operator may be editing it by line numbers.
+// addedMark begins the comment line that names the secret which a rotation has added. A secret file without that
+// line is not rewritten until a rotation adds a secret, because the operator may be editing it by line numbers.
 const addedMark = "# 'dfs admin secret rotate' has added "
 
 // SecretFile is the content of a server's secret file.
 type SecretFile struct {
 	credential.Secrets
-	Added dfs.Fingerprint // by a rotation that is not over; "" for none
-	lines []string        // of the file, without empty ones and that of addedMark
+	Added dfs.Fingerprint // the secret that an unfinished rotation has added; "" for none
+	lines []string        // the lines of the file, except for empty lines and the addedMark line
 }
 
 // ReadSecretFile reads the secret file of a server.
@@ -54,16 +54,19 @@ func parseSecretFile(path, text string) (f SecretFile, err error) {
 	return f, nil
 }
 
-// FollowRotation changes a secret file as the leader says, and returns its content. Every secret
-// that comes or goes is written to SecretHistory first.
+// FollowRotation rewrites the secret file at path as the leader's reply requires, and returns its content. Every
+// secret that is added or removed is first saved in SecretHistory.
 func (d *Dir) FollowRotation(path string, leader entry.SecretReply) (SecretFile, error) {
 	before, err := ReadSecretFile(path)
 	if err != nil {
 		return before, err
 	}
-	text, err := before.following(leader)
-	if err != nil || text == "" {
+	text, err := before.rotatedText(leader)
+	if err != nil {
 		return before, err
+	}
+	if text == "" { // the file needs no change
+		return before, nil
 	}
 	after, err := parseSecretFile(path, text)
 	if err != nil {
@@ -72,7 +75,7 @@ func (d *Dir) FollowRotation(path string, leader entry.SecretReply) (SecretFile,
 	if d.isLostAtRestart(path) {
 		return before, fmt.Errorf("the secret file %s is in memory, so a restart would bring the old secret back", path)
 	}
-	if err := d.remember(slices.Concat(before.All, after.All)); err != nil {
+	if err := d.addToHistory(slices.Concat(before.All, after.All)); err != nil {
 		return before, err
 	}
 	target, err := filepath.EvalSymlinks(path)
@@ -85,32 +88,42 @@ func (d *Dir) FollowRotation(path string, leader entry.SecretReply) (SecretFile,
 	return after, nil
 }
 
-// following returns the text that the secret file should have according to the leader, or "" if it stays as it is.
+// rotatedText returns the text that the secret file should have according to the leader, or "" if it stays as it is.
 // A rotation changes the file in three cases. When a new secret arrives, it is added, and the secrets that the
 // leader has dropped are removed. When the rotation is complete, all secrets but the added one are removed. When
 // the rotation is abandoned, the added secret is removed.
-func (f SecretFile) following(leader entry.SecretReply) (string, error) {
-	held := f.Fingerprints() // leader.Active[0] is the secret in use
-	if len(leader.Active) == 0 || !slices.Contains(held, leader.Active[0]) {
+func (f SecretFile) rotatedText(leader entry.SecretReply) (string, error) {
+	if len(leader.Active) == 0 {
+		return "", nil
+	}
+	inUse := leader.Active[0]
+	held := f.Fingerprints()
+	if !slices.Contains(held, inUse) {
 		return "", nil // this server has missed a rotation, and must keep all its secrets
 	}
 	arrives := leader.NextText != "" && !slices.Contains(held, leader.Next)
-	complete := len(leader.Active) == 1 && f.Added == leader.Active[0]
+	complete := len(leader.Active) == 1 && f.Added == inUse
 	abandoned := f.Added != "" && f.Added != leader.Next && !slices.Contains(leader.Active, f.Added)
 	if !arrives && !complete && !abandoned {
 		return "", nil
 	}
-	// Until the rotation is complete, a secret that the cluster knows nothing of stays: after a
-	// restore it is the only one that the DataNodes believe.
-	leaves := func(name dfs.Fingerprint) bool {
-		return complete && name != f.Added || abandoned && name == f.Added || arrives && slices.Contains(leader.Dropped, name)
+	isRemoved := func(fingerprint dfs.Fingerprint) bool {
+		switch {
+		case complete && fingerprint != f.Added:
+			return true
+		case abandoned && fingerprint == f.Added:
+			return true
+		}
+		// A secret that the leader does not know stays until the rotation is complete: after a restore, it is the
+		// only secret that the DataNodes trust.
+		return arrives && slices.Contains(leader.Dropped, fingerprint)
 	}
 	var text strings.Builder
 	for _, line := range f.lines {
-		secret, notOne := credential.ParseSecret(line)
-		if notOne != nil || !leaves(secret.Fingerprint()) {
-			text.WriteString(line + "\n")
+		if secret, err := credential.ParseSecret(line); err == nil && isRemoved(secret.Fingerprint()) {
+			continue
 		}
+		text.WriteString(line + "\n") // a secret that stays, or a comment
 	}
 	if arrives {
 		next, err := credential.ParseSecret(leader.NextText)
@@ -122,8 +135,8 @@ func (f SecretFile) following(leader entry.SecretReply) (string, error) {
 	return text.String(), nil
 }
 
-// remember adds secrets to SecretHistory.
-func (d *Dir) remember(secrets []credential.Secret) error {
+// addToHistory appends to SecretHistory the secrets that it does not have yet.
+func (d *Dir) addToHistory(secrets []credential.Secret) error {
 	history, err := owner.ReadFile(d.File(SecretHistory), maxFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		history = []byte("# A namespace backup needs the secret that was in use when it was taken. Keep this file private.\n")

@@ -6,10 +6,14 @@ import "golang.org/x/sys/unix"
 // a pod makes of a Kubernetes Secret.
 func (d *Dir) isLostAtRestart(file string) bool { return inMemory(file) && !inMemory(d.Path) }
 
-// FreeForMeta returns how many bytes a meta-dir could take, or 0 if that is unknown.
+// FreeForMeta returns the free bytes on the disk of the meta-dir, or 0 if that is unknown. A full disk yields 1.
 func (d *Dir) FreeForMeta() int64 {
 	var system unix.Statfs_t
-	if unix.Statfs(d.File(Meta), &system) != nil && unix.Statfs(d.Path, &system) != nil { // a spare has no meta-dir
+	err := unix.Statfs(d.File(Meta), &system)
+	if err != nil { // a server without a vote has no meta-dir yet, and would make it in d.Path
+		err = unix.Statfs(d.Path, &system)
+	}
+	if err != nil {
 		return 0
 	}
 	return max(1, int64(system.Bavail)*int64(system.Bsize))
