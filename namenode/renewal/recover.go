@@ -21,8 +21,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
-// maxAfter is the last generation that a clock can have begun. A generation is a time in Unix
-// milliseconds, and the clock of the kernel ends in the year 2262.
+// maxAfter is the highest possible generation, and so the limit of RecoverConfig.After. A generation is a time in
+// Unix milliseconds, and the clock of the kernel ends in the year 2262.
 const maxAfter = math.MaxInt64 / uint64(time.Millisecond)
 
 // RecoverConfig says which NameNode is to go on alone.
@@ -32,16 +32,16 @@ type RecoverConfig struct {
 	// Others are meta-dirs, or Raft addresses, of other NameNodes of the group:
 	// Recover fails if one of them has a newer log.
 	Others []string
-	// After is a generation that the new one must exceed: that of an abandoned history
-	// which was begun under a clock that was ahead of this one.
+	// After is a generation that the new one must exceed. It is needed if an abandoned history was begun on a
+	// machine whose clock was ahead of this machine's.
 	After uint64
 
-	Reached func(step string) error // as that of RestoreConfig
+	Reached func(step string) error // for tests; see RestoreConfig.Reached
 }
 
 // Recover makes a NameNode that does not run, and whose group has lost its
 // majority, go on alone with what it has, in a new generation of the cluster.
-// When it is interrupted, it is to be called again.
+// After an interruption, call Recover again: it finishes the recovery or starts it over.
 func Recover(ctx context.Context, config RecoverConfig) (Renewed, error) {
 	r := newRenewal(config.ID, config.MetaDir, config.Reached)
 	if _, err := dfs.ParseNodeID(string(config.ID)); err != nil {
@@ -58,14 +58,16 @@ func Recover(ctx context.Context, config RecoverConfig) (Renewed, error) {
 		return Renewed{}, err
 	}
 	defer m.Close() // nothing more is written
-	note, err := noteIn(r.dir)
+	note, err := readNote(r.dir)
 	switch {
 	case err != nil:
 		return Renewed{}, err
-	case note != nil && note.Kind != kindRecover:
+	case note == nil: // nothing was interrupted
+	case note.Kind != kindRecover:
 		return Renewed{}, halfDone(r.dir, config.ID, note.Kind)
-	case note != nil && r.exists(note.Renewed.Kept): // an interrupted recovery has put the old log aside: finish it
-		if err := refuseLiving(ctx, config.ID, note.Renewed.ClusterID, note.Renewed.Removed); err != nil {
+	// Finish an interrupted recovery that has put the old log aside. If it has not got that far, start over below.
+	case r.exists(note.Renewed.Kept):
+		if err := refuseIfRunning(ctx, config.ID, note.Renewed.ClusterID, note.Renewed.Removed); err != nil {
 			return Renewed{}, err
 		}
 		return note.Renewed, r.replaceLog(m, note.Renewed)
@@ -81,7 +83,7 @@ func Recover(ctx context.Context, config RecoverConfig) (Renewed, error) {
 	if err := r.reached("the note is written"); err != nil {
 		return Renewed{}, err
 	}
-	if err := os.RemoveAll(r.path(raftNewDir)); err != nil { // of a try that came no further
+	if err := os.RemoveAll(r.path(raftNewDir)); err != nil { // an interrupted recovery may have left it
 		return Renewed{}, err
 	}
 	if err := r.seed(raftNewDir, state, renewed); err != nil {
@@ -102,7 +104,8 @@ func (r *renewal) exists(name string) bool {
 // renewed for the new generation.
 func (r *renewal) salvage(ctx context.Context, config RecoverConfig, own metadir.Identity) (*fsm.State, Renewed, error) {
 	machine := fsm.New(nil)
-	remains, err := cluster.Salvage(r.path(raftDir), &metadir.StateMachine{Machine: machine, Dir: r.dir, OnState: func(dfs.ClusterID, uint64) {}})
+	raftFSM := &metadir.StateMachine{Machine: machine, Dir: r.dir, OnState: func(dfs.ClusterID, uint64) {}}
+	remains, err := cluster.Salvage(r.path(raftDir), raftFSM)
 	if err == nil {
 		err = machine.Halted()
 	}
@@ -110,38 +113,39 @@ func (r *renewal) salvage(ctx context.Context, config RecoverConfig, own metadir
 		return nil, Renewed{}, err
 	}
 	state := machine.Freeze()
-	group := state.ClusterID()
+	clusterID := state.ClusterID()
 	switch {
-	case group == "":
+	case clusterID == "":
 		return nil, Renewed{}, dfs.Errorf(dfs.Invalid, "%s has no state of any cluster: there is nothing to recover", config.ID)
-	case own.ClusterID != "" && own.ClusterID != group:
-		return nil, Renewed{}, dfs.Errorf(dfs.WrongCluster, "the meta-dir %s belongs to cluster %s, but the log is of cluster %s", r.dir, own.ClusterID, group)
+	case own.ClusterID != "" && own.ClusterID != clusterID:
+		return nil, Renewed{}, dfs.Errorf(dfs.WrongCluster, "the meta-dir %s belongs to cluster %s, but the log is of cluster %s", r.dir, own.ClusterID, clusterID)
 	}
-	members := everybody(state, remains)
+	members := allMembers(state, remains)
 	self := slices.IndexFunc(members, func(m backup.Member) bool { return m.ID == config.ID })
 	if self < 0 {
 		return nil, Renewed{}, dfs.Errorf(dfs.Conflict, "NameNode %s is no longer in the Raft group, so another one has newer state: recover that one", config.ID)
 	}
 	member := fsm.Member{ID: config.ID, Instance: own.Instance, URL: members[self].URL, RaftAddr: members[self].RaftAddr}
-	rest := slices.Delete(slices.Clone(members), self, self+1)
-	if err := refuseLiving(ctx, config.ID, group, rest); err != nil {
+	removed := slices.Delete(slices.Clone(members), self, self+1)
+	if err := refuseIfRunning(ctx, config.ID, clusterID, removed); err != nil {
 		return nil, Renewed{}, err
 	}
 	for _, other := range config.Others {
-		if err := refuseNewer(ctx, config, group, remains, other); err != nil {
+		if err := refuseNewer(ctx, config, clusterID, remains, other); err != nil {
 			return nil, Renewed{}, err
 		}
 	}
 	renewed := r.renew(kindRecover, state, member, config.After)
-	renewed.Removed = rest
-	renewed.Index, renewed.Term = remains.Index, remains.Current+termJump
+	renewed.Removed = removed
+	renewed.Index = remains.Index
+	renewed.Term = remains.Current + termJump
 	renewed.Kept = keptPrefix + strconv.FormatUint(renewed.Generation, 10)
 	return state, renewed, nil
 }
 
-// everybody returns the members in the Raft configuration, with their URLs from the state. It adds the members
+// allMembers returns the members in the Raft configuration, with their URLs from the state. It adds the members
 // that only the state lists, because their join or removal was under way.
-func everybody(s *fsm.State, remains cluster.Remains) []backup.Member {
+func allMembers(s *fsm.State, remains cluster.Remains) []backup.Member {
 	members := make([]backup.Member, len(remains.Members))
 	for i, peer := range remains.Members {
 		members[i] = backup.Member{ID: peer.ID, RaftAddr: peer.RaftAddr}
@@ -159,9 +163,9 @@ func everybody(s *fsm.State, remains cluster.Remains) []backup.Member {
 
 // refuseNewer returns an error if another NameNode has a newer log or cannot be checked. other is its meta-dir or
 // its Raft address. An address always gives an error, since a NameNode that responds is still running.
-func refuseNewer(ctx context.Context, config RecoverConfig, group dfs.ClusterID, own cluster.Remains, other string) error {
+func refuseNewer(ctx context.Context, config RecoverConfig, clusterID dfs.ClusterID, own cluster.Remains, other string) error {
 	if info, err := os.Stat(other); err == nil && info.IsDir() {
-		return refuseNewerDir(config, group, own, other)
+		return refuseNewerDir(config, clusterID, own, other)
 	}
 	addr, err := dfs.ParseHostPort(other)
 	if err != nil {
@@ -173,32 +177,34 @@ func refuseNewer(ctx context.Context, config RecoverConfig, group dfs.ClusterID,
 	if err != nil {
 		return dfs.Errorf(dfs.CodeOf(err), "-others: cannot read the state of the NameNode at %s; name its meta-dir, or leave it out if it is lost: %w", addr, err)
 	}
-	if info.ClusterID != group {
-		return dfs.Errorf(dfs.WrongCluster, "-others: %s at %s belongs to cluster %q, %s to %s", info.ID, addr, info.ClusterID, config.ID, group)
+	if info.ClusterID != clusterID {
+		return dfs.Errorf(dfs.WrongCluster, "-others: %s at %s belongs to cluster %q, %s to %s", info.ID, addr, info.ClusterID, config.ID, clusterID)
 	}
 	return dfs.Errorf(dfs.Conflict, "%s runs at %s, with log entries up to %d in term %d; %s has them up to %d in term %d; stop it, and recover the one with the newer log", info.ID, addr, info.LastIndex, info.Term, config.ID, own.Index, own.Term)
 }
 
-func refuseNewerDir(config RecoverConfig, group dfs.ClusterID, own cluster.Remains, dir string) error {
-	whose, err := metadir.ReadIdentity(dir)
+// refuseNewerDir is refuseNewer for the meta-dir of a stopped NameNode.
+func refuseNewerDir(config RecoverConfig, clusterID dfs.ClusterID, own cluster.Remains, dir string) error {
+	identity, err := metadir.ReadIdentity(dir)
 	if err != nil {
 		return dfs.Errorf(dfs.Invalid, "-others: %s is not the meta-dir of a NameNode: %w", dir, err)
 	}
-	if whose.ClusterID != group {
-		return dfs.Errorf(dfs.WrongCluster, "-others: %s in %s belongs to cluster %q, %s to %s", whose.NodeID, dir, whose.ClusterID, config.ID, group)
+	if identity.ClusterID != clusterID {
+		return dfs.Errorf(dfs.WrongCluster, "-others: %s in %s belongs to cluster %q, %s to %s", identity.NodeID, dir, identity.ClusterID, config.ID, clusterID)
 	}
 	theirs, err := cluster.Look(filepath.Join(dir, raftDir))
 	if err != nil {
-		return dfs.Errorf(dfs.CodeOf(err), "-others: cannot read the state of %s: %w", whose.NodeID, err)
+		return dfs.Errorf(dfs.CodeOf(err), "-others: cannot read the state of %s: %w", identity.NodeID, err)
 	}
 	if !theirs.NewerThan(own) {
 		return nil
 	}
-	return dfs.Errorf(dfs.Conflict, "%s has a newer log: it extends to entry %d of term %d, that of %s to entry %d of term %d; nothing was changed; recover %s instead: dfs namenode recover -id %s -meta-dir %s", whose.NodeID, theirs.Index, theirs.Term, config.ID, own.Index, own.Term, whose.NodeID, whose.NodeID, dir)
+	return dfs.Errorf(dfs.Conflict, "%s has a newer log: it extends to entry %d of term %d, that of %s to entry %d of term %d; nothing was changed; recover %s instead: dfs namenode recover -id %s -meta-dir %s", identity.NodeID, theirs.Index, theirs.Term, config.ID, own.Index, own.Term, identity.NodeID, identity.NodeID, dir)
 }
 
-// replaceLog puts the new log in the place of the old one, which is kept. Each
-// step may have been taken already.
+// replaceLog puts the new log in the place of the old one, which it keeps under the name renewed.Kept. Then it
+// updates the identity of the meta-dir and removes the note. An interrupted recovery may have taken any of these
+// steps already, so each can be repeated.
 func (r *renewal) replaceLog(m *metadir.Dir, renewed Renewed) error {
 	if !r.exists(renewed.Kept) {
 		if err := r.rename(raftDir, renewed.Kept); err != nil {

@@ -26,9 +26,9 @@ import (
 
 const (
 	raftDir     = "raft"
-	raftNewDir  = "raft.new"     // of a recovery that is under way
-	keptPrefix  = "raft.before-" // what a recovery leaves: the log of the history before
-	renewalFile = "renewal.json" // there while a directory is only half way
+	raftNewDir  = "raft.new"     // the new log, until a recovery renames it to raftDir
+	keptPrefix  = "raft.before-" // plus the new generation: the old log, which a recovery keeps
+	renewalFile = "renewal.json" // the note, which exists while a restore or a recovery is unfinished
 
 	termJump   = 1 << 20         // added to the term, to exceed any term that the lost NameNodes may have reached
 	askTimeout = 2 * time.Second // for a NameNode to respond
@@ -40,7 +40,7 @@ const (
 	kindRecover = "recover"
 )
 
-// Renewed is what became of a cluster that one NameNode continues alone.
+// Renewed describes the new generation that a restore or a recovery has begun.
 type Renewed struct {
 	ClusterID  dfs.ClusterID   `json:"cluster_id"`
 	Generation uint64          `json:"generation"`
@@ -51,8 +51,8 @@ type Renewed struct {
 	DataNodes  int             `json:"datanodes"`
 	Member     backup.Member   `json:"member"`         // the NameNode that continues
 	Removed    []backup.Member `json:"removed"`        // the other members, which are removed for good
-	Kept       string          `json:"kept,omitempty"` // directory with the log of before
-	Created    time.Time       `json:"created"`        // of the backup; zero when that does not say
+	Kept       string          `json:"kept,omitempty"` // the directory in which a recovery keeps the old log
+	Created    time.Time       `json:"created"`        // of the backup; zero if unknown
 }
 
 // renewal is a meta-dir on its way to a new history. Steps that cannot be undone come after the note,
@@ -92,13 +92,13 @@ func (r *renewal) begin(kind string, renewed Renewed) error {
 	return nil
 }
 
-// end removes the note: the directory is one like others from now on.
+// end removes the note, so that the daemon accepts the meta-dir.
 func (r *renewal) end() error {
 	return errors.Join(os.Remove(r.path(renewalFile)), durable.SyncDir(r.dir))
 }
 
-// noteIn reads the note in a meta-dir, nil when there is none.
-func noteIn(dir string) (*renewalNote, error) {
+// readNote returns the note in a meta-dir, or nil if there is none.
+func readNote(dir string) (*renewalNote, error) {
 	file := filepath.Join(dir, renewalFile)
 	data, err := owner.ReadFile(file, metadir.MaxNote)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -111,16 +111,18 @@ func noteIn(dir string) (*renewalNote, error) {
 		return nil, dfs.Errorf(dfs.Invalid, "the meta-dir cannot be read: %w", err)
 	}
 	note := new(renewalNote)
-	if err != nil || json.Unmarshal(data, note) != nil || note.Format != metadir.Format || note.Kind != kindRestore && note.Kind != kindRecover {
+	parsed := err == nil && json.Unmarshal(data, note) == nil // an error that is left here is dfs.Corrupt
+	knownKind := note.Kind == kindRestore || note.Kind == kindRecover
+	if !parsed || !knownKind || note.Format != metadir.Format {
 		return nil, dfs.Errorf(dfs.Corrupt, "%s is damaged, or of another version; it says how far `dfs namenode restore` or `recover` got", file)
 	}
 	return note, nil
 }
 
-// RefuseHalfDone keeps a NameNode from running from a directory that restore or
-// recover has not finished.
+// RefuseHalfDone returns an error if a restore or a recovery in the meta-dir dir is unfinished. No NameNode may run
+// from such a directory.
 func RefuseHalfDone(dir string, id dfs.NodeID) error {
-	note, err := noteIn(dir)
+	note, err := readNote(dir)
 	if note == nil {
 		return err
 	}
@@ -140,7 +142,8 @@ func halfDone(dir string, id dfs.NodeID, kind string) error {
 func (r *renewal) renew(kind string, s *fsm.State, member fsm.Member, after uint64) Renewed {
 	renewed := Renewed{ClusterID: s.ClusterID(), Member: backup.Member{ID: member.ID, URL: member.URL, RaftAddr: member.RaftAddr}}
 	_, renewed.Chunks, _ = s.Counts()
-	renewed.Files, renewed.DataNodes = s.Files(), len(s.Nodes())
+	renewed.Files = s.Files()
+	renewed.DataNodes = len(s.Nodes())
 	now := uint64(max(time.Now().UnixMilli(), 1))
 	s.Renew(fsm.Renewal{Generation: max(now, after+1), Member: member, FromBackup: kind == kindRestore})
 	renewed.Generation = s.Generation()
@@ -159,32 +162,33 @@ func (r *renewal) seed(name string, s *fsm.State, renewed Renewed) error {
 	return nil
 }
 
-// refuseLiving returns an error if any member of the old group still responds. Two histories of one cluster that
+// refuseIfRunning returns an error if any member of the old group still responds. Two histories of one cluster that
 // ran side by side would each delete chunks that the other needs.
-func refuseLiving(ctx context.Context, own dfs.NodeID, group dfs.ClusterID, members []backup.Member) error {
+func refuseIfRunning(ctx context.Context, own dfs.NodeID, clusterID dfs.ClusterID, members []backup.Member) error {
 	responses := make([]string, len(members))
 	var wg sync.WaitGroup
 	for i, m := range members {
-		wg.Go(func() { responses[i] = respondsAt(ctx, own, group, m) })
+		wg.Go(func() { responses[i] = respondsAt(ctx, own, clusterID, m) })
 	}
 	wg.Wait()
-	living := slices.DeleteFunc(responses, func(text string) bool { return text == "" })
-	if len(living) == 0 {
-		return ctx.Err()
+	running := slices.DeleteFunc(responses, func(text string) bool { return text == "" })
+	if len(running) == 0 {
+		return ctx.Err() // if ctx has ended, the silence of the members proves nothing
 	}
-	return dfs.Errorf(dfs.Conflict, "the cluster %s still runs: %s; nothing was changed; stop all its NameNodes first; if a majority of them is healthy, nothing needs to be restored: remove those that are lost, as 'dfs status' says, and let new ones join", group, strings.Join(living, ", "))
+	return dfs.Errorf(dfs.Conflict, "the cluster %s still runs: %s; nothing was changed; stop all its NameNodes first; if a majority of them is healthy, nothing needs to be restored: remove those that are lost, as 'dfs status' says, and let new ones join", clusterID, strings.Join(running, ", "))
 }
 
-// respondsAt says where the member of the group responds, "" for nowhere.
-func respondsAt(ctx context.Context, own dfs.NodeID, group dfs.ClusterID, m backup.Member) string {
+// respondsAt probes the Raft address and the URL of m at the same time. It returns a message that names the address
+// at which m responds as a NameNode of the cluster, or "" if it responds at neither.
+func respondsAt(ctx context.Context, own dfs.NodeID, clusterID dfs.ClusterID, m backup.Member) string {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	byRaft := make(chan bool, 1)
 	go func() { // ends with ctx; waited for below
 		info, err := cluster.Ask(ctx, own, m.RaftAddr)
-		byRaft <- err == nil && info.ClusterID == group
+		byRaft <- err == nil && info.ClusterID == clusterID
 	}()
-	byHTTP := m.URL != "" && clusterAt(ctx, m.URL) == group
+	byHTTP := m.URL != "" && clusterAt(ctx, m.URL) == clusterID
 	switch {
 	case <-byRaft:
 		return string(m.ID) + " responds at " + m.RaftAddr
@@ -194,22 +198,22 @@ func respondsAt(ctx context.Context, own dfs.NodeID, group dfs.ClusterID, m back
 	return ""
 }
 
-// clusterAt asks to which cluster the NameNode at a base URL belongs, "" for none.
+// clusterAt returns the cluster ID of the NameNode at a base URL, or "" if no NameNode responds there.
 func clusterAt(ctx context.Context, baseURL string) dfs.ClusterID {
 	peers := peer.New(peer.Config{Network: network.FromContext(ctx), DialTimeout: askTimeout})
 	defer peers.Close()
-	x, err := peers.Begin(ctx, peer.Request{Route: protocol.Health, To: protocol.Target{URL: baseURL}, Anybody: true})
+	exchange, err := peers.Begin(ctx, peer.Request{Route: protocol.Health, To: protocol.Target{URL: baseURL}, Anybody: true})
 	if err != nil {
 		return ""
 	}
-	defer x.End()
-	response, err := x.Send()
+	defer exchange.End()
+	response, err := exchange.Send()
 	if err != nil {
 		return ""
 	}
 	defer response.Body.Close()
 	if response.Header.Get(protocol.HeaderAppliedIndex) == "" {
-		return "" // no NameNode
+		return "" // only a NameNode sends this header
 	}
 	return dfs.ClusterID(response.Header.Get(protocol.HeaderClusterID))
 }

@@ -28,11 +28,11 @@ const maxNamed = 5
 type RestoreConfig struct {
 	ID       dfs.NodeID
 	MetaDir  string       // missing, or without anything in it
-	File     string       // a backup; or files.json, with nodes.json beside it; or the directory of both
+	File     string       // a backup; or files.json of a Raft snapshot, with nodes.json beside it; or their directory
 	Shelf    backup.Shelf // a store of backups; when set, File is the name of a backup there
 	RaftAddr string       // where the NameNode will be dialled; default as the backup says
 	URL      string       // likewise
-	// Cluster, when set, is the one that the backup must be of.
+	// Cluster, when set, is the cluster that the backup must belong to.
 	Cluster dfs.ClusterID
 
 	// Prepare, when set, is called once the backup is verified, before anything is written. It is
@@ -51,47 +51,48 @@ func Restore(ctx context.Context, config RestoreConfig) (Renewed, error) {
 	if _, err := dfs.ParseNodeID(string(config.ID)); err != nil {
 		return Renewed{}, err
 	}
-	sources, err := config.sources()
+	input, err := config.sources()
 	if err != nil {
 		return Renewed{}, err
 	}
-	if _, err := r.checkEmpty(sources); err != nil {
+	if _, err := r.checkEmpty(input); err != nil {
 		return Renewed{}, err
 	}
-	from, err := sources.read(ctx)
+	loaded, err := input.read(ctx)
 	if err != nil {
 		return Renewed{}, err
 	}
-	if config.Cluster != "" && config.Cluster != from.state.ClusterID() {
-		return Renewed{}, dfs.Errorf(dfs.WrongCluster, "the backup is of cluster %s, and this machine of %s; nothing was changed", from.state.ClusterID(), config.Cluster)
+	if config.Cluster != "" && config.Cluster != loaded.state.ClusterID() {
+		return Renewed{}, dfs.Errorf(dfs.WrongCluster, "the backup is of cluster %s, and this machine of %s; nothing was changed", loaded.state.ClusterID(), config.Cluster)
 	}
-	member, err := config.member(from.members)
+	member, err := config.member(loaded.members)
 	if err != nil {
 		return Renewed{}, err
 	}
-	if err := refuseLiving(ctx, config.ID, from.state.ClusterID(), from.members); err != nil {
+	if err := refuseIfRunning(ctx, config.ID, loaded.state.ClusterID(), loaded.members); err != nil {
 		return Renewed{}, err
 	}
 	if config.Prepare != nil {
-		if err := config.Prepare(from.state.RequiresEncryption()); err != nil {
+		if err := config.Prepare(loaded.state.RequiresEncryption()); err != nil {
 			return Renewed{}, err
 		}
 	}
-	renewed := r.renew(kindRestore, from.state, member, 0) // 0: no earlier generation has to be exceeded
-	renewed.Created = from.created
-	renewed.Removed = slices.DeleteFunc(from.members, func(m backup.Member) bool { return m.ID == config.ID })
-	renewed.Index, renewed.Term = max(from.state.AppliedIndex(), 1), from.term+termJump
-	return renewed, r.settle(sources, from, renewed, member.Instance)
+	renewed := r.renew(kindRestore, loaded.state, member, 0) // 0: no earlier generation has to be exceeded
+	renewed.Created = loaded.created
+	renewed.Removed = slices.DeleteFunc(loaded.members, func(m backup.Member) bool { return m.ID == config.ID })
+	renewed.Index = max(loaded.state.AppliedIndex(), 1) // Raft counts from 1
+	renewed.Term = loaded.term + termJump
+	return renewed, r.writeMetaDir(input, loaded, renewed, member.Instance)
 }
 
-// settle writes the new meta-dir: the note, the identity and the Raft log. Then it removes the note.
-func (r *renewal) settle(sources *sources, from *original, renewed Renewed, instance string) error {
+// writeMetaDir writes the new meta-dir: the note, the identity and the Raft log. Then it removes the note.
+func (r *renewal) writeMetaDir(input *sources, loaded *loadedState, renewed Renewed, instance string) error {
 	m, err := metadir.Lock(r.dir)
 	if err != nil {
 		return err
 	}
-	defer m.Close() // nothing more is written
-	leftovers, err := r.checkEmpty(sources)
+	defer m.Close()                       // nothing more is written
+	leftovers, err := r.checkEmpty(input) // Restore has checked this too, but without the lock
 	if err != nil {
 		return err
 	}
@@ -106,14 +107,14 @@ func (r *renewal) settle(sources *sources, from *original, renewed Renewed, inst
 	if err := r.reached("the note is written"); err != nil {
 		return err
 	}
-	identity := metadir.Identity{NodeID: r.id, Instance: instance, ClusterID: renewed.ClusterID, Generation: renewed.Generation, ClockJumpedFrom: from.clockJumpedFrom}
+	identity := metadir.Identity{NodeID: r.id, Instance: instance, ClusterID: renewed.ClusterID, Generation: renewed.Generation, ClockJumpedFrom: loaded.clockJumpedFrom}
 	if err := m.Settle(identity); err != nil {
 		return err
 	}
 	if err := r.reached("the identity is written"); err != nil {
 		return err
 	}
-	if err := r.seed(raftDir, from.state, renewed); err != nil {
+	if err := r.seed(raftDir, loaded.state, renewed); err != nil {
 		return err
 	}
 	if err := r.reached("the log is begun"); err != nil {
@@ -124,7 +125,7 @@ func (r *renewal) settle(sources *sources, from *original, renewed Renewed, inst
 
 // checkEmpty rejects a directory that holds anything but the backup itself, the lock file, lost+found, or the
 // files of an interrupted restore. It returns the names of those leftovers that must be removed.
-func (r *renewal) checkEmpty(sources *sources) (leftovers []string, err error) {
+func (r *renewal) checkEmpty(input *sources) (leftovers []string, err error) {
 	entries, err := os.ReadDir(r.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -132,40 +133,42 @@ func (r *renewal) checkEmpty(sources *sources) (leftovers []string, err error) {
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "the meta-dir cannot be read: %w", err)
 	}
-	note, err := noteIn(r.dir)
+	note, err := readNote(r.dir)
 	if err != nil {
 		return nil, err
 	}
-	var strange []string
+	interrupted := note != nil && note.Kind == kindRestore
+	writtenByRestore := []string{raftDir, raftDir + ".tmp", owner.IdentityFile, owner.IdentityFile + ".tmp"}
+	var unexpected []string
 	for _, entry := range entries {
 		name := entry.Name()
 		switch {
-		// These may stay.
-		case name == metadir.LockName, name == "lost+found", sources.include(r.path(name)):
-		// The note of an interrupted restore is overwritten, and its other files are removed.
-		case note != nil && note.Kind == kindRestore && (name == renewalFile || name == renewalFile+".tmp"):
-		case note != nil && note.Kind == kindRestore && slices.Contains([]string{raftDir, raftDir + ".tmp", owner.IdentityFile, owner.IdentityFile + ".tmp"}, name):
-			leftovers = append(leftovers, name)
+		case name == metadir.LockName, name == "lost+found", input.include(r.path(name)): // these may stay
 		case name == renewalFile+".tmp": // an earlier attempt stopped while it wrote the note
+		case interrupted && name == renewalFile: // the new note overwrites it
+		case interrupted && slices.Contains(writtenByRestore, name):
+			leftovers = append(leftovers, name)
 		default:
-			strange = append(strange, name)
+			unexpected = append(unexpected, name)
 		}
 	}
-	if len(strange) == 0 {
+	if len(unexpected) == 0 {
 		return leftovers, nil
 	}
-	if len(strange) > maxNamed {
-		strange = append(strange[:maxNamed], "...")
+	if len(unexpected) > maxNamed {
+		unexpected = append(unexpected[:maxNamed], "...")
 	}
-	return nil, dfs.Errorf(dfs.Conflict, "%s is not empty: it holds %s; nothing was changed; move it away, or choose a -meta-dir that is empty or missing", r.dir, strings.Join(strange, ", "))
+	return nil, dfs.Errorf(dfs.Conflict, "%s is not empty: it holds %s; nothing was changed; move it away, or choose a -meta-dir that is empty or missing", r.dir, strings.Join(unexpected, ", "))
 }
 
-// member is the NameNode as others will know it.
+// member returns the restored NameNode as a member of the new Raft group. An address that the configuration lacks
+// is taken from known, the members in the backup.
 func (c *RestoreConfig) member(known []backup.Member) (fsm.Member, error) {
 	member := fsm.Member{ID: c.ID, Instance: dfs.RandomHex(), URL: c.URL, RaftAddr: c.RaftAddr}
 	for _, m := range known {
 		if m.ID == c.ID {
-			member.URL, member.RaftAddr = cmp.Or(member.URL, m.URL), cmp.Or(member.RaftAddr, m.RaftAddr)
+			member.URL = cmp.Or(member.URL, m.URL)
+			member.RaftAddr = cmp.Or(member.RaftAddr, m.RaftAddr)
 		}
 	}
 	if member.URL == "" || member.RaftAddr == "" {
@@ -190,12 +193,14 @@ func memberIDs(members []backup.Member) string {
 	return strings.Join(ids, ", ")
 }
 
-// sources is the files that a state is read from: a backup, or the two documents.
+// sources says where a state is read from. Exactly one of its three groups of fields is set.
 type sources struct {
-	backup, files, nodes string // paths; "" for none
+	backup string // the path of a backup
 
-	shelf backup.Shelf // in place of those
-	name  string       // of the backup there
+	files, nodes string // the paths of the two documents of a Raft snapshot, files.json and nodes.json
+
+	shelf backup.Shelf // a store of backups
+	name  string       // the name of the backup in that store
 }
 
 func (c *RestoreConfig) sources() (*sources, error) {
@@ -205,7 +210,7 @@ func (c *RestoreConfig) sources() (*sources, error) {
 	return sourcesOf(c.File)
 }
 
-// sourcesOf finds out what file is.
+// sourcesOf returns the sources that the path file names: a backup, files.json, or the directory of a Raft snapshot.
 func sourcesOf(file string) (*sources, error) {
 	info, err := os.Stat(file)
 	if err != nil {
@@ -215,7 +220,7 @@ func sourcesOf(file string) (*sources, error) {
 		if _, err := os.Stat(filepath.Join(file, snapshot.Files)); errors.Is(err, fs.ErrNotExist) {
 			return nil, dfs.Errorf(dfs.Invalid, "the directory %s has neither %s nor a backup that a NameNode has named: name the file of the backup", file, snapshot.Files)
 		}
-		return pairIn(file)
+		return documentsIn(file)
 	}
 	f, err := owner.OpenFile(file, backup.MaxSize)
 	if err != nil {
@@ -223,7 +228,7 @@ func sourcesOf(file string) (*sources, error) {
 	}
 	defer f.Close() // only read from
 	first := make([]byte, 2)
-	n, _ := io.ReadFull(f, first)
+	n, _ := io.ReadFull(f, first)                       // on failure, readBackup rejects the file later
 	if n == 2 && first[0] == 0x1f && first[1] == 0x8b { // the magic number of gzip
 		return nil, dfs.Errorf(dfs.Invalid, "%s is compressed with gzip: name a file with what `gzip -dc %s` writes", file, file)
 	}
@@ -231,13 +236,13 @@ func sourcesOf(file string) (*sources, error) {
 		if name := filepath.Base(file); name != snapshot.Files {
 			return nil, dfs.Errorf(dfs.Invalid, "%s is neither a backup nor %s: name that, with %s beside it", file, snapshot.Files, snapshot.Nodes)
 		}
-		return pairIn(filepath.Dir(file))
+		return documentsIn(filepath.Dir(file))
 	}
 	return &sources{backup: file}, nil
 }
 
-// pairIn returns the two documents of a snapshot in a directory: files.json and nodes.json.
-func pairIn(dir string) (*sources, error) {
+// documentsIn returns the two documents of a snapshot in a directory: files.json and nodes.json.
+func documentsIn(dir string) (*sources, error) {
 	s := &sources{files: filepath.Join(dir, snapshot.Files), nodes: filepath.Join(dir, snapshot.Nodes)}
 	for _, path := range []string{s.files, s.nodes} {
 		if _, err := os.Stat(path); err != nil {
@@ -253,38 +258,39 @@ func (s *sources) include(path string) bool {
 		if source == "" {
 			continue
 		}
-		a, err := os.Stat(source)
-		b, failed := os.Stat(path)
-		if err == nil && failed == nil && os.SameFile(a, b) {
+		a, errA := os.Stat(source)
+		b, errB := os.Stat(path)
+		if errA == nil && errB == nil && os.SameFile(a, b) {
 			return true
 		}
 	}
 	return false
 }
 
-// original is the state and the metadata that were read from a backup or from the two documents.
-type original struct {
+// loadedState is the state and the metadata that were read from a backup or from the two documents.
+type loadedState struct {
 	state   *fsm.State
 	members []backup.Member
 	term    uint64 // the highest Raft term that they mention
 	created time.Time
 
-	clockJumpedFrom time.Time
+	clockJumpedFrom time.Time // passed on to metadir.Identity.ClockJumpedFrom
 }
 
-func (s *sources) read(ctx context.Context) (*original, error) {
-	var from *original
+// read loads and verifies the state.
+func (s *sources) read(ctx context.Context) (*loadedState, error) {
+	var loaded *loadedState
 	var err error
 	switch {
 	case s.shelf != nil:
 		err = backup.Look(ctx, s.shelf, s.name, func(r io.Reader) (err error) {
-			from, err = readStream(s.name, r)
+			loaded, err = readStream(s.name, r)
 			return err
 		})
 	case s.backup != "":
-		from, err = readBackup(ctx, s.backup)
+		loaded, err = readBackup(ctx, s.backup)
 	default:
-		from, err = readPair(ctx, s.files, s.nodes)
+		loaded, err = readDocuments(ctx, s.files, s.nodes)
 	}
 	if ctx.Err() != nil {
 		return nil, dfs.Errorf(dfs.Unavailable, "the restore was interrupted; nothing was changed: %w", ctx.Err())
@@ -292,16 +298,16 @@ func (s *sources) read(ctx context.Context) (*original, error) {
 	if err != nil {
 		return nil, err
 	}
-	if from.state.ClusterID() == "" {
+	if loaded.state.ClusterID() == "" {
 		return nil, dfs.Errorf(dfs.Invalid, "it belongs to no cluster: there is nothing to restore")
 	}
-	for _, m := range from.state.Members() { // the two documents have no header with a term
-		from.term = max(from.term, m.Term)
+	for _, m := range loaded.state.Members() { // the two documents have no header with a term
+		loaded.term = max(loaded.term, m.Term)
 	}
-	return from, nil
+	return loaded, nil
 }
 
-func readBackup(ctx context.Context, path string) (*original, error) {
+func readBackup(ctx context.Context, path string) (*loadedState, error) {
 	f, err := owner.OpenFile(path, backup.MaxSize)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "the backup cannot be read: %w", err)
@@ -310,15 +316,15 @@ func readBackup(ctx context.Context, path string) (*original, error) {
 	return readStream(path, dfs.ContextReader(ctx, bufio.NewReaderSize(f, 1<<20)))
 }
 
-func readStream(name string, r io.Reader) (*original, error) {
+func readStream(name string, r io.Reader) (*loadedState, error) {
 	header, state, err := backup.Read(r)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.CodeOf(err), "%s: %w", name, err)
 	}
-	return &original{state: state, members: header.Members, term: header.Term, created: header.Created, clockJumpedFrom: header.ClockJumpedFrom}, nil
+	return &loadedState{state: state, members: header.Members, term: header.Term, created: header.Created, clockJumpedFrom: header.ClockJumpedFrom}, nil
 }
 
-func readPair(ctx context.Context, files, nodes string) (*original, error) {
+func readDocuments(ctx context.Context, files, nodes string) (*loadedState, error) {
 	var opened []io.Reader
 	var sizes []int64
 	for _, path := range []string{files, nodes} {
@@ -331,11 +337,12 @@ func readPair(ctx context.Context, files, nodes string) (*original, error) {
 		if err != nil {
 			return nil, dfs.Errorf(dfs.Invalid, "the snapshot cannot be read: %w", err)
 		}
-		opened, sizes = append(opened, dfs.ContextReader(ctx, f)), append(sizes, info.Size())
+		opened = append(opened, dfs.ContextReader(ctx, f))
+		sizes = append(sizes, info.Size())
 	}
 	state, err := fsm.ReadDocuments(opened[0], sizes[0], opened[1], sizes[1])
 	if err != nil {
 		return nil, dfs.Errorf(dfs.CodeOf(err), "%s: %w", filepath.Dir(files), err)
 	}
-	return &original{state: state, members: backup.MembersOf(state)}, nil
+	return &loadedState{state: state, members: backup.MembersOf(state)}, nil
 }
