@@ -32,7 +32,8 @@ const (
 	shortHash = 16
 )
 
-// The options are constant and valid, so these never fail.
+// The zstd coders are shared. Their options are constant and valid, so making them never fails. A document is any
+// object but a pack. blobDecoder decodes no more bytes than the capacity of the buffer that it is given.
 var (
 	encoder = sync.OnceValue(func() *zstd.Encoder {
 		e, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(min(runtime.GOMAXPROCS(0), 8)), zstd.WithEncoderCRC(false), zstd.WithWindowSize(4<<20))
@@ -93,7 +94,8 @@ var (
 	checkpointName = regexp.MustCompile(`^(` + noPoint + `|` + pointPattern + `)-[0-9a-f]{16}$`)
 )
 
-// Named tells whether an object has a name of the format. Others are not ours to read or delete.
+// Named tells whether an object has a name that the archive's format allows in its directory. Any other object is
+// foreign or an unfinished upload, and is never read.
 func (o Object) Named() bool {
 	switch o.Dir {
 	case Points:
@@ -125,9 +127,11 @@ func IsDamage(err error) bool { return dfs.CodeOf(err) == dfs.Corrupt }
 // ErrKey is in the error for an object that is intact, but not written with the archive's Key.
 var ErrKey = errors.New("the key does not fit")
 
-// errUnreadable is in the error for damage that is a failed request, and not wrong bytes.
+// errUnreadable is in the error for an object that counts as damaged because the requests for it fail, rather than
+// because its bytes are wrong.
 var errUnreadable = errors.New("the store fails to return it")
 
+// wrongKey returns an error that wraps ErrKey. dfs.Private keeps the text of ErrKey out of the message.
 func wrongKey(o Object, why string) error {
 	return dfs.Errorf(dfs.Invalid, "%s %s%w", o.Path(), why, dfs.Private(ErrKey, ""))
 }
@@ -141,15 +145,16 @@ func missing(dir, name string) error { return dfs.Errorf(dfs.Corrupt, "%s/%s is 
 // builder collects the stored bytes of an object.
 type builder struct {
 	stored  bytes.Buffer
-	content io.Writer // writes into stored
-	size    int64     // of the content
+	content io.Writer // writes into stored; with a Key, it encrypts and must be closed
+	size    int64     // of the content, before encryption
 }
 
 // newBuilder begins an object with a random salt. With a Key, all that is written to it is encrypted.
 func (a *Archive) newBuilder(capacity int) (b *builder, err error) {
 	b = new(builder)
 	b.stored.Grow(capacity)
-	if b.content = &b.stored; a.Key != nil {
+	b.content = &b.stored
+	if a.Key != nil {
 		if b.content, err = age.Encrypt(&b.stored, a.Key.recipient); err != nil {
 			return nil, err
 		}
@@ -190,15 +195,19 @@ func (a *Archive) put(ctx context.Context, dir, prefix string, b *builder) (Obje
 	return o, sum, err
 }
 
-// confirm accepts an object that was there already only if it is the same.
+// confirm returns nil if the object that already has the name of o holds exactly data.
 func (a *Archive) confirm(ctx context.Context, o Object, data []byte) error {
 	listing, err := a.List(ctx, o.Dir)
 	if err != nil {
 		return err
 	}
-	if there, ok := listing[o.Name]; ok && there.Size == o.Size {
-		if found, err := a.get(ctx, there, 0, o.Size); err != nil || bytes.Equal(found, data) {
+	if existing, ok := listing[o.Name]; ok && existing.Size == o.Size {
+		found, err := a.get(ctx, existing, 0, o.Size)
+		if err != nil {
 			return err
+		}
+		if bytes.Equal(found, data) {
+			return nil
 		}
 	}
 	return dfs.Errorf(dfs.Conflict, "%s exists with other content: somebody else writes to the target", o.Path())
@@ -210,10 +219,10 @@ func (a *Archive) putDocument(ctx context.Context, dir, prefix string, text []by
 		return Object{}, Hash{}, dfs.Errorf(dfs.TooLarge, "an object in %s would have %d bytes; the format allows %d", dir, len(text), maxObject)
 	}
 	b, err := a.newBuilder(0)
-	if err == nil {
-		err = b.write(encoder().EncodeAll(text, nil))
-	}
 	if err != nil {
+		return Object{}, Hash{}, err
+	}
+	if err := b.write(encoder().EncodeAll(text, nil)); err != nil {
 		return Object{}, Hash{}, err
 	}
 	return a.put(ctx, dir, prefix, b)
@@ -222,25 +231,33 @@ func (a *Archive) putDocument(ctx context.Context, dir, prefix string, text []by
 // get reads the part of a range that lies within the object. If a pack or a page fails twice while the store
 // otherwise works, get reports that as damage.
 func (a *Archive) get(ctx context.Context, o Object, offset, length int64) ([]byte, error) {
-	if length = min(length, o.Size-offset); length <= 0 {
+	length = min(length, o.Size-offset)
+	if length <= 0 {
 		return nil, nil
 	}
 	data, err := a.Store.Get(ctx, o, offset, length)
 	if dfs.CodeOf(err) == dfs.NotFound {
 		return nil, missing(o.Dir, o.Name)
 	}
-	if err != nil && !IsDamage(err) && !errors.Is(err, ErrCold) && (o.Dir == Packs || o.Dir == Pages) && a.serves(ctx) {
-		if data, again := a.Store.Get(ctx, o, offset, length); again == nil || ctx.Err() != nil { // an outage may just have ended
-			return data, again
-		}
-		return nil, dfs.Errorf(dfs.Corrupt, "%s is unreadable: %s%w", o.Path(), err, dfs.Private(errUnreadable, ""))
+	if err == nil || IsDamage(err) || errors.Is(err, ErrCold) {
+		return data, err
 	}
-	return data, err
+	// The request has failed for an unknown reason: an outage, or a fault of this one object.
+	packOrPage := o.Dir == Packs || o.Dir == Pages
+	if !packOrPage || !a.storeWorks(ctx) {
+		return data, err
+	}
+	// The store works now, but an outage may just have ended. So try once more before blaming the object.
+	data, retryErr := a.Store.Get(ctx, o, offset, length)
+	if retryErr == nil || ctx.Err() != nil {
+		return data, retryErr
+	}
+	return nil, dfs.Errorf(dfs.Corrupt, "%s is unreadable: %s%w", o.Path(), err, dfs.Private(errUnreadable, ""))
 }
 
-// serves tells whether the store works in general, by reading one byte of the newest point. That distinguishes
+// storeWorks tells whether the store works in general, by reading one byte of the newest point. That distinguishes
 // one bad object, as on a bad sector, from an outage.
-func (a *Archive) serves(ctx context.Context) bool {
+func (a *Archive) storeWorks(ctx context.Context) bool {
 	points, err := a.List(ctx, Points)
 	if err != nil || len(points) == 0 {
 		return false
@@ -249,7 +266,7 @@ func (a *Archive) serves(ctx context.Context) bool {
 	return err == nil && ctx.Err() == nil
 }
 
-// read returns the content of a whole object, after checking it against its name.
+// read returns the decrypted content of a whole object, after checking its hash against its name.
 func (a *Archive) read(ctx context.Context, o Object) ([]byte, error) {
 	if o.Size > maxObject {
 		return nil, damaged(o, "it has %d bytes, more than the format allows", o.Size)
@@ -259,7 +276,9 @@ func (a *Archive) read(ctx context.Context, o Object) ([]byte, error) {
 		return nil, err
 	}
 	// A name is the whole hash, or ends in a dash and the beginning of the hash.
-	if !strings.HasPrefix(Hash(sha256.Sum256(data)).String(), o.Name[strings.LastIndexByte(o.Name, '-')+1:]) {
+	hashInName := o.Name[strings.LastIndexByte(o.Name, '-')+1:]
+	sum := Hash(sha256.Sum256(data))
+	if !strings.HasPrefix(sum.String(), hashInName) {
 		return nil, damaged(o, "its SHA-256 does not match its name")
 	}
 	switch encrypted := bytes.HasPrefix(data, []byte(ageMagic)); {
@@ -285,6 +304,7 @@ func (a *Archive) read(ctx context.Context, o Object) ([]byte, error) {
 	return content, nil
 }
 
+// readDocument returns the text that putDocument has stored. The decoder skips the salt.
 func (a *Archive) readDocument(ctx context.Context, o Object) ([]byte, error) {
 	content, err := a.read(ctx, o)
 	if err != nil {

@@ -8,8 +8,8 @@
 // Every object is written once, named by its SHA-256, and begins with a random salt. So nobody can
 // take a name in advance, and no run depends on an old object that a prune may be deleting.
 //
-// All that is read is untrusted. Damage is a dfs.Corrupt error. It includes a missing object, and a
-// pack or a page that the store fails to return while it returns a point.
+// All that is read is untrusted. Damage is a dfs.Corrupt error. A missing object is damage, and so is a pack or a
+// page that the store fails to return although it works for other objects.
 // Any other error says that the store could not be asked or that the key does not fit, and must
 // never be taken for damage or absence.
 package archive

@@ -20,6 +20,9 @@ const (
 const maxFileSize = 1 << 60
 
 // Entry is a file, a directory or a symbolic link in a restore point. It is stored as one JSON line of a page.
+//
+// An S3 object whose key is no valid path has a substitute name, an alias, in its Path. Key then has the real key,
+// relative to the directory of the entry.
 type Entry struct {
 	// Path is relative, and that of a directory ends with a slash. The top directory has "".
 	Path        string         `json:"path"`
@@ -33,7 +36,7 @@ type Entry struct {
 	Replication int            `json:"replication,omitempty"`
 	ChunkSize   int64          `json:"chunk_size,omitempty"`
 	Implicit    bool           `json:"implicit,omitempty"` // a directory that only exists for the S3 keys in it
-	Key         *string        `json:"key,omitempty"`      // of an S3 object whose name is an alias: its key from its directory on
+	Key         *string        `json:"key,omitempty"`      // nil unless the name is an alias
 	Quota       dfs.Quota      `json:"quota,omitzero"`
 	Content     []Range        `json:"content,omitempty"` // in order; gaps are holes
 	Unused      []Blob         `json:"unused,omitempty"`  // the rest of the chunks that Content has only in part
@@ -93,7 +96,9 @@ func (b *Blob) valid() bool {
 	if b.ChunkBytes < 0 || b.ChunkBytes > dfs.MaxChunkSize {
 		return false
 	}
-	return b.Chunk != 0 && within(b.From, b.Bytes, dfs.MaxChunkSize) && b.PackSize <= maxObject && within(b.Offset, b.Length, b.PackSize)
+	fitsChunk := b.Chunk != 0 && within(b.From, b.Bytes, dfs.MaxChunkSize)
+	fitsPack := b.PackSize <= maxObject && within(b.Offset, b.Length, b.PackSize)
+	return fitsChunk && fitsPack
 }
 
 // DataSize is Size without the holes.
@@ -107,7 +112,7 @@ func (e *Entry) DataSize() (size int64) {
 // HasHoles tells whether Content has gaps.
 func (e *Entry) HasHoles() bool { return e.DataSize() < e.Size }
 
-// Blobs yields all that the entry refers to, also the unused ones.
+// Blobs yields the blobs of Content, and then those of Unused.
 func (e *Entry) Blobs(yield func(*Blob) bool) {
 	for i := range e.Content {
 		if !yield(&e.Content[i].Blob) {
@@ -131,19 +136,21 @@ func (e *Entry) checkPath() error {
 	if e.Noncurrent() {
 		return e.checkVersion()
 	}
-	name, slash := strings.CutSuffix(e.Path, "/")
-	_, linked := e.Attributes.Get(dfs.AttrTarget)
+	name, endsInSlash := strings.CutSuffix(e.Path, "/")
+	isTop := e.Path == ""
+	hasDirectoryPath := endsInSlash || isTop
+	_, hasTarget := e.Attributes.Get(dfs.AttrTarget)
+	keyTooLong := e.Key != nil && len(*e.Key) > dfs.MaxPathLength
 	switch {
 	case e.Type != File && e.Type != Directory && e.Type != Symlink:
 		return fmt.Errorf("the type %.40q is unknown", e.Type)
-	// Exactly the directories end in a slash, or are the top. Exactly the symbolic links have a target.
-	case (slash || e.Path == "") != (e.Type == Directory) || linked != (e.Type == Symlink):
+	case hasDirectoryPath != (e.Type == Directory), hasTarget != (e.Type == Symlink):
 		return errors.New("the path or the attributes do not fit the type")
-	case len(e.Path) > dfs.MaxPathLength || e.Key != nil && len(*e.Key) > dfs.MaxPathLength:
+	case len(e.Path) > dfs.MaxPathLength, keyTooLong:
 		return errors.New("the path or the key is too long")
 	}
 	for part := range strings.SplitSeq(name, "/") {
-		if err := dfs.CheckName(part); err != nil && e.Path != "" {
+		if err := dfs.CheckName(part); err != nil && !isTop {
 			return err
 		}
 	}
@@ -155,13 +162,18 @@ func (e *Entry) check() error {
 	if err := e.checkPath(); err != nil {
 		return err
 	}
-	if e.Size < 0 || e.Size > maxFileSize || e.ChunkSize < 0 || e.ChunkSize > dfs.MaxChunkSize || e.Type != File && len(e.Content) > 0 {
+	badSize := e.Size < 0 || e.Size > maxFileSize
+	badChunkSize := e.ChunkSize < 0 || e.ChunkSize > dfs.MaxChunkSize
+	strayContent := e.Type != File && len(e.Content) > 0
+	if badSize || badChunkSize || strayContent {
 		return errors.New("the size is not possible")
 	}
-	end := int64(0)
+	end := int64(0) // of the previous range
 	for i := range e.Content {
 		r := &e.Content[i]
-		if r.At < end || !within(r.At, r.Size, e.Size) || !within(r.Skip, r.Size, r.Bytes) || !r.valid() {
+		fitsFile := r.At >= end && within(r.At, r.Size, e.Size)
+		fitsBlob := within(r.Skip, r.Size, r.Bytes)
+		if !fitsFile || !fitsBlob || !r.Blob.valid() {
 			return fmt.Errorf("range %d is not possible", i)
 		}
 		end = r.At + r.Size

@@ -8,27 +8,27 @@ import (
 	"sync"
 )
 
-// Frame is a blob that lies in no pack yet.
+// Frame is a compressed blob, one zstd frame, that lies in no pack yet.
 type Frame struct {
 	blob Blob
 	data []byte
 }
 
-// Compress reads size bytes from r and makes a frame of them. They are the bytes of the chunk from the offset
-// from on.
+// Compress reads size bytes from r and makes a frame of them. The argument from is their offset in the chunk.
 func Compress(chunk Chunk, from int64, r io.Reader, size int) (Frame, error) {
 	data := takeBuffer(size)
 	if _, err := io.ReadFull(r, data); err != nil {
 		return Frame{}, err
 	}
 	defer returnBuffer(data)
-	frame := encoder().EncodeAll(data, takeBuffer(encoder().MaxEncodedSize(size))[:0])
+	output := takeBuffer(encoder().MaxEncodedSize(size)) // Pack.Add returns it to the pool
+	frame := encoder().EncodeAll(data, output[:0])
 	blob := Blob{From: from, Bytes: int64(size), SHA256: sha256.Sum256(data), Length: int64(len(frame))}
 	blob.SetSource(chunk)
 	return Frame{blob, frame}, nil
 }
 
-// Holds tells whether the blob has the bytes that r gives.
+// Holds reads b.Bytes bytes from r, and tells whether they have the SHA-256 of the blob.
 func (b *Blob) Holds(r io.Reader) (bool, error) {
 	data := takeBuffer(int(b.Bytes))
 	if _, err := io.ReadFull(r, data); err != nil {
@@ -38,11 +38,13 @@ func (b *Blob) Holds(r io.Reader) (bool, error) {
 	return sha256.Sum256(data) == b.SHA256, nil
 }
 
-// buffers has a pool for each bit length of a capacity, so that a small file holds no large buffer.
+// buffers has a pool for each size class, so that a small file holds no large buffer. The class of a buffer is the
+// bit length of its capacity.
 var buffers [bits.UintSize]sync.Pool // of *[]byte
 
 func takeBuffer(size int) []byte {
-	if b, ok := buffers[bits.Len(uint(size))].Get().(*[]byte); ok && cap(*b) >= size {
+	class := bits.Len(uint(size))
+	if b, ok := buffers[class].Get().(*[]byte); ok && cap(*b) >= size {
 		return (*b)[:size]
 	}
 	return make([]byte, size)
@@ -56,7 +58,7 @@ type Pack struct {
 	blobs   []Blob
 }
 
-// NewPack returns an empty pack with space for about so many bytes.
+// NewPack returns an empty pack with space for about capacity bytes.
 func (a *Archive) NewPack(capacity int) (*Pack, error) {
 	b, err := a.newBuilder(capacity)
 	return &Pack{builder: b}, err
@@ -88,13 +90,20 @@ func (a *Archive) PutPack(ctx context.Context, p *Pack) ([]Blob, error) {
 	return p.blobs, nil
 }
 
-// Check reads a whole object, and checks it against its name. For a pack it also checks blobs.
+// Check reads a whole object, and checks it against its name. For a pack it also decodes the given
+// blobs and checks their hashes.
 func (a *Archive) Check(ctx context.Context, o Object, blobs []Blob) error {
 	content, err := a.read(ctx, o)
-	for i := 0; i < len(blobs) && err == nil; i++ {
-		_, err = blobs[i].decode(cut(content, blobs[i].Offset, blobs[i].Length))
+	if err != nil {
+		return err
 	}
-	return err
+	for i := range blobs {
+		frame := cut(content, blobs[i].Offset, blobs[i].Length)
+		if _, err := blobs[i].decode(frame); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // cut returns the part of a range that lies within data.
@@ -103,6 +112,7 @@ func cut(data []byte, offset, length int64) []byte {
 	return data[min(offset, size):min(offset+length, size)]
 }
 
+// decode decompresses the frame of the blob, and checks the size and the hash of the result.
 func (b *Blob) decode(frame []byte) ([]byte, error) {
 	data, err := blobDecoder().DecodeAll(frame, make([]byte, 0, b.Bytes))
 	if err != nil || int64(len(data)) != b.Bytes || sha256.Sum256(data) != b.SHA256 {

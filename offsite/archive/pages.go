@@ -17,14 +17,14 @@ import (
 const (
 	// pageEntries is the mean number of entries in a page. At a million files, it keeps a point below 64 KiB.
 	pageEntries = 1024
-	pageBytes   = 1 << 20 // after which a page ends whatever the path
-	pagesAtOnce = 8
+	pageBytes   = 1 << 20 // a page also ends when its text reaches this size
+	pagesAtOnce = 8       // reads or uploads
 )
 
 // PageRef is a page of a point.
 type PageRef struct {
 	Name  Hash   `json:"name"`
-	First string `json:"first"` // path
+	First string `json:"first"` // the path of its first entry
 }
 
 // Page is the result of reading a page: its entries, or its damage.
@@ -35,13 +35,15 @@ type Page struct {
 	Damage  error // nil when it has entries
 }
 
-// ReadPages yields pages in order, and reads ahead. An error is the last thing it yields.
+// ReadPages yields the pages of refs in order, and reads ahead. listing is that of the directory Pages. A damaged
+// page is yielded with its Damage set and no error. An error is the last thing it yields.
 func (a *Archive) ReadPages(ctx context.Context, listing Listing, refs []PageRef) iter.Seq2[*Page, error] {
 	return Ahead(pagesAtOnce, refs, func(ref PageRef) (*Page, error) {
 		page := &Page{PageRef: ref}
 		err := a.readPage(ctx, listing, page)
 		if IsDamage(err) {
-			page.Damage, err = err, nil
+			page.Damage = err
+			return page, nil
 		}
 		return page, err
 	})
@@ -63,11 +65,12 @@ func (a *Archive) readPage(ctx context.Context, listing Listing, page *Page) err
 	if entries[0].Path != page.First {
 		return damaged(o, "it begins with %.200q, and not with %.200q", entries[0].Path, page.First)
 	}
-	page.Entries, page.Sum = entries, sha256.Sum256(text)
+	page.Entries = entries
+	page.Sum = sha256.Sum256(text)
 	return nil
 }
 
-// parsePage returns at least one entry.
+// parsePage decodes and checks the entries of a page, one per line. A page without entries is an error.
 func parsePage(text []byte) (entries []Entry, _ error) {
 	for line := range bytes.Lines(text) {
 		var e Entry
@@ -96,9 +99,9 @@ type PageWriter struct {
 	ctx     context.Context
 	uploads *errgroup.Group
 
-	refs []*PageRef
-	text []byte // of the last page, while it is open
-	last string // path
+	refs     []*PageRef // pointers, because the upload of a page fills in its name later
+	text     []byte     // of the last page, while it is open
+	lastPath string     // of the entry that was added last
 }
 
 // NewPageWriter returns a writer that reuses the known pages instead of storing them again. known maps Page.Sum
@@ -117,8 +120,7 @@ func (w *PageWriter) Add(e *Entry) error {
 	if err == nil {
 		err = e.check()
 	}
-	// The first entry, and only that, must be the top directory. Each other must sort after the one before it.
-	if err == nil && ((len(w.refs) == 0) != (e.Path == "") || e.Path != "" && e.Path <= w.last) {
+	if err == nil && !w.mayFollow(e.Path) {
 		err = fmt.Errorf("it is out of order")
 	}
 	if err != nil {
@@ -127,11 +129,23 @@ func (w *PageWriter) Add(e *Entry) error {
 	if len(w.text) == 0 {
 		w.refs = append(w.refs, &PageRef{First: e.Path})
 	}
-	w.text, w.last = append(append(w.text, line...), '\n'), e.Path
-	if sum := sha256.Sum256([]byte(e.Path)); binary.BigEndian.Uint32(sum[:])%pageEntries == 0 || len(w.text) >= pageBytes {
+	w.text = append(w.text, line...)
+	w.text = append(w.text, '\n')
+	w.lastPath = e.Path
+	pathSum := sha256.Sum256([]byte(e.Path))
+	isBoundary := binary.BigEndian.Uint32(pathSum[:])%pageEntries == 0
+	if isBoundary || len(w.text) >= pageBytes {
 		w.flush()
 	}
-	return context.Cause(w.ctx)
+	return context.Cause(w.ctx) // nil unless an upload has failed or the caller's context has ended
+}
+
+// mayFollow tells whether an entry with this path may be added next.
+func (w *PageWriter) mayFollow(path string) bool {
+	if len(w.refs) == 0 {
+		return path == "" // the top directory comes first
+	}
+	return path > w.lastPath
 }
 
 // flush ends the open page, and begins to store it unless the archive has the same text already.
@@ -148,16 +162,18 @@ func (w *PageWriter) flush() {
 	})
 }
 
-// Close waits for the uploads, and returns the pages. With a failure, it only waits and returns it.
+// Close stores the last page, waits for all uploads, and returns the pages. If the caller passes an error as
+// failure, Close only waits for the uploads under way, and returns that error.
 func (w *PageWriter) Close(failure error) ([]PageRef, error) {
 	if failure == nil && len(w.text) > 0 {
 		w.flush()
 	}
-	if err := w.uploads.Wait(); failure == nil {
-		failure = err
-	}
+	uploadErr := w.uploads.Wait()
 	if failure != nil {
 		return nil, failure
+	}
+	if uploadErr != nil {
+		return nil, uploadErr
 	}
 	refs := make([]PageRef, len(w.refs))
 	for i, ref := range w.refs {

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// Format is the newest format of a point. Readers ignore fields that they do not know, so a point has format 1,
-	// which 0.6.0 reads, unless it has noncurrent versions.
+	// Format is the newest format of a point. Only a point with noncurrent versions needs it. Any other point is
+	// written in format 1, which release 0.6.0 can read, since readers ignore the fields that they do not know.
 	Format = 2
 
 	idTime  = "20060102T150405.000Z"
@@ -40,13 +40,14 @@ type Point struct {
 	LockedUntil time.Time `json:"locked_until,omitzero"` // of the point, its pages and its packs
 	Pages       []PageRef `json:"pages"`
 
-	// Cold is only in the point that a run returns: what of it lies in cold storage, or "".
+	// Cold is a warning about the point's pages and packs in cold storage, or "" if there are none. It is not
+	// stored, so only the point that a run returns has it.
 	Cold string `json:"-"`
 
 	Scope
 	Versions  int64      `json:"versions,omitempty"`  // noncurrent ones, and delete markers
 	Omitted   int64      `json:"omitted,omitempty"`   // items that the run could not read
-	Omissions []Omission `json:"omissions,omitempty"` // the first of those
+	Omissions []Omission `json:"omissions,omitempty"` // the first of these items, by name
 }
 
 // Scope says what a point was meant to hold besides files.
@@ -90,14 +91,15 @@ func TimeOf(id string) time.Time {
 	return at
 }
 
-// PutPoint stores a point and sets its ID, which sorts after Previous whatever the clocks say.
+// PutPoint stores a point, and sets its Format and its ID. The ID sorts after Previous whatever the clocks say.
 func (a *Archive) PutPoint(ctx context.Context, p *Point) error {
 	at := p.Time.UTC().Truncate(time.Millisecond)
 	if before := TimeOf(p.Previous); p.Previous != "" && !at.After(before) {
 		at = before.Add(time.Millisecond)
 	}
 	// A year beyond 9999 would make the name longer, and break the order of the names.
-	if prefix := at.Format(idTime); len(prefix) != len(idTime) || prefix <= p.Previous {
+	prefix := at.Format(idTime)
+	if len(prefix) != len(idTime) || prefix <= p.Previous {
 		return dfs.Errorf(dfs.Conflict, "no name sorts after that of point %s; begin an archive in another place", p.Previous)
 	}
 	if p.Access != nil && a.Key == nil {
@@ -107,7 +109,7 @@ func (a *Archive) PutPoint(ctx context.Context, p *Point) error {
 	if p.Versions > 0 {
 		p.Format = Format
 	}
-	o, err := a.putJSON(ctx, Points, at.Format(idTime), p)
+	o, err := a.putJSON(ctx, Points, prefix, p)
 	p.ID = o.Name
 	return err
 }
@@ -121,15 +123,15 @@ func (a *Archive) ReadPoint(ctx context.Context, o Object) (*Point, error) {
 	p := &Point{ID: o.Name}
 	err = json.Unmarshal(text, p)
 	switch {
-	case p.Format > Format:
+	case p.Format > Format: // before err, because a newer format may fail to parse without being damaged
 		return nil, dfs.Errorf(dfs.Invalid, "%s has format %d, and version %s reads up to %d; use a newer version", o.Path(), p.Format, dfs.Version, Format)
 	case err != nil:
 		return nil, damaged(o, "%.200s", err)
 	case p.Format < 1 || len(p.Pages) == 0 || p.Pages[0].First != "":
 		return nil, damaged(o, "it lacks its format or its top directory")
 	}
-	for i, page := range p.Pages[1:] {
-		if page.First <= p.Pages[i].First {
+	for i := 1; i < len(p.Pages); i++ {
+		if p.Pages[i].First <= p.Pages[i-1].First {
 			return nil, damaged(o, "its pages are out of order")
 		}
 	}
@@ -157,10 +159,13 @@ func Follows(checkpoint Object, previous string) bool {
 
 // ReadCheckpoint reads an object of Checkpoints.
 func (a *Archive) ReadCheckpoint(ctx context.Context, o Object) (c Checkpoint, err error) {
-	if err = a.readJSON(ctx, o, &c); err == nil && slices.ContainsFunc(c.Blobs, func(b Blob) bool { return !b.valid() }) {
+	if err := a.readJSON(ctx, o, &c); err != nil {
+		return c, err
+	}
+	if slices.ContainsFunc(c.Blobs, func(b Blob) bool { return !b.valid() }) {
 		return Checkpoint{}, damaged(o, "a blob is not possible")
 	}
-	return c, err
+	return c, nil
 }
 
 // Note names damaged packs, which no later run relies on.

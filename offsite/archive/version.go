@@ -9,9 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// A noncurrent version or a delete marker is an Entry of type File. Its path is that of its bucket,
-// NUL, its key, NUL, and its inverted serial. No name has a NUL, so the versions of a bucket come
-// before its files, by key and the newest first. The escapes keep the order of keys.
+// A noncurrent version or a delete marker is an Entry of type File. Its path is the path of its bucket, NUL, its
+// key, NUL, and the bitwise complement of its serial. No file name has a NUL, so the versions of a bucket sort before
+// its files, by key and the newest first. A NUL in a key is escaped, in a way that keeps the order of the keys.
 var (
 	keyEscaper   = strings.NewReplacer("\x00", "\x01\x01", "\x01", "\x01\x02")
 	keyUnescaper = strings.NewReplacer("\x01\x01", "\x00", "\x01\x02", "\x01")
@@ -44,9 +44,11 @@ func (e *Entry) Label() string {
 // checkVersion is checkPath for a noncurrent version.
 func (e *Entry) checkVersion() error {
 	bucket, key := e.BucketAndKey()
-	_, linked := e.Attributes.Get(dfs.AttrTarget)
-	if e.Type != File || linked || e.Key != nil || e.Path != VersionPath(bucket, key, e.Object.Serial) {
+	_, hasTarget := e.Attributes.Get(dfs.AttrTarget)
+	plainFile := e.Type == File && !hasTarget && e.Key == nil
+	if !plainFile || e.Path != VersionPath(bucket, key, e.Object.Serial) {
 		return errors.New("it cannot be a noncurrent version")
 	}
-	return cmp.Or(dfs.CheckKey(key), (&Entry{Path: bucket, Type: Directory}).checkPath())
+	bucketDir := Entry{Path: bucket, Type: Directory}
+	return cmp.Or(dfs.CheckKey(key), bucketDir.checkPath())
 }
