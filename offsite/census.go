@@ -12,53 +12,56 @@ import (
 // The deletion check stops a run or a prune if too many files have vanished since an earlier point
 // (--max-delete). This file counts the vanished files.
 
-var pathSeed = maphash.MakeSeed()
+var hashSeed = maphash.MakeSeed()
 
-// marks are three fingerprints of a file. The file has not vanished if any one of them is found again: its path,
-// its inode, which a rename keeps, or its content, which a copy shares.
-type marks struct {
+// fingerprints identify a file in three ways: by its path, by its inode, which a rename keeps, and by its content,
+// which a copy shares. The file has not vanished if any one of the three is found again.
+type fingerprints struct {
 	path, inode uint64
 	content     uint64 // 0 for a file without data
 }
 
-func marksOf(e *archive.Entry) marks {
-	content := contentMark(e.Size, e.Content, func(r archive.Range) dfs.ChunkID { return r.Chunk })
-	return marks{path: maphash.String(pathSeed, e.Path), inode: e.Inode, content: content}
+func fingerprintsOf(e *archive.Entry) fingerprints {
+	content := contentFingerprint(e.Size, e.Content, func(r archive.Range) dfs.ChunkID { return r.Chunk })
+	return fingerprints{path: maphash.String(hashSeed, e.Path), inode: e.Inode, content: content}
 }
 
-// contentMark hashes the size and all chunk IDs of a file. One chunk would not do, because with deduplication
+// contentFingerprint hashes the size and all chunk IDs of a file. One chunk would not do, because with deduplication
 // different files share chunks. The hash does not depend on how many parts a chunk is cut into.
-func contentMark[Part any](size int64, parts []Part, chunkOf func(Part) dfs.ChunkID) (mark uint64) {
+func contentFingerprint[Part any](size int64, parts []Part, chunkOf func(Part) dfs.ChunkID) (sum uint64) {
 	var last dfs.ChunkID
 	for _, part := range parts {
 		if id := chunkOf(part); id != last {
-			mark, last = maphash.Comparable(pathSeed, [3]uint64{mark, uint64(id), uint64(size)}), id
+			sum = maphash.Comparable(hashSeed, [3]uint64{sum, uint64(id), uint64(size)})
+			last = id
 		}
 	}
-	return mark
+	return sum
 }
 
-// census is the marks of the files of a tree. Lists take a quarter of the memory of maps.
+// census holds the fingerprints of the files of a tree. Lists take a quarter of the memory of maps.
 type census struct {
 	paths, inodes, contents []uint64
 }
 
-func (c *census) add(m marks) {
-	c.paths, c.inodes = append(c.paths, m.path), append(c.inodes, m.inode)
-	if m.content != 0 {
-		c.contents = append(c.contents, m.content)
+func (c *census) add(file fingerprints) {
+	c.paths = append(c.paths, file.path)
+	c.inodes = append(c.inodes, file.inode)
+	if file.content != 0 {
+		c.contents = append(c.contents, file.content)
 	}
 }
 
 // vanished counts the files of an earlier tree that this one lacks.
-func (c *census) vanished(earlier []marks) (count int64) {
+func (c *census) vanished(earlier []fingerprints) (count int64) {
 	slices.Sort(c.paths)
 	slices.Sort(c.inodes)
 	slices.Sort(c.contents)
-	for _, m := range earlier {
-		_, path := slices.BinarySearch(c.paths, m.path)
-		_, inode := slices.BinarySearch(c.inodes, m.inode)
-		if _, content := slices.BinarySearch(c.contents, m.content); !path && !inode && !content {
+	for _, file := range earlier {
+		_, hasPath := slices.BinarySearch(c.paths, file.path)
+		_, hasInode := slices.BinarySearch(c.inodes, file.inode)
+		_, hasContent := slices.BinarySearch(c.contents, file.content)
+		if !hasPath && !hasInode && !hasContent {
 			count++
 		}
 	}
@@ -69,8 +72,12 @@ func tooMany(vanished, files int64, percent float64) bool {
 	return float64(vanished)*100 > percent*float64(files)
 }
 
-// counted tells whether the deletion check looks at an entry. Versions expire, and the parts of
-// multipart uploads, which points of 0.6.0 have, vanish by themselves.
-func counted(e *archive.Entry) bool {
-	return e.Type != archive.Directory && !e.Noncurrent() && path.Base(path.Dir(path.Dir(e.Path))) != dfs.MultipartDir
+// isCounted tells whether the deletion check looks at an entry. It ignores directories, and what vanishes by itself:
+// noncurrent versions, and the parts of multipart uploads, which points of release 0.6.0 have.
+func isCounted(e *archive.Entry) bool {
+	if e.Type == archive.Directory || e.Noncurrent() {
+		return false
+	}
+	grandparent := path.Dir(path.Dir(e.Path)) // a part lies at MultipartDir/UPLOAD/PART
+	return path.Base(grandparent) != dfs.MultipartDir
 }

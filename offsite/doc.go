@@ -8,6 +8,9 @@
 // is a compressed piece of a chunk, and a pack is an object with many blobs. A checkpoint lists the blobs that an
 // unfinished run has stored, and a note names damaged packs. A cold object must be thawed before it can be read.
 //
+// The deletion check stops a run or a prune if too many files have vanished. To mend a cluster is to store its lost
+// chunks again, from the archive. A rehearsal is the dry run that a forced restore makes before it writes.
+//
 //   - run.go, send.go: a run, in three walks of one snapshot. index.go is what it knows of the archive.
 //   - unused.go: the overwritten parts of chunks, which a run stores too
 //   - census.go: the deletion check, for runs and prunes

@@ -35,16 +35,17 @@ type Existing struct {
 type OpenFile interface {
 	io.ReaderAt
 	io.Closer
-	// SkipHole returns the first offset from one on that may have data. It is the size or more if there is none.
+	// SkipHole returns the first position at or after offset that may have data. If only a hole follows, the result
+	// is at least the size of the file.
 	SkipHole(offset int64) int64
 }
 
-// finding is what a restore has to do about an entry.
+// finding is what examine has found at the path of an entry, and what the restore has to do about it.
 type finding struct {
-	present   bool      // it needs no write
-	there     *Existing // what is in its place; nil if nothing is, or if that was not looked up
-	redundant bool      // replacing what is there loses nothing; see isRedundant
-	how       Replacing
+	present   bool      // an equal file is there, so the entry needs no write
+	existing  *Existing // what is at the path; nil if nothing is, or if the path was not looked up
+	redundant bool      // replacing the existing file loses nothing; see isRedundant
+	how       Replacing // what the write does with a file that is in its way
 }
 
 // damagedFile is the error of a file in a cluster that cannot be read.
@@ -54,9 +55,13 @@ func (d damagedFile) Unwrap() error { return d.error }
 
 // find returns what is at the path of an entry, or nil. It skips the lookup if the place is known to be free.
 func (r *restore) find(ctx context.Context, e *archive.Entry) (*Existing, error) {
-	// The place is free if the destination was empty, or if a dry run would only have made the parent. But a noncurrent
-	// version may meet what this restore has just written.
-	if _, absent := r.absent.Load(e.Parent()); r.empty && (r.DryRun || !e.Noncurrent()) || absent {
+	if _, parentAbsent := r.absent.Load(e.Parent()); parentAbsent { // a dry run has only pretended to make the parent
+		return nil, nil
+	}
+	// A destination that was empty holds only what this restore has written. Only a noncurrent version can meet
+	// that: a version that was superseded during the run is in the point twice, as current and as noncurrent.
+	mayBeWritten := e.Noncurrent() && !r.DryRun
+	if r.empty && !mayBeWritten {
 		return nil, nil
 	}
 	return r.to.Find(ctx, e)
@@ -70,107 +75,128 @@ func (r *restore) find(ctx context.Context, e *archive.Entry) (*Existing, error)
 func (r *restore) examine(ctx context.Context, e *archive.Entry) (found finding, _ error) {
 	if r.Force {
 		found.how = ForGood
+		if r.cluster == nil && !r.DryRun { // a local file is replaced unseen
+			return found, nil
+		}
+		if !e.Noncurrent() && !r.versioned(e) {
+			return r.examineForced(ctx, e)
+		}
 	}
-	if r.Force && r.cluster == nil && !r.DryRun { // a local file is replaced unseen
-		return found, nil
-	}
-	// A version is never written twice. One that was superseded during its run is listed twice.
-	writesAnyway := r.Force && !e.Noncurrent() && !r.versioned(e)
-	there, err := r.find(ctx, e)
-	differing := ToTrash // how a file with other content is replaced
-	if r.skipsTrash[e.Path] {
-		differing = ForGood
-	}
-	if writesAnyway && concernsOneEntry(err) { // a key may write what it may not read, so let the write decide
-		return finding{how: differing}, nil
-	}
-	if writesAnyway && there == nil {
-		found.how = Keep // a file that appears meanwhile must not be overwritten unseen
-	}
-	if err != nil || there == nil {
+	existing, err := r.find(ctx, e)
+	if err != nil || existing == nil {
 		return found, err
 	}
-	found.there = there
-	if writesAnyway && r.DryRun && r.cluster != nil && e.Key == nil && there.Type == archive.Directory { // as the write would say
-		return found, dfs.Errorf(dfs.IsDirectory, "a directory is in its place")
-	}
-	if writesAnyway {
-		found.redundant = r.cluster != nil && r.isRedundant(there, e)
-		if found.redundant {
-			found.how.Version = there.Version // skip the trash only for the very version that was compared
-		} else if there.Type != archive.Directory {
-			found.how = differing
-		}
-		return found, nil
-	}
-	found.present, err = r.isPresent(ctx, there, e)
+	found.existing = existing
+	found.present, err = r.isPresent(ctx, existing, e)
 	switch {
-	// Force replaces a file that cannot be read.
-	case errors.As(err, new(damagedFile)) && r.Force && !e.Noncurrent():
+	case e.Noncurrent(): // Force makes no difference to a noncurrent version
+		return found, err
+	case r.Force && errors.As(err, new(damagedFile)): // Force replaces a file that cannot be read
 		return found, nil
-	case err == nil && !found.present && !r.Force && !e.Noncurrent():
-		err = dfs.Errorf(dfs.Exists, "something else is in its place; give --force to replace that")
+	case err != nil:
+		return found, err
+	case !found.present && !r.Force:
+		return found, dfs.Errorf(dfs.Exists, "something else is in its place; give --force to replace that")
 	}
-	return found, err
+	return found, nil
 }
 
-// resembles compares all but the bytes.
-func resembles(there *Existing, e *archive.Entry) bool {
+// examineForced is examine for a file that is written whatever is in its place. It decides only what becomes of the
+// existing file.
+func (r *restore) examineForced(ctx context.Context, e *archive.Entry) (finding, error) {
+	howIfDifferent := ToTrash
+	if r.skipsTrash[e.Path] {
+		howIfDifferent = ForGood
+	}
+	existing, err := r.find(ctx, e)
+	switch {
+	case concernsOneEntry(err): // an access key may be allowed to write what it may not read, so let the write decide
+		return finding{how: howIfDifferent}, nil
+	case err != nil:
+		return finding{}, err
+	case existing == nil: // a file that appears meanwhile must not be overwritten unseen
+		return finding{how: Keep}, nil
+	}
+	found := finding{existing: existing, how: ForGood}
+	// A dry run reports the error that a write to the path would get. A file with an alias is written by its key.
+	dryRunInCluster := r.DryRun && r.cluster != nil
+	if dryRunInCluster && e.Key == nil && existing.Type == archive.Directory {
+		return found, dfs.Errorf(dfs.IsDirectory, "a directory is in its place")
+	}
+	found.redundant = r.cluster != nil && r.isRedundant(existing, e)
+	if found.redundant {
+		found.how.Version = existing.Version // skip the trash only for the very version that was compared
+	} else if existing.Type != archive.Directory { // a directory never goes to the trash
+		found.how = howIfDifferent
+	}
+	return found, nil
+}
+
+// resembles tells whether an existing file has the type, the link target, the size and the time of an entry.
+func resembles(existing *Existing, e *archive.Entry) bool {
 	target, _ := e.Attributes.Get(dfs.AttrTarget)
-	if there.Type != e.Type || there.Target != target {
+	if existing.Type != e.Type || existing.Target != target {
 		return false
 	}
-	// Some file systems keep times to two seconds.
-	return e.Type != archive.File || there.Size == e.Size && there.MTime.Sub(e.MTime).Abs() <= 2*time.Second
+	if e.Type != archive.File {
+		return true
+	}
+	// Some file systems round times to two seconds.
+	return existing.Size == e.Size && existing.MTime.Sub(e.MTime).Abs() <= 2*time.Second
 }
 
 // isArchived tells, without reading it, whether a file in a cluster seems to be the one that was archived
 // or a restored copy of it. That is no proof, since a writer can set the time back.
-func (r *restore) isArchived(there *Existing, e *archive.Entry) bool {
-	edited := r.sameCluster && there.Inode == e.Inode && there.Version != e.Version
-	return resembles(there, e) && there.MTime.Equal(e.MTime) && !edited
+func (r *restore) isArchived(existing *Existing, e *archive.Entry) bool {
+	edited := r.sameCluster && existing.Inode == e.Inode && existing.Version != e.Version
+	return resembles(existing, e) && existing.MTime.Equal(e.MTime) && !edited
 }
 
-// isRedundant tells whether nothing is lost when a file in a cluster is replaced by an entry.
-func (r *restore) isRedundant(there *Existing, e *archive.Entry) bool {
-	if !resembles(there, e) {
+// isRedundant tells whether nothing is lost when a file in a cluster is replaced by an entry: the entry has the
+// file's content and all its attributes.
+func (r *restore) isRedundant(existing *Existing, e *archive.Entry) bool {
+	if !resembles(existing, e) {
 		return false
 	}
-	for name, value := range there.Attributes.All() {
-		fromRestore := name == dfs.AttrMTime || name == dfs.AttrETag && dfs.IsVersionETag(value)
-		if archived, has := e.Attributes.Get(name); !fromRestore && (!has || archived != value) {
+	for name, value := range existing.Attributes.All() {
+		derivedETag := name == dfs.AttrETag && dfs.IsVersionETag(value)
+		if name == dfs.AttrMTime || derivedETag { // an earlier restore may have added these
+			continue
+		}
+		if archived, has := e.Attributes.Get(name); !has || archived != value {
 			return false
 		}
 	}
-	if r.isArchived(there, e) && r.sameCluster && there.Version == e.Version { // the very file that was archived
+	if r.isArchived(existing, e) && r.sameCluster && existing.Version == e.Version { // the very file that was archived
 		return true
 	}
-	if listed, _ := r.damageOf(there); listed {
+	if listed, _ := r.damageOf(existing); listed { // a damaged file cannot be compared
 		return false
 	}
-	same, err := r.hasContent(there, e)
+	same, err := r.hasContent(existing, e)
 	return same && err == nil // in doubt, the file goes to the trash
 }
 
 // damageOf tells whether the leader lists a file as damaged, and why it stays so; see mender.state.
-func (r *restore) damageOf(there *Existing) (listed bool, why error) {
+func (r *restore) damageOf(existing *Existing) (listed bool, why error) {
 	if r.mender == nil {
 		return false, nil
 	}
-	return r.mender.state(there.Version)
+	return r.mender.state(existing.Version)
 }
 
 // isPresent tells whether an existing file equals the entry. If reading the file reveals damage that the leader
 // had not listed, isPresent runs a round of repair and compares again.
-func (r *restore) isPresent(ctx context.Context, there *Existing, e *archive.Entry) (bool, error) {
-	if !resembles(there, e) {
+func (r *restore) isPresent(ctx context.Context, existing *Existing, e *archive.Entry) (bool, error) {
+	if !resembles(existing, e) {
 		return false, nil
 	}
-	same, err := r.compare(there, e)
+	same, err := r.compare(existing, e)
 	if !errors.As(err, new(damagedFile)) || ctx.Err() != nil {
 		return same, err
 	}
-	if listed, _ := r.damageOf(there); !listed && r.mender != nil { // the failed read has reported the damage
+	// The failed read has reported the damage to the leader, so a new round of repair will find the file.
+	if listed, _ := r.damageOf(existing); !listed && r.mender != nil {
 		if err := r.mender.round(ctx); err != nil {
 			return false, err
 		}
@@ -178,42 +204,46 @@ func (r *restore) isPresent(ctx context.Context, there *Existing, e *archive.Ent
 		if findErr != nil || repaired == nil || !resembles(repaired, e) {
 			return false, findErr
 		}
-		*there = *repaired
-		if same, err = r.compare(there, e); !errors.As(err, new(damagedFile)) {
+		*existing = *repaired // the caller needs the new version, which a rewrite gives the file
+		same, err = r.compare(existing, e)
+		if !errors.As(err, new(damagedFile)) {
 			return same, err
 		}
 	}
 	advice := "if a server or a disk is away, bring it back; else an admin can repair the file with --mend-only"
-	if listed, _ := r.damageOf(there); listed {
+	if listed, _ := r.damageOf(existing); listed {
 		advice = "if a server or a disk is away, bring it back; else --force replaces the file"
 	}
 	return false, damagedFile{dfs.Errorf(dfs.Corrupt, "the file in its place cannot be read: %w; %s", err, advice)}
 }
 
-// compare is hasContent that does not wait for chunks that are known to be lost.
-func (r *restore) compare(there *Existing, e *archive.Entry) (bool, error) {
-	switch listed, why := r.damageOf(there); {
-	case !listed:
-		return r.hasContent(there, e)
-	case why != nil:
+// compare is like hasContent, but does not read a file that the leader lists as damaged, because the read would
+// wait for the lost chunks.
+func (r *restore) compare(existing *Existing, e *archive.Entry) (bool, error) {
+	listed, why := r.damageOf(existing)
+	if !listed {
+		return r.hasContent(existing, e)
+	}
+	if why != nil {
 		return false, damagedFile{why}
 	}
-	return r.isArchived(there, e), nil // a dry run cannot read what it has not repaired
+	// A dry run has only pretended to repair the file, so judge it by its metadata.
+	return r.isArchived(existing, e), nil
 }
 
 // hasContent tells whether an existing file has the bytes of the entry. The sizes must be known to be equal.
-func (r *restore) hasContent(there *Existing, e *archive.Entry) (bool, error) {
+func (r *restore) hasContent(existing *Existing, e *archive.Entry) (bool, error) {
 	if e.Type != archive.File || e.Size == 0 {
 		return true, nil
 	}
-	file, err := there.Open()
+	file, err := existing.Open()
 	if err != nil {
 		return false, err
 	}
 	defer file.Close() // only read from
-	end := int64(0)
+	end := int64(0)    // of the previous range
 	for _, part := range e.Content {
-		if zero, err := r.isZero(file, end, part.At); !zero {
+		if zero, err := r.isZero(file, end, part.At); !zero { // the hole before this range
 			return false, err
 		}
 		end = part.At + part.Size
@@ -221,15 +251,23 @@ func (r *restore) hasContent(there *Existing, e *archive.Entry) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if part.Size == part.Bytes { // a whole blob: its hash saves reading the archive
-			if sha256.Sum256(data) != part.SHA256 {
-				return false, nil
-			}
-		} else if wanted, err := r.reader.Read(part); err != nil || !bytes.Equal(data, wanted) {
+		if same, err := r.equalsRange(data, part); !same {
 			return false, err
 		}
 	}
 	return r.isZero(file, end, e.Size)
+}
+
+// equalsRange tells whether data is the bytes of an archived range.
+func (r *restore) equalsRange(data []byte, part archive.Range) (bool, error) {
+	if part.Size == part.Bytes { // a whole blob: its hash saves reading the archive
+		return sha256.Sum256(data) == part.SHA256, nil
+	}
+	wanted, err := r.reader.Read(part)
+	if err != nil {
+		return false, err
+	}
+	return bytes.Equal(data, wanted), nil
 }
 
 // isZero tells whether a file has only holes and zeros between two offsets.
@@ -247,6 +285,7 @@ func (r *restore) isZero(file OpenFile, from, to int64) (bool, error) {
 	return true, nil
 }
 
+// readExisting reads a range of an existing file. If a cluster cannot deliver the bytes, the error is a damagedFile.
 func (r *restore) readExisting(file OpenFile, at, size int64) ([]byte, error) {
 	data := make([]byte, size)
 	_, err := io.ReadFull(io.NewSectionReader(file, at, size), data)

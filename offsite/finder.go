@@ -21,24 +21,25 @@ type finder struct {
 	byInode   map[uint64][]use
 }
 
-// use is an extent of a file in a lost chunk.
+// use is one use of a lost chunk: an extent of a file of the cluster that lies in the chunk.
 type use struct {
 	*protocol.LostUse
 	chunk *lostChunk
 }
 
-// place returns the path that the file has or had.
-func (u use) place() string { return placeIn(u.Path) }
+// plainPath returns the path that the file has or had.
+func (u use) plainPath() string { return withoutLabel(u.Path) }
 
-// placeIn drops what the leader puts before a former path, such as "(trash) ".
-func placeIn(name string) string { return name[max(0, strings.IndexByte(name, '/')):] }
+// withoutLabel drops the label that the leader puts before a former path, such as "(trash) ".
+func withoutLabel(name string) string { return name[max(0, strings.IndexByte(name, '/')):] }
 
-// current tells whether the file is no noncurrent version, and neither in a snapshot nor in the trash.
+// current tells whether the file is in the live tree. The path of a noncurrent version, or of a file in a snapshot or
+// in the trash, begins with a label instead of a slash.
 func (u use) current() bool { return strings.HasPrefix(u.Path, "/") }
 
 // archived tells whether the archive is certain to have the bytes of the extent.
 func (u use) archived() bool {
-	_, _, whole := u.chunk.cover(u.Extent.Skip, u.Extent.Skip+u.Extent.Length, false)
+	_, _, whole := u.chunk.cover(u.Extent.Skip, u.Extent.Skip+u.Extent.Length, certainOnly)
 	return whole
 }
 
@@ -51,12 +52,17 @@ func (c *lostChunk) uses() []use {
 }
 
 func newFinder(chunks []*lostChunk) *finder {
-	f := &finder{byID: make(map[dfs.ChunkID]*lostChunk), byVersion: make(map[uint64][]use), byPath: make(map[string][]use), byInode: make(map[uint64][]use)}
+	f := &finder{
+		byID:      make(map[dfs.ChunkID]*lostChunk),
+		byVersion: make(map[uint64][]use),
+		byPath:    make(map[string][]use),
+		byInode:   make(map[uint64][]use),
+	}
 	for _, c := range chunks {
 		f.byID[c.ID] = c
 		for _, u := range c.uses() {
 			f.byVersion[u.Version] = append(f.byVersion[u.Version], u)
-			f.byPath[u.place()] = append(f.byPath[u.place()], u)
+			f.byPath[u.plainPath()] = append(f.byPath[u.plainPath()], u)
 			f.byInode[u.Inode] = append(f.byInode[u.Inode], u)
 		}
 	}
@@ -68,35 +74,45 @@ func newFinder(chunks []*lostChunk) *finder {
 // cluster. The caller passes the entries of the newest point first.
 func (f *finder) look(e *archive.Entry, path string, sameCluster bool) {
 	if sameCluster {
-		for b := range e.Blobs {
-			if c := f.byID[b.Chunk.Stored()]; c != nil {
-				c.addBlob(b)
-			}
-		}
-		for _, u := range f.byVersion[e.Version] {
-			u.chunk.addExtent(e, u.Extent)
-		}
-		for _, u := range f.byInode[e.Inode] {
-			// GrownFrom is the version since which the file has only been appended to, or 0.
-			if u.GrownFrom != 0 && u.GrownFrom <= e.Version { // one of the two is the beginning of the other
-				u.chunk.addExtent(e, u.Extent)
-			} else if e.Version < u.Version {
-				u.guess(e)
-			}
-		}
+		f.lookByIDs(e)
 	}
 	for _, u := range f.byPath[path] {
 		if u.Size == e.Size && u.MTime.Equal(e.MTime) {
 			u.chunk.addExtent(e, u.Extent)
 		}
-		if !sameCluster || u.Inode != e.Inode && e.Version < u.Version { // the file may be a restored one
+		// The damaged file may be a restored copy of the entry that was edited since. Such a copy is in another
+		// cluster, or else has a new inode and a newer version.
+		recreated := u.Inode != e.Inode && e.Version < u.Version
+		if !sameCluster || recreated {
 			u.guess(e)
 		}
 	}
 }
 
-// guess tries an earlier state of the file. It does so once for a chunk, or a chunk that is newer than
-// the archive would cost a read from every point.
+// lookByIDs matches an entry that was archived from this cluster by its chunk IDs, its version and its inode.
+func (f *finder) lookByIDs(e *archive.Entry) {
+	for b := range e.Blobs {
+		if c := f.byID[b.Chunk.Stored()]; c != nil {
+			c.addBlob(b)
+		}
+	}
+	for _, u := range f.byVersion[e.Version] {
+		u.chunk.addExtent(e, u.Extent)
+	}
+	for _, u := range f.byInode[e.Inode] {
+		// GrownFrom is the version since which the file has only been appended to, or 0. If the entry is no older
+		// than that version, the entry and the damaged file have the same bytes wherever both have any.
+		onlyAppended := u.GrownFrom != 0 && u.GrownFrom <= e.Version
+		if onlyAppended {
+			u.chunk.addExtent(e, u.Extent)
+		} else if e.Version < u.Version {
+			u.guess(e)
+		}
+	}
+}
+
+// guess offers the chunk the bytes of e, an earlier state of the file. Each chunk gets only one guess. Otherwise a
+// chunk that is newer than the archive would cost a read from every point.
 func (u use) guess(e *archive.Entry) {
 	if !u.chunk.guessed {
 		u.chunk.guessed = true

@@ -10,37 +10,46 @@ import (
 )
 
 const (
-	// flushedAlone is how many files get an fsync of their own. A restore of so few must not wait for all that
-	// other programs have written to the file system.
+	// flushedAlone is how many small files get an fsync of their own before the rest share flushes. A flush of the
+	// file system also waits for the writes of other programs, which a restore of a few files should not.
 	flushedAlone = 128
-	smallFile    = 256 << 10 // bytes; the flush of a larger one costs little beside its data
+	smallFile    = 256 << 10 // bytes; the fsync of a larger file costs little beside the writing of its data
 )
 
 // flusher makes the files of a restore durable. Many small ones share a flush of their file system.
 type flusher struct {
-	small  atomic.Int64
-	shares func(*os.File) bool
-	ask    func(context.Context, *os.File) (failure error, begun bool, err error)
+	smallFiles atomic.Int64 // how many were flushed so far
+	shares     func(*os.File) bool
+	batches    *batch.Batcher[*os.File, error] // each batch is one flush of the file system
 }
 
 // newFlusher returns a flusher. flushAll flushes the whole file system that a file is on, and shares tells
 // whether such a flush may replace the fsync of a file.
 func newFlusher(flushAll func(*os.File) error, shares func(*os.File) bool) *flusher {
 	batches := &batch.Batcher[*os.File, error]{
+		// One flush runs at a time, and the next one serves all the files that have queued meanwhile.
 		Limit: 1,
 		Fit:   func(waiting []*os.File) int { return len(waiting) },
-		Carry: func(files []*os.File) []error { return slices.Repeat([]error{flushAll(files[0])}, len(files)) },
+		Carry: func(files []*os.File) []error {
+			err := flushAll(files[0])
+			return slices.Repeat([]error{err}, len(files))
+		},
 		Start: func(send func()) bool {
-			go send() // those who ask wait for it
+			go send() // the callers of flush wait for it
 			return true
 		},
 	}
-	return &flusher{shares: shares, ask: batches.Ask}
+	return &flusher{shares: shares, batches: batches}
 }
 
+// flush makes a written file durable.
 func (f *flusher) flush(file *os.File, size int64) error {
-	if size <= smallFile && f.small.Add(1) > flushedAlone && f.shares(file) {
-		if failure, _, err := f.ask(context.Background(), file); failure == nil && err == nil {
+	if size > smallFile {
+		return file.Sync()
+	}
+	if f.smallFiles.Add(1) > flushedAlone && f.shares(file) {
+		flushErr, _, err := f.batches.Ask(context.Background(), file)
+		if flushErr == nil && err == nil {
 			return writeError(file)
 		}
 	}

@@ -35,7 +35,7 @@ func TestSmallFilesShareTheirFlushes(t *testing.T) {
 				ended.Add(1)
 				return nil
 			}, func(*os.File) bool { return test.shares })
-			f.small.Store(test.before)
+			f.smallFiles.Store(test.before)
 			var all sync.WaitGroup
 			for range writers {
 				all.Go(func() {
@@ -57,7 +57,7 @@ func TestSmallFilesShareTheirFlushes(t *testing.T) {
 
 func TestAfterASharedFlushHasFailedEachFileHasItsOwn(t *testing.T) {
 	f := newFlusher(func(*os.File) error { return errors.New("the write of another file has failed") }, func(*os.File) bool { return true })
-	f.small.Store(flushedAlone)
+	f.smallFiles.Store(flushedAlone)
 	file := must(os.Create(filepath.Join(t.TempDir(), "file")))
 	if err := errors.Join(f.flush(file, 1), file.Close()); err != nil {
 		t.Error(err)

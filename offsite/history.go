@@ -10,7 +10,7 @@ import (
 
 // This file has further rules by which a prune keeps points, mostly for an archive that was copied to another disk.
 // In such a copy, the store's times are those of the copying, and the original times survive only in the IDs of the
-// points. A runner can choose those freely, so they may keep a point, but never make one due for deletion.
+// points. A runner can choose an ID freely, so the time in an ID may keep a point, but never causes a deletion.
 
 const (
 	// copiedAfter is how much later than its snapshot a point must have been stored to be a copy.
@@ -21,8 +21,8 @@ const (
 
 func (c *candidate) copied() bool { return c.Stored.Sub(archive.TimeOf(c.Name)) > copiedAfter }
 
-// keepCopiedMonths keeps the first point of each month by the points' own times. Whether a point is
-// the first follows from its own content, so no point that is added later can take its place.
+// keepCopiedMonths applies KeepMonthly by the times in the IDs of the points. Whether a point is the first of its
+// month follows from its own ID and its Previous, so no point that is added later can take its place.
 func (p *pruner) keepCopiedMonths() {
 	present := make(map[string]bool, len(p.points))
 	for _, c := range p.points {
@@ -30,16 +30,24 @@ func (p *pruner) keepCopiedMonths() {
 	}
 	for _, c := range p.points {
 		previous := c.Point.Previous
-		first := month(archive.TimeOf(previous)) != month(archive.TimeOf(c.Name)) || c.copied() && !present[previous]
-		if first && !c.Stored.IsZero() {
+		beginsMonth := month(archive.TimeOf(previous)) != month(archive.TimeOf(c.Name))
+		// If the copy lacks the previous point, c may be the earliest point that is left of its month.
+		followsGap := c.copied() && !present[previous]
+		if c.Stored.IsZero() { // a point of unknown age counts for no month
+			continue
+		}
+		if beginsMonth || followsGap {
 			c.firstOfMonth = true
-			c.keep = c.keep || p.monthsAfter(c) < p.KeepMonthly
+			if p.monthsAfter(c) < p.KeepMonthly {
+				c.keep = true
+			}
 		}
 	}
 }
 
-// monthsAfter counts the later months that have a point. Only points that were copied along with c
-// count by their own times.
+// monthsAfter counts the months after that of c that have a point. The month of c, and of a point that was stored
+// before c or along with it, is the earlier of the months by the store's time and by the ID. For a point that was
+// stored later, only the store's time counts.
 func (p *pruner) monthsAfter(c *candidate) int {
 	own := min(month(archive.TimeOf(c.Name)), month(c.Stored))
 	later := make(map[string]bool)
@@ -62,8 +70,8 @@ func (p *pruner) orderCopies() {
 		for n < len(rest) && rest[n].Stored.Sub(rest[n-1].Stored) < copyPause {
 			n++
 		}
-		if slices.ContainsFunc(rest[:n], (*candidate).copied) {
-			slices.SortFunc(rest[:n], func(a, b *candidate) int { return strings.Compare(a.Name, b.Name) })
+		if batch := rest[:n]; slices.ContainsFunc(batch, (*candidate).copied) {
+			slices.SortFunc(batch, func(a, b *candidate) int { return strings.Compare(a.Name, b.Name) })
 		}
 		rest = rest[n:]
 	}

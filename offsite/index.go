@@ -6,7 +6,7 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// Extent is Size bytes of a file from At on, which a chunk has from From on.
+// Extent is Size bytes that lie at the offset At in a file, and at the offset From in a chunk.
 type Extent struct {
 	At         int64
 	Chunk      archive.Chunk
@@ -17,7 +17,7 @@ type Extent struct {
 // small and have no pointers, since there are some for every file. It is safe for concurrent use.
 //
 // A goroutine claims a blob before it sends it, so that no other sends the same bytes. A claimed blob has pack 0
-// until settle records where it was stored.
+// until recordStored notes where it was stored.
 //
 // A blob is filed under the ID, size and checksum of its chunk. A blob that is filed under the ID alone is
 // unverified: it may hold the bytes of another chunk that had this ID before a rollback of the cluster. No point
@@ -38,18 +38,21 @@ type fileRow struct {
 }
 
 type blobRow struct {
-	sum                         archive.Hash
-	next, pack                  int32 // the chunk's next row in blobs; its row in packs
-	from, bytes, offset, length int32 // its range in the chunk, and its range in the pack
-	live                        bool  // the snapshot still needs it; see markLive
+	sum            archive.Hash
+	next           int32 // the chunk's next row in blobs, or 0
+	pack           int32 // its row in packs
+	from, bytes    int32 // its range in the chunk
+	offset, length int32 // its range in the pack
+	live           bool  // the snapshot still needs it; see markLive
 }
 
 type packRow struct {
-	name       archive.Hash
-	size, live int64 // bytes: all, and those that the snapshot still needs
-	unusable   bool  // its chunks are sent again
-	locked     bool  // until the LockUntil of the archive
-	used       bool  // by the new point
+	name     archive.Hash
+	size     int64
+	live     int64 // the bytes of the blobs that the snapshot still needs
+	unusable bool  // its chunks are sent again
+	locked   bool  // until the LockUntil of the archive
+	used     bool  // by the new point
 }
 
 func newIndex() *index {
@@ -78,12 +81,13 @@ func (x *index) addFile(e *archive.Entry, extents []Extent) []Extent {
 	row, known := x.files[e.Version]
 	if !known || row.size != e.Size {
 		row = fileRow{e.Size, uint32(len(x.extents)), uint32(len(extents))}
-		x.files[e.Version], x.extents = row, append(x.extents, extents...)
+		x.files[e.Version] = row
+		x.extents = append(x.extents, extents...)
 	}
 	return x.extents[row.first : row.first+row.count]
 }
 
-// addBlob records a blob that the archive already has.
+// addBlob records a blob that the archive already has, unless the index knows it. locked is for packRow.locked.
 func (x *index) addBlob(b *archive.Blob, locked bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -101,32 +105,44 @@ func (x *index) rowOf(b *archive.Blob, locked bool) blobRow {
 	pack, known := x.numbers[b.Pack]
 	if !known {
 		pack = int32(len(x.packs))
-		x.numbers[b.Pack], x.packs = pack, append(x.packs, packRow{name: b.Pack, size: b.PackSize, locked: locked})
+		x.numbers[b.Pack] = pack
+		x.packs = append(x.packs, packRow{name: b.Pack, size: b.PackSize, locked: locked})
 	}
-	return blobRow{sum: b.SHA256, pack: pack, from: int32(b.From), bytes: int32(b.Bytes), offset: int32(b.Offset), length: int32(b.Length)}
+	return blobRow{
+		sum: b.SHA256, pack: pack,
+		from: int32(b.From), bytes: int32(b.Bytes), offset: int32(b.Offset), length: int32(b.Length),
+	}
 }
 
 // link adds a blob at the head of its chunk's list, and returns its number. The caller holds mu.
 func (x *index) link(chunk archive.Chunk, row blobRow) int32 {
 	row.next = x.chunks[chunk]
-	x.chunks[chunk], x.blobs = int32(len(x.blobs)), append(x.blobs, row)
-	return x.chunks[chunk]
+	number := int32(len(x.blobs))
+	x.blobs = append(x.blobs, row)
+	x.chunks[chunk] = number
+	return number
 }
 
-// find returns a usable blob that holds an extent, 0 for none. Of several it takes the largest,
-// whatever their order, so that an unchanged file gets the same line in each run.
+// find returns a usable blob that holds an extent, 0 for none. Of several it takes the largest, and then the one
+// that begins first. So the choice does not depend on their order, and an unchanged file gets the same line of a page
+// in each run. The caller holds mu.
 func (x *index) find(e Extent) (best int32) {
 	for i := x.chunks[e.Chunk]; i != 0; i = x.blobs[i].next {
-		b, other := &x.blobs[i], &x.blobs[best]
-		// The blob contains the extent, is usable, and is larger than the best so far, or as large and earlier.
-		if b.from <= e.From && e.From+e.Size <= b.from+b.bytes && !x.packs[b.pack].unusable && (b.bytes > other.bytes || b.bytes == other.bytes && b.from < other.from) {
+		b := &x.blobs[i]
+		holdsExtent := b.from <= e.From && e.From+e.Size <= b.from+b.bytes
+		if !holdsExtent || x.packs[b.pack].unusable {
+			continue
+		}
+		bestRow := &x.blobs[best] // at first row 0, which has no bytes
+		winsTie := b.bytes == bestRow.bytes && b.from < bestRow.from
+		if b.bytes > bestRow.bytes || winsTie {
 			best = i
 		}
 	}
 	return best
 }
 
-// findUnverified returns a usable unverified blob of exactly this extent, 0 for none.
+// findUnverified returns a usable unverified blob of exactly this extent, 0 for none. The caller holds mu.
 func (x *index) findUnverified(e Extent) int32 {
 	for i := x.chunks[archive.Chunk{ID: e.Chunk.ID}]; i != 0; i = x.blobs[i].next {
 		if b := &x.blobs[i]; b.from == e.From && b.bytes == e.Size && !x.packs[b.pack].unusable {
@@ -136,9 +152,9 @@ func (x *index) findUnverified(e Extent) int32 {
 	return 0
 }
 
-// candidate returns an unverified blob that may hold an extent. The result has the size and checksum of the
-// extent's chunk filled in, so it can be used as it is once its bytes were compared.
-func (x *index) candidate(e Extent) (_ archive.Blob, found bool) {
+// unverifiedBlob returns an unverified blob that may hold an extent. The result has the size and checksum of the
+// extent's chunk filled in, so the caller can use it unchanged once it has compared the bytes.
+func (x *index) unverifiedBlob(e Extent) (_ archive.Blob, found bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	i := x.findUnverified(e)
@@ -173,7 +189,7 @@ func (x *index) markLive(extents []Extent) {
 		}
 		mark(i)
 	}
-	unused, _ := x.rest(extents)
+	unused, _ := x.unusedParts(extents)
 	for _, listed := range unused {
 		mark(listed.blob)
 	}
@@ -200,7 +216,8 @@ func (x *index) covers(extents []Extent) bool {
 	return true
 }
 
-// claim returns the number of a new blob that the caller has to store, or 0 when there is no need.
+// claim adds a blob for an extent and returns its number. The caller then has to store the blob. claim returns 0 if
+// the extent is stored or claimed already.
 func (x *index) claim(e Extent) int32 {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -210,8 +227,8 @@ func (x *index) claim(e Extent) int32 {
 	return x.link(e.Chunk, blobRow{from: e.From, bytes: e.Size})
 }
 
-// settle notes where claimed blobs were stored.
-func (x *index) settle(claims []int32, blobs []archive.Blob) {
+// recordStored notes where claimed blobs were stored: blobs[i] is the result of claims[i].
+func (x *index) recordStored(claims []int32, blobs []archive.Blob) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for i, claim := range claims {
@@ -221,9 +238,9 @@ func (x *index) settle(claims []int32, blobs []archive.Blob) {
 	}
 }
 
-// use returns the content of a file for the new point, and marks its packs as used. ok is false if an extent is
-// not stored.
-func (x *index) use(extents []Extent) (content []archive.Range, ok bool) {
+// useContent returns the content of a file for the new point, and marks its packs as used. ok is false if an extent
+// is not stored.
+func (x *index) useContent(extents []Extent) (content []archive.Range, ok bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, e := range extents {
@@ -232,7 +249,8 @@ func (x *index) use(extents []Extent) (content []archive.Range, ok bool) {
 			return nil, false
 		}
 		x.packs[b.pack].used = true
-		content = append(content, archive.Range{At: e.At, Size: int64(e.Size), Skip: int64(e.From - b.from), Blob: x.blobOf(b, e.Chunk)})
+		part := archive.Range{At: e.At, Size: int64(e.Size), Skip: int64(e.From - b.from), Blob: x.blobOf(b, e.Chunk)}
+		content = append(content, part)
 	}
 	return content, true
 }

@@ -30,11 +30,13 @@ type Local struct {
 	DryRun bool // make no directory
 	Scope  posix.Scope
 
-	root *os.Root // which no path and no symbolic link can leave
-	top  string   // the name of the first entry in it
+	root *os.Root // Path, or its parent if a single file is restored; no path and no symbolic link can leave it
+	top  string   // the name of the top entry in root: "." for a directory, otherwise the name of the single file
 
 	flusher *flusher // makes written files durable
-	escaped sync.Map // by Entry.Path, the names of directories and linked files that are not stored as they are
+	// escaped maps Entry.Path to the local path, for the directories and hard-linked files whose two paths differ
+	// because a name was escaped in the cluster (see posix.UnescapeName).
+	escaped sync.Map
 }
 
 // Close releases the directory.
@@ -44,36 +46,41 @@ func (l *Local) Close() {
 	}
 }
 
+// errnoCodes has the dfs codes of the errors of the operating system that concern only one file.
+var errnoCodes = map[syscall.Errno]dfs.Code{
+	unix.EEXIST: dfs.Exists, unix.EISDIR: dfs.IsDirectory, unix.ENOTDIR: dfs.NotDirectory,
+	unix.ENOTEMPTY: dfs.NotEmpty, unix.ELOOP: dfs.IsSymlink, unix.EINVAL: dfs.Invalid, unix.EILSEQ: dfs.Invalid,
+	unix.ENAMETOOLONG: dfs.TooLarge, unix.EFBIG: dfs.TooLarge, unix.EMLINK: dfs.TooLarge,
+	0: dfs.Invalid, // an error without an errno: os.Root has refused a path
+}
+
 // localError gives an error of the operating system a dfs code, unless it has one.
 func localError(err error) error {
-	errno, _ := errors.AsType[syscall.Errno](err)
 	if _, coded := errors.AsType[*dfs.Error](err); err == nil || coded {
 		return err
 	}
-	code, known := map[syscall.Errno]dfs.Code{
-		unix.EEXIST: dfs.Exists, unix.EISDIR: dfs.IsDirectory, unix.ENOTDIR: dfs.NotDirectory, unix.ENOTEMPTY: dfs.NotEmpty, unix.ELOOP: dfs.IsSymlink,
-		unix.ENAMETOOLONG: dfs.TooLarge, unix.EFBIG: dfs.TooLarge, unix.EMLINK: dfs.TooLarge, unix.EINVAL: dfs.Invalid, unix.EILSEQ: dfs.Invalid,
-		0: dfs.Invalid, // os.Root has refused a path
-	}[errno]
+	errno, _ := errors.AsType[syscall.Errno](err)
+	code, known := errnoCodes[errno]
 	if !known {
 		code = dfs.Internal
 	}
 	return dfs.Errorf(code, "%w", err)
 }
 
-// name returns the path of an entry below l.root, with escaped names decoded. It must be called for a directory
-// before the entries in it, because it remembers the directory's name for them.
-func (l *Local) name(e *archive.Entry) string {
-	stored := strings.TrimSuffix(e.Path[len(e.Parent()):], "/")
-	name := path.Join(l.nameAt(e.Parent()), posix.UnescapeName(stored, e.Attributes))
-	if name != path.Join(l.top, e.Path) && (e.Type == archive.Directory || e.Links > 1) {
+// localPath returns the path of an entry below l.root, with escaped names decoded. It must be called for a directory
+// before the entries in it, because it remembers the directory's path for them.
+func (l *Local) localPath(e *archive.Entry) string {
+	storedName := strings.TrimSuffix(e.Path[len(e.Parent()):], "/")
+	name := path.Join(l.knownPath(e.Parent()), posix.UnescapeName(storedName, e.Attributes))
+	neededLater := e.Type == archive.Directory || e.Links > 1 // by its children, or by its other hard links
+	if neededLater && name != path.Join(l.top, e.Path) {
 		l.escaped.Store(e.Path, name)
 	}
 	return name
 }
 
-// nameAt returns the name of an earlier directory or linked file.
-func (l *Local) nameAt(entryPath string) string {
+// knownPath returns what localPath has returned earlier for a directory or a hard-linked file.
+func (l *Local) knownPath(entryPath string) string {
 	if name, differs := l.escaped.Load(entryPath); differs {
 		return name.(string)
 	}
@@ -97,12 +104,16 @@ func (l *Local) Begin(_ context.Context, top *archive.Entry, parents Parents) (e
 			return false, localError(err)
 		}
 	}
-	if l.top = "."; top.Type != archive.Directory {
-		dir, l.top = filepath.Dir(dir), filepath.Base(dir)
+	l.top = "."
+	if top.Type != archive.Directory {
+		l.top = filepath.Base(dir)
+		dir = filepath.Dir(dir)
 	}
-	if l.root, err = os.OpenRoot(dir); l.DryRun && errors.Is(err, fs.ErrNotExist) {
+	l.root, err = os.OpenRoot(dir)
+	if l.DryRun && errors.Is(err, fs.ErrNotExist) {
 		return true, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return false, localError(err)
 	}
 	opened, err := l.root.Open(".")
@@ -112,9 +123,11 @@ func (l *Local) Begin(_ context.Context, top *archive.Entry, parents Parents) (e
 	defer opened.Close() // only read from
 	l.flusher = newFlusher(flushFileSystem, sharesFlushWith(opened))
 	_, err = opened.Readdirnames(1)
-	return err == io.EOF, nil // anything else only costs lookups
+	empty = err == io.EOF // after any other error the directory counts as not empty, which only costs lookups
+	return empty, nil
 }
 
+// makeTop makes the missing directories above dst, and dst itself if top is a directory.
 func (l *Local) makeTop(dst string, top *archive.Entry, parents Parents) error {
 	absolute, err := filepath.Abs(dst)
 	if err == nil {
@@ -130,10 +143,11 @@ func (l *Local) makeTop(dst string, top *archive.Entry, parents Parents) error {
 	if err != nil || !info.IsDir() {
 		return err
 	}
-	return closeExisting(top, info, func(mode fs.FileMode) error { return os.Chmod(dst, mode) })
+	return keepPrivate(top, info, func(mode fs.FileMode) error { return os.Chmod(dst, mode) })
 }
 
-// makeParents makes dir, which is above dst, and what is missing above it. They stay open to their owners.
+// makeParents makes dir, an ancestor of the destination dst, and the missing directories above dir. Whatever
+// permissions they get, their owner keeps full access.
 func (l *Local) makeParents(dst, dir string, parents Parents) error {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -152,31 +166,36 @@ func (l *Local) makeParents(dst, dir string, parents Parents) error {
 	defer opened.Close() // nothing is written through it
 	metadata := posix.FromStored(fs.ModeDir, permissions)
 	metadata.Mode |= 0o700
-	if err := metadata.Give(opened, l.Scope.Local()); !errors.Is(err, posix.ErrNotKept) {
-		return err
+	err = metadata.Give(opened, l.Scope.Local())
+	if errors.Is(err, posix.ErrNotKept) { // the entries below will lack the same metadata, and are reported
+		return nil
 	}
-	return nil // what is restored below it will lack the same, and is reported
+	return err
 }
 
-// closeExisting keeps others out of a directory that is to be private, until Finish.
-func closeExisting(dir *archive.Entry, there fs.FileInfo, chmod func(fs.FileMode) error) error {
+// keepPrivate keeps other users out of an existing directory during the restore, if the archived directory dir is
+// private. Finish sets the final mode. It leaves alone a substitute for a lost entry, which has no time.
+func keepPrivate(dir *archive.Entry, existing fs.FileInfo, chmod func(fs.FileMode) error) error {
 	if dir.MTime.IsZero() || !posix.FromStored(fs.ModeDir, dir.Attributes).Private() {
 		return nil
 	}
-	return chmod(there.Mode()&^0o077 | 0o700) // nothing for group and others, all for the owner
+	return chmod(existing.Mode()&^0o077 | 0o700) // nothing for group and others, all for the owner
 }
 
 // Mkdir is part of Destination.
 func (l *Local) Mkdir(_ context.Context, dir *archive.Entry, replace bool) error {
-	name := l.name(dir)
+	name := l.localPath(dir)
 	err := l.root.Mkdir(name, createMode(dir, 0o777))
 	if !errors.Is(err, fs.ErrExist) {
 		return localError(err)
 	}
-	if info, err := l.root.Lstat(name); err != nil {
+	info, err := l.root.Lstat(name)
+	if err != nil {
 		return localError(err)
-	} else if info.IsDir() {
-		return localError(closeExisting(dir, info, func(mode fs.FileMode) error { return l.root.Chmod(name, mode) }))
+	}
+	if info.IsDir() {
+		chmod := func(mode fs.FileMode) error { return l.root.Chmod(name, mode) }
+		return localError(keepPrivate(dir, info, chmod))
 	}
 	if !replace {
 		return dfs.Errorf(dfs.Exists, "a file or a link is in its place; give --force to replace that")
@@ -189,32 +208,32 @@ func (l *Local) Mkdir(_ context.Context, dir *archive.Entry, replace bool) error
 
 // Find is part of Destination.
 func (l *Local) Find(_ context.Context, e *archive.Entry) (*Existing, error) {
-	name := l.name(e)
+	name := l.localPath(e)
 	info, err := l.root.Lstat(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	} else if err != nil {
 		return nil, localError(err)
 	}
-	there := &Existing{Size: info.Size(), MTime: info.ModTime(), Open: func() (OpenFile, error) {
+	existing := &Existing{Size: info.Size(), MTime: info.ModTime(), Open: func() (OpenFile, error) {
 		file, err := l.root.Open(name)
 		return localFile{file}, localError(err)
 	}}
 	switch info.Mode().Type() {
 	case fs.ModeDir:
-		there.Type = archive.Directory
+		existing.Type = archive.Directory
 	case 0: // a regular file
-		there.Type = archive.File
-	case fs.ModeNamedPipe:
+		existing.Type = archive.File
+	case fs.ModeNamedPipe: // archived as an empty file with an attribute, so it matches only such an entry
 		if node, _ := e.Attributes.Node(); node.Type == fs.ModeNamedPipe {
-			there.Type = archive.File
+			existing.Type = archive.File
 		}
 	case fs.ModeSymlink:
-		there.Type = archive.Symlink
-		there.Target, err = l.root.Readlink(name)
-		there.Target, _ = posix.EscapeTarget(there.Target)
+		existing.Type = archive.Symlink
+		existing.Target, err = l.root.Readlink(name)
+		existing.Target, _ = posix.EscapeTarget(existing.Target)
 	}
-	return there, localError(err)
+	return existing, localError(err)
 }
 
 type localFile struct{ *os.File }
@@ -241,9 +260,12 @@ func (l *Local) Write(_ context.Context, e *archive.Entry, content Content, how 
 	case node.Type&fs.ModeDevice != 0:
 		return dfs.Errorf(dfs.Invalid, "a device (%s) is restored only into a cluster", node)
 	}
+	// Metadata that cannot be set must not keep the file from getting its name. So hold back posix.ErrNotKept, and
+	// return it at the end.
 	var notKept error
-	describe := func(partial string, file *os.File) error {
-		if notKept = l.describe(partial, file, e); errors.Is(notKept, posix.ErrNotKept) {
+	setMetadata := func(partial string, file *os.File) error {
+		notKept = l.setMetadata(partial, file, e)
+		if errors.Is(notKept, posix.ErrNotKept) {
 			return nil
 		}
 		return notKept
@@ -253,24 +275,26 @@ func (l *Local) Write(_ context.Context, e *archive.Entry, content Content, how 
 			if err := l.root.Symlink(posix.UnescapeTarget(target, e.Attributes), partial); err != nil {
 				return err
 			}
-			return describe(partial, nil)
+			return setMetadata(partial, nil)
 		}
 		if node.Type == fs.ModeNamedPipe {
-			return l.makePipe(partial, e, describe)
+			return l.makePipe(partial, e, setMetadata)
 		}
 		file, err := l.root.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, createMode(e, 0o666))
 		if err != nil {
 			return err
 		}
-		if err = fill(file, e, content); err == nil {
-			err = cmp.Or(describe(partial, file), l.flusher.flush(file, e.Size))
+		err = fill(file, e, content)
+		if err == nil {
+			err = cmp.Or(setMetadata(partial, file), l.flusher.flush(file, e.Size))
 		}
 		return cmp.Or(err, file.Close())
 	})
 	return cmp.Or(err, notKept)
 }
 
-func (l *Local) makePipe(name string, e *archive.Entry, describe func(string, *os.File) error) error {
+// makePipe makes a FIFO, and opens it for setMetadata.
+func (l *Local) makePipe(name string, e *archive.Entry, setMetadata func(string, *os.File) error) error {
 	if err := unix.Mkfifo(filepath.Join(l.root.Name(), name), uint32(createMode(e, 0o666))); err != nil {
 		return err
 	}
@@ -282,19 +306,20 @@ func (l *Local) makePipe(name string, e *archive.Entry, describe func(string, *o
 	if info, err := pipe.Stat(); err != nil || info.Mode().Type() != fs.ModeNamedPipe {
 		return cmp.Or(err, dfs.Errorf(dfs.Conflict, "it was replaced during the restore"))
 	}
-	return describe(name, pipe)
+	return setMetadata(name, pipe)
 }
 
 // fill writes the ranges of a file, and extends it if it ends in a hole.
 func fill(file *os.File, e *archive.Entry, content Content) error {
 	end := int64(0)
 	for byteRange, err := range content {
-		if err == nil {
-			_, err = file.WriteAt(byteRange.Data, byteRange.At)
-		}
-		if end = byteRange.At + int64(len(byteRange.Data)); err != nil {
+		if err != nil {
 			return err
 		}
+		if _, err := file.WriteAt(byteRange.Data, byteRange.At); err != nil {
+			return err
+		}
+		end = byteRange.At + int64(len(byteRange.Data))
 	}
 	if end < e.Size {
 		return file.Truncate(e.Size)
@@ -304,12 +329,12 @@ func fill(file *os.File, e *archive.Entry, content Content) error {
 
 // Link is part of Destination.
 func (l *Local) Link(_ context.Context, e *archive.Entry, to string, how Replacing) error {
-	return l.place(e, how != Keep, func(partial string) error { return l.root.Link(l.nameAt(to), partial) })
+	return l.place(e, how != Keep, func(partial string) error { return l.root.Link(l.knownPath(to), partial) })
 }
 
 // place calls create to make an entry under a temporary name, and then renames it, so that it appears whole.
 func (l *Local) place(e *archive.Entry, replace bool, create func(partial string) error) error {
-	name := l.name(e)
+	name := l.localPath(e)
 	partial := Partial(name)
 	err := create(partial)
 	if errors.Is(err, fs.ErrExist) { // left by an interrupted restore
@@ -318,14 +343,16 @@ func (l *Local) place(e *archive.Entry, replace bool, create func(partial string
 		}
 	}
 	if err == nil && !replace {
-		if _, missing := l.root.Lstat(name); missing == nil {
+		if _, statErr := l.root.Lstat(name); statErr == nil {
 			err = dfs.Errorf(dfs.Exists, "something else is in its place; give --force to replace that")
 		}
 	}
 	if err == nil {
 		err = l.root.Rename(partial, name)
 	}
-	if err != nil || e.Links > 1 { // rename(2) leaves two names of one file as they are
+	// Remove the temporary name after a failure. A hard link may need that after a success too: rename(2) does
+	// nothing if both names are links to the same file.
+	if err != nil || e.Links > 1 {
 		_ = l.root.Remove(partial) // it may not exist
 	}
 	return localError(err)
@@ -333,17 +360,17 @@ func (l *Local) place(e *archive.Entry, replace bool, create func(partial string
 
 // Finish is part of Destination.
 func (l *Local) Finish(_ context.Context, dir *archive.Entry, _ bool) error {
-	name := l.name(dir)
+	name := l.localPath(dir)
 	opened, err := l.root.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_DIRECTORY, 0)
 	if err != nil {
 		return localError(err)
 	}
 	defer opened.Close() // nothing is written through it
-	return localError(l.describe(name, opened, dir))
+	return localError(l.setMetadata(name, opened, dir))
 }
 
-// describe sets the modification time and the metadata of an entry. opened is nil for a symbolic link.
-func (l *Local) describe(name string, opened *os.File, e *archive.Entry) error {
+// setMetadata sets the modification time and the metadata of an entry. opened is nil for a symbolic link.
+func (l *Local) setMetadata(name string, opened *os.File, e *archive.Entry) error {
 	dir, err := l.root.Open(path.Dir(name))
 	if err != nil {
 		return err

@@ -16,12 +16,12 @@ func recordDamage(ctx context.Context, a *archive.Archive, damaged []archive.Has
 	if err != nil {
 		return err
 	}
-	settled := make(map[archive.Hash]bool)
-	maps.Copy(settled, intact)
+	leaveOut := make(map[archive.Hash]bool) // the packs to leave out of the new note: intact, or in a note that stays
+	maps.Copy(leaveOut, intact)
 	var outdated []archive.Object
 	for _, o := range listing.Sorted() {
 		note, err := a.ReadNote(ctx, o)
-		if err != nil && !useless(err) {
+		if err != nil && !isDamageOrWrongKey(err) {
 			return err
 		}
 		if slices.ContainsFunc(note.Packs, func(pack archive.Hash) bool { return intact[pack] }) {
@@ -30,10 +30,10 @@ func recordDamage(ctx context.Context, a *archive.Archive, damaged []archive.Has
 			continue
 		}
 		for _, pack := range note.Packs {
-			settled[pack] = true
+			leaveOut[pack] = true
 		}
 	}
-	damaged = slices.DeleteFunc(damaged, func(pack archive.Hash) bool { return settled[pack] })
+	damaged = slices.DeleteFunc(damaged, func(pack archive.Hash) bool { return leaveOut[pack] })
 	if len(damaged) > 0 {
 		if err := a.PutNote(ctx, archive.Note{Packs: damaged}); err != nil {
 			return err
@@ -51,7 +51,7 @@ func readNotes(ctx context.Context, a *archive.Archive, warn func(string)) (map[
 	damaged := make(map[archive.Hash]bool)
 	for _, o := range notes.Sorted() {
 		note, err := a.ReadNote(ctx, o)
-		if useless(err) {
+		if isDamageOrWrongKey(err) {
 			warn(err.Error() + "; run 'dfs offsite verify --read-data' to replace it")
 			continue
 		} else if err != nil {

@@ -25,7 +25,8 @@ func (u Unreadable) Unwrap() error { return u.Err }
 // leaveOut records that a file cannot be read and returns nil, if err concerns only that file. It returns any
 // other error unchanged.
 func (r *run) leaveOut(ctx context.Context, e *archive.Entry, err error) error {
-	if ctx.Err() != nil || !errors.Is(err, ErrDestroyed) && !errors.As(err, new(Unreadable)) {
+	concernsOneFile := errors.Is(err, ErrDestroyed) || errors.As(err, new(Unreadable))
+	if ctx.Err() != nil || !concernsOneFile {
 		return err
 	}
 	r.unread.Store(e.Path, err)
@@ -33,15 +34,16 @@ func (r *run) leaveOut(ctx context.Context, e *archive.Entry, err error) error {
 	return nil
 }
 
-// omitFile accounts for a file whose content is not stored.
+// omitFile records in the point why a file's content is not stored. It fails if no failed read can explain that.
 func (r *run) omitFile(e *archive.Entry) error {
 	cause, failed := r.unread.Load(e.Path)
 	switch {
 	case !r.anyUnread.Load():
 		return dfs.Errorf(dfs.Conflict, "%.200q has changed within the snapshot; was the snapshot replaced?", e.Label())
-	case !failed:
+	case !failed: // another file has claimed a blob of this one, and then could not be read
 		r.omit(archive.Omission{Path: e.Label(), Reason: "it shares data with a file that cannot be read"})
-	case !errors.Is(cause.(error), ErrDestroyed):
+	case errors.Is(cause.(error), ErrDestroyed): // the point is complete without it
+	default:
 		r.omit(archive.Omission{Path: e.Label(), Reason: fmt.Sprintf("%.500s", cause)})
 	}
 	return nil

@@ -29,20 +29,22 @@ func Points(ctx context.Context, a *archive.Archive) iter.Seq2[Listed, error] {
 func readPoints(ctx context.Context, a *archive.Archive, objects []archive.Object) iter.Seq2[Listed, error] {
 	return archive.Ahead(requestsAtOnce, objects, func(o archive.Object) (Listed, error) {
 		p, err := a.ReadPoint(ctx, o)
-		if useless(err) {
+		if isDamageOrWrongKey(err) {
 			return Listed{Object: o, Damage: err}, nil
 		}
 		return Listed{Object: o, Point: p}, err
 	})
 }
 
-// choosePoints returns the objects of all points, or that of the one whose ID begins with id.
+// choosePoints returns the object of the one point whose ID begins with id. If id is "", it returns the objects of
+// all points, the oldest first.
 func choosePoints(ctx context.Context, a *archive.Archive, id string) ([]archive.Object, error) {
 	listing, err := a.List(ctx, archive.Points)
+	if err != nil {
+		return nil, err
+	}
 	found := slices.DeleteFunc(listing.Sorted(), func(o archive.Object) bool { return !strings.HasPrefix(o.Name, id) })
 	switch {
-	case err != nil:
-		return nil, err
 	case len(listing) == 0:
 		return nil, dfs.Errorf(dfs.NotFound, "the target has no restore point")
 	case len(found) == 0:
@@ -53,11 +55,12 @@ func choosePoints(ctx context.Context, a *archive.Archive, id string) ([]archive
 	return found, nil
 }
 
-// unseen returns the pages that are not in seen, and adds them.
+// unseen returns the pages that are not in seen, and adds them to seen.
 func unseen(pages []archive.PageRef, seen map[archive.PageRef]bool) (fresh []archive.PageRef) {
 	for _, ref := range pages {
 		if !seen[ref] {
-			seen[ref], fresh = true, append(fresh, ref)
+			seen[ref] = true
+			fresh = append(fresh, ref)
 		}
 	}
 	return fresh

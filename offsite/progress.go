@@ -14,12 +14,12 @@ type Progress struct {
 	Bytes atomic.Int64 // of data that was moved
 }
 
-// Files are worked on at once until their weights add up to fileBudget: 128 small ones, which fill
-// the batches of the client, or 4 large ones.
+// The weight of a file is its size, but at least minWeight and at most maxWeight. Workers run at once until their
+// files' weights add up to fileBudget: 128 small files, which fill the batches of the client, or 4 large ones.
 const (
 	fileBudget = 64 << 20
-	lightest   = fileBudget / 128
-	heaviest   = fileBudget / 4
+	minWeight  = fileBudget / 128
+	maxWeight  = fileBudget / 4
 )
 
 // Workers works on several files at once, and stops at the first error.
@@ -29,15 +29,17 @@ type Workers struct {
 	budget *semaphore.Weighted
 }
 
-// NewWorkers also returns the context of the work. The caller must call Wait.
+// NewWorkers returns Workers and the context for their work, which ends at the first error or when Wait returns. The
+// caller must call Wait.
 func NewWorkers(ctx context.Context) (*Workers, context.Context) {
 	group, ctx := errgroup.WithContext(ctx)
 	return &Workers{ctx, group, semaphore.NewWeighted(fileBudget)}, ctx
 }
 
-// Go waits until the budget allows, and starts the work on a file of a size. It fails once other work has failed.
+// Go waits until the budget has room for a file of the given size, and then starts work in a goroutine. It fails
+// once other work has failed.
 func (w *Workers) Go(size int64, work func() error) error {
-	weight := min(max(size, lightest), heaviest)
+	weight := min(max(size, minWeight), maxWeight)
 	if err := w.budget.Acquire(w.ctx, weight); err != nil {
 		return context.Cause(w.ctx)
 	}
@@ -48,7 +50,7 @@ func (w *Workers) Go(size int64, work func() error) error {
 	return nil
 }
 
-// drain waits for the work that was started.
+// drain waits for the work that was started, by taking the whole budget. Unlike after Wait, more work may follow.
 func (w *Workers) drain() error {
 	if err := w.budget.Acquire(w.ctx, fileBudget); err != nil {
 		return context.Cause(w.ctx)
@@ -57,7 +59,8 @@ func (w *Workers) drain() error {
 	return nil
 }
 
-// Wait ends the work if the caller has failed, waits for it, and returns the first error.
+// Wait waits for all work, and returns the first error. failure is the caller's own error, or nil. It counts like an
+// error of the work, so it cancels the work that is under way.
 func (w *Workers) Wait(failure error) error {
 	w.group.Go(func() error { return failure })
 	return w.group.Wait()

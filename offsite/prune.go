@@ -30,7 +30,7 @@ const maxNewestAge = 30 * 24 * time.Hour
 type PruneOptions struct {
 	Now         time.Time
 	KeepWithin  time.Duration // points up to this age stay
-	KeepMonthly int           // months, of those that have a point
+	KeepMonthly int           // the first point of a month stays, for this many of the latest months that have a point
 	MaxDelete   float64       // as in RunOptions
 	DryRun      bool
 	Warn        func(message string)
@@ -49,29 +49,36 @@ type Pruned struct {
 // candidate is a point with the decision whether it stays.
 type candidate struct {
 	Listed
-	keep, firstOfMonth bool // firstOfMonth: no earlier point was stored in its month
+	keep         bool
+	firstOfMonth bool // it is the first point of its month, by the store's times or by the IDs (history.go)
 }
 
 type pruner struct {
 	PruneOptions
 	archive *archive.Archive
-	points  []*candidate // by the store's times
+	points  []*candidate // sorted by the store's times; a point of unknown age has the zero time
 	newest  string       // the highest ID of a point; runs build on that point
 	pages   archive.Listing
-	packsOf map[archive.Hash][]archive.Hash // by page
-	used    map[string]bool                 // paths
+	packsOf map[archive.Hash][]archive.Hash // the packs that each page refers to
+	used    map[string]bool                 // by Object.Path, the pages and packs that must stay
 
-	targetBehind bool // the target's clock seems to be, so that what a run is writing would look old
+	// targetBehind says that the clock of the store seems to be behind. The objects that a run is writing would then
+	// look old, so sweep deletes nothing.
+	targetBehind bool
 
 	mu sync.Mutex // guards Pruned
 	Pruned
 }
 
-// Prune deletes points, and then what nothing uses and is a week old. Only the store's own times,
-// which a runner cannot choose, make a point due. It deletes nothing unless it can read all points.
+// Prune deletes the points that no rule keeps, and then the unused objects that are a week old. Only the store's own
+// times, which a runner cannot choose, make a point due. Prune deletes nothing unless it can read all points.
 func Prune(ctx context.Context, a *archive.Archive, options PruneOptions) (Pruned, error) {
-	p := &pruner{PruneOptions: options, archive: a, packsOf: make(map[archive.Hash][]archive.Hash), used: make(map[string]bool), Points: []string{}}
-	for _, step := range []func(context.Context) error{p.choose, p.readPages, p.checkDeletions, p.deletePoints, p.markUsed, p.sweep} {
+	p := &pruner{
+		PruneOptions: options, archive: a, Points: []string{},
+		packsOf: make(map[archive.Hash][]archive.Hash), used: make(map[string]bool),
+	}
+	steps := []func(context.Context) error{p.choose, p.readPages, p.checkDeletions, p.deletePoints, p.markUsed, p.sweep}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return p.Pruned, err
 		}
@@ -79,12 +86,11 @@ func Prune(ctx context.Context, a *archive.Archive, options PruneOptions) (Prune
 	return p.Pruned, nil
 }
 
-func stopped(damage error) error {
+func cannotPrune(damage error) error {
 	return dfs.Errorf(dfs.CodeOf(damage), "%w; nothing is pruned while a point cannot be read: repair it, or delete it from the target by hand", damage)
 }
 
-// choose reads all points and marks those to keep: the newest, those within KeepWithin, the first of each of the
-// last KeepMonthly months that have a point, those of unknown age, and those that history.go keeps.
+// choose reads all points into p.points, and marks those to keep.
 func (p *pruner) choose(ctx context.Context) error {
 	objects, err := choosePoints(ctx, p.archive, "")
 	if err != nil {
@@ -95,7 +101,7 @@ func (p *pruner) choose(ctx context.Context) error {
 			return err
 		}
 		if listed.Damage != nil {
-			return stopped(listed.Damage)
+			return cannotPrune(listed.Damage)
 		}
 		doubt, err := p.doubtAge(ctx, listed)
 		if err != nil {
@@ -105,26 +111,37 @@ func (p *pruner) choose(ctx context.Context) error {
 			listed.Stored = time.Time{}
 			p.Warn(fmt.Sprintf("point %s %s, so its age is unknown; it stays, and counts for no month", listed.Name, doubt))
 		}
-		p.points, p.newest = append(p.points, &candidate{Listed: listed}), listed.Name
+		p.points = append(p.points, &candidate{Listed: listed})
+		p.newest = listed.Name // the points come in the order of their IDs
 	}
 	slices.SortStableFunc(p.points, func(a, b *candidate) int { return a.Stored.Compare(b.Stored) })
 	p.doubtNow()
-	months := p.KeepMonthly
-	for i, c := range slices.Backward(p.points) {
-		if c.Stored.IsZero() {
-			c.keep = true
-			continue
-		}
-		c.keep = i == len(p.points)-1 || c.Name == p.newest || min(p.Now.Sub(c.Stored), p.Now.Sub(c.Point.Time)) <= p.KeepWithin
-		if c.firstOfMonth = i == 0 || month(p.points[i-1].Stored) != month(c.Stored); c.firstOfMonth && months > 0 {
-			c.keep, months = true, months-1
-		}
-	}
+	p.keepByAge()
 	// history.go keeps further points.
 	p.keepCopiedMonths()
 	p.orderCopies()
 	p.keepComplete()
 	return nil
+}
+
+// keepByAge keeps the points of unknown age, the newest point, the points within KeepWithin, and the first point of
+// each of the last KeepMonthly months that have a point.
+func (p *pruner) keepByAge() {
+	monthsLeft := p.KeepMonthly
+	for i, c := range slices.Backward(p.points) {
+		if c.Stored.IsZero() {
+			c.keep = true
+			continue
+		}
+		isNewest := i == len(p.points)-1 || c.Name == p.newest // by the store's times, or by the IDs
+		age := min(p.Now.Sub(c.Stored), p.Now.Sub(c.Point.Time))
+		c.keep = isNewest || age <= p.KeepWithin
+		c.firstOfMonth = i == 0 || month(p.points[i-1].Stored) != month(c.Stored)
+		if c.firstOfMonth && monthsLeft > 0 {
+			c.keep = true
+			monthsLeft--
+		}
+	}
 }
 
 // doubtNow sets p.Now back to the time of the newest point, if that point seems older than maxNewestAge. Either
@@ -140,8 +157,8 @@ func (p *pruner) doubtNow() {
 	}
 }
 
-// doubtAge says why the time at which a point was stored cannot be believed, or returns "". The points
-// come in order, so the newest has the last word on targetBehind.
+// doubtAge says why the time at which a point was stored cannot be believed, or returns "". It also sets
+// p.targetBehind. The caller passes the points in order, so the value for the newest point remains.
 func (p *pruner) doubtAge(ctx context.Context, listed Listed) (why string, _ error) {
 	backdated := listed.Stored.IsZero()
 	if dater, ok := p.archive.Store.(archive.Dater); ok && !backdated {
@@ -150,7 +167,7 @@ func (p *pruner) doubtAge(ctx context.Context, listed Listed) (why string, _ err
 			return "", err
 		}
 	}
-	early := listed.Point.Time.Sub(listed.Stored)
+	early := listed.Point.Time.Sub(listed.Stored) // how long before its snapshot the point claims to be stored
 	p.targetBehind = !backdated && early > clockTolerance
 	switch {
 	case backdated:
@@ -165,7 +182,7 @@ func (p *pruner) doubtAge(ctx context.Context, listed Listed) (why string, _ err
 
 func month(t time.Time) string { return t.UTC().Format("2006-01") }
 
-// readPages notes the packs of every page.
+// readPages fills p.packsOf from the pages of all points. It fails if a page is damaged.
 func (p *pruner) readPages(ctx context.Context) (err error) {
 	if p.pages, err = p.archive.List(ctx, archive.Pages); err != nil {
 		return err
@@ -177,14 +194,15 @@ func (p *pruner) readPages(ctx context.Context) (err error) {
 				return err
 			}
 			if page.Damage != nil {
-				return stopped(lostPage(c.Point, page))
+				return cannotPrune(lostPage(c.Point, page))
 			}
 			p.Progress.Items.Add(1)
-			packs := make(map[archive.Hash]bool)
+			added := make(map[archive.Hash]bool)
 			for i := range page.Entries {
 				for b := range page.Entries[i].Blobs {
-					if !packs[b.Pack] {
-						packs[b.Pack], p.packsOf[page.Name] = true, append(p.packsOf[page.Name], b.Pack)
+					if !added[b.Pack] {
+						added[b.Pack] = true
+						p.packsOf[page.Name] = append(p.packsOf[page.Name], b.Pack)
 					}
 				}
 			}
@@ -196,18 +214,26 @@ func (p *pruner) readPages(ctx context.Context) (err error) {
 // checkDeletions repeats the deletion check of a run (census.go), because a compromised runner may have skipped
 // it. It compares each two successive points of which at least one is due.
 func (p *pruner) checkDeletions(ctx context.Context) error {
-	for i := 1; i < len(p.points) && p.MaxDelete < 100; i++ { // 100% turns the check off
+	enabled := p.MaxDelete < 100
+	if !enabled {
+		return nil
+	}
+	for i := 1; i < len(p.points); i++ {
 		before, after := p.points[i-1], p.points[i]
-		// The points after a month's first were checked when they were pruned, so the gap they left is not checked.
-		thinned := before.firstOfMonth && after.Point.Previous != before.Name
-		if before.keep && after.keep || thinned || before.Stored.IsZero() {
+		bothStay := before.keep && after.keep
+		// An earlier prune has deleted the points that followed the first of a month, and has checked them then.
+		// The gap may add up many small deletions, so it is not checked again.
+		prunedGap := before.firstOfMonth && after.Point.Previous != before.Name
+		orderUnknown := before.Stored.IsZero()
+		if bothStay || prunedGap || orderUnknown {
 			continue
 		}
 		gone, err := p.vanished(ctx, before.Point, after.Point)
 		if err != nil {
 			return err
 		}
-		if all := before.Point.Files; tooMany(gone, all, p.MaxDelete) {
+		all := before.Point.Files
+		if tooMany(gone, all, p.MaxDelete) {
 			return dfs.Errorf(dfs.Conflict, "%d of %d files have vanished between points %s and %s, more than the %g%% of --max-delete, so nothing is pruned; if that was intended, prune once with --max-delete 100",
 				gone, all, before.Name, after.Name, p.MaxDelete)
 		}
@@ -217,29 +243,32 @@ func (p *pruner) checkDeletions(ctx context.Context) error {
 
 // vanished counts the files of the point before that the point after lacks. It reads only the pages that differ.
 func (p *pruner) vanished(ctx context.Context, before, after *archive.Point) (int64, error) {
-	// only returns the identifying marks (census.go) of the files in the pages that own has and other lacks.
-	only := func(own, other *archive.Point) (files []marks, _ error) {
-		seen := make(map[archive.PageRef]bool)
-		unseen(other.Pages, seen) // called only to fill seen
-		for page, err := range p.archive.ReadPages(ctx, p.pages, unseen(own.Pages, seen)) {
-			if err = cmp.Or(err, page.Damage); err != nil {
-				return nil, err
-			}
-			for i := range page.Entries {
-				if e := &page.Entries[i]; counted(e) {
-					files = append(files, marksOf(e))
-				}
-			}
-		}
-		return files, nil
-	}
-	earlier, errBefore := only(before, after)
-	later, errAfter := only(after, before)
+	earlier, errBefore := p.filesInOwnPages(ctx, before, after)
+	later, errAfter := p.filesInOwnPages(ctx, after, before)
 	var present census
-	for _, m := range later {
-		present.add(m)
+	for _, file := range later {
+		present.add(file)
 	}
 	return present.vanished(earlier), cmp.Or(errBefore, errAfter)
+}
+
+// filesInOwnPages returns the fingerprints of the files in the pages that the point own has and other lacks.
+func (p *pruner) filesInOwnPages(ctx context.Context, own, other *archive.Point) (files []fingerprints, _ error) {
+	seen := make(map[archive.PageRef]bool)
+	for _, ref := range other.Pages {
+		seen[ref] = true
+	}
+	for page, err := range p.archive.ReadPages(ctx, p.pages, unseen(own.Pages, seen)) {
+		if err = cmp.Or(err, page.Damage); err != nil {
+			return nil, err
+		}
+		for i := range page.Entries {
+			if e := &page.Entries[i]; isCounted(e) {
+				files = append(files, fingerprintsOf(e))
+			}
+		}
+	}
+	return files, nil
 }
 
 // remove deletes an object and counts it. It returns false, without an error, for an object that is locked.
@@ -265,6 +294,7 @@ func (p *pruner) remove(ctx context.Context, o archive.Object) (gone bool, err e
 	return true, nil
 }
 
+// deletePoints deletes the points that are due. A point that is still locked is kept after all, with all it uses.
 func (p *pruner) deletePoints(ctx context.Context) error {
 	for _, c := range p.points {
 		if !c.keep {
@@ -284,8 +314,11 @@ func (p *pruner) deletePoints(ctx context.Context) error {
 // markUsed fills p.used with the pages and packs of the kept points, and the packs of current checkpoints.
 func (p *pruner) markUsed(ctx context.Context) error {
 	for _, c := range p.points {
+		if !c.keep {
+			continue
+		}
 		for _, page := range c.Point.Pages {
-			if path := archive.Pages + "/" + page.Name.String(); c.keep && !p.used[path] {
+			if path := archive.Pages + "/" + page.Name.String(); !p.used[path] {
 				p.used[path] = true
 				for _, pack := range p.packsOf[page.Name] {
 					p.used[archive.Packs+"/"+pack.String()] = true
@@ -316,11 +349,12 @@ func (p *pruner) sweep(ctx context.Context) error {
 		return nil
 	}
 	for _, dir := range []string{archive.Checkpoints, archive.Points, archive.Pages, archive.Packs, archive.Notes} {
-		all, err := p.archive.Store.List(ctx, dir)
+		all, err := p.archive.Store.List(ctx, dir) // unlike Archive.List, this shows unfinished uploads
 		if err != nil {
 			return err
 		}
-		old := slices.DeleteFunc(all, func(o archive.Object) bool { return o.Stored.IsZero() || p.Now.Sub(o.Stored) <= grace })
+		mayBeRecent := func(o archive.Object) bool { return o.Stored.IsZero() || p.Now.Sub(o.Stored) <= grace }
+		old := slices.DeleteFunc(all, mayBeRecent)
 		err = eachObject(ctx, old, func(ctx context.Context, o archive.Object) error {
 			garbage, err := p.isGarbage(ctx, o)
 			if garbage {
@@ -335,6 +369,7 @@ func (p *pruner) sweep(ctx context.Context) error {
 	return nil
 }
 
+// isGarbage tells whether sweep may delete an object that is older than grace.
 func (p *pruner) isGarbage(ctx context.Context, o archive.Object) (bool, error) {
 	switch {
 	case !o.Named(): // of foreign names, only unfinished uploads are deleted
@@ -345,10 +380,11 @@ func (p *pruner) isGarbage(ctx context.Context, o archive.Object) (bool, error) 
 		return !archive.Follows(o, p.newest), nil
 	case o.Dir == archive.Notes: // useless once none of its packs is used
 		note, err := p.archive.ReadNote(ctx, o)
-		if err != nil && !useless(err) {
+		if err != nil && !isDamageOrWrongKey(err) {
 			return false, err
 		}
-		return !slices.ContainsFunc(note.Packs, func(pack archive.Hash) bool { return p.used[archive.Packs+"/"+pack.String()] }), nil
+		isUsed := func(pack archive.Hash) bool { return p.used[archive.Packs+"/"+pack.String()] }
+		return !slices.ContainsFunc(note.Packs, isUsed), nil
 	}
 	return !p.used[o.Path()], nil
 }

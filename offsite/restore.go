@@ -34,7 +34,7 @@ type Content = iter.Seq2[Range, error]
 // Replacing says what becomes of a file that is in the way.
 type Replacing struct {
 	Replace, Trash bool
-	Version        uint64 // unless 0, the write fails with dfs.Conflict if the file in a cluster has another
+	Version        uint64 // unless 0, the version that the file in a cluster must have, or the write gets dfs.Conflict
 }
 
 // The ways of Replacing that ask for no version.
@@ -46,25 +46,26 @@ var (
 
 // Destination is where a restore writes. Paths are relative to it, so that the first entry has "".
 // It follows no symbolic link out of itself, and is safe for concurrent use after Begin.
-// Write, Link and Finish fail with posix.ErrNotKept if an entry is in its place, and lacks something.
+// Write, Link and Finish return posix.ErrNotKept if they have made the entry, but could not set all its metadata.
 // A dry run calls only Begin and Find, of a Destination that was told to change nothing.
 type Destination interface {
-	// Begin makes the top directory, or the one above a single file. It tells whether it is empty.
+	// Begin makes the top directory, or the parent of a single file, and tells whether that directory is empty.
 	Begin(ctx context.Context, top *archive.Entry, parents Parents) (empty bool, err error)
-	// Mkdir accepts a directory that exists. From then on, it is no more open than the archived one.
+	// Mkdir makes a directory, or accepts an existing one. From then on, the directory grants no more access than
+	// the archived one. With replace, Mkdir removes a file that is in the way.
 	Mkdir(ctx context.Context, dir *archive.Entry, replace bool) error
-	// Find returns nil when the place of an entry is free.
+	// Find returns what is at the path of an entry, or nil if nothing is.
 	Find(ctx context.Context, e *archive.Entry) (*Existing, error)
 	// Write makes a file or a symbolic link appear whole, with its attributes.
 	Write(ctx context.Context, e *archive.Entry, content Content, how Replacing) error
-	// Link makes a hard link to what was written.
+	// Link makes e a hard link to the entry with the path to, which was written before.
 	Link(ctx context.Context, e *archive.Entry, to string, how Replacing) error
 	// Finish gives a directory its attributes, after all that is in it.
 	Finish(ctx context.Context, dir *archive.Entry, replace bool) error
 }
 
-// Partial returns where a Destination makes a file before it has its name. That is the same in each
-// restore, so the next one removes what a crash has left.
+// Partial returns the temporary path under which a Destination writes a file before it renames the file to name.
+// The path is the same in each restore, so the next restore removes what a crash has left.
 func Partial(name string) string {
 	sum := sha256.Sum256([]byte(path.Base(name)))
 	return path.Join(path.Dir(name), fmt.Sprintf(".dfs-restore-%x", sum[:12]))
@@ -77,9 +78,12 @@ type RestoreOptions struct {
 	Force    bool   // replace what is in the way
 	MendOnly bool   // of a cluster: repair what has lost chunks, and change nothing else
 	DryRun   bool
-	Planned  func(action, path string) // is told of each file that a dry run would restore, replace or rewrite, like Failed
-	Failed   func(err error)           // is told of each file that is left out, by one goroutine at a time
-	Skipping func(SkippedTrash)        // is told of each file that will skip the trash, before the first is replaced
+
+	// Planned is told of each file that a dry run would restore, replace or rewrite. Failed is told of each file
+	// that is left out. Only one goroutine at a time calls them.
+	Planned  func(action, path string)
+	Failed   func(err error)
+	Skipping func(SkippedTrash) // is told of each file that will skip the trash, before the first is replaced
 	Progress *Progress
 }
 
@@ -101,7 +105,8 @@ type Restored struct {
 	SkippedTrash     []SkippedTrash `json:"without_trash,omitempty"`
 }
 
-// task is an entry that others wait for: a directory, or the first name of a linked file.
+// task is the write of an entry, which other writes may wait for. For example, a file waits for its directory, and
+// a hard link for the first name of its file.
 type task struct {
 	entry *archive.Entry
 	done  chan struct{}
@@ -110,6 +115,7 @@ type task struct {
 	version uint64 // of a donor in the cluster (see sharing.go), if ok
 }
 
+// succeeded waits for the task, and tells whether it has succeeded.
 func (t *task) succeeded() bool {
 	<-t.done
 	return t.ok
@@ -125,13 +131,16 @@ type restore struct {
 	mender      *mender // nil unless the destination lets its chunks be repaired
 	sameCluster bool    // the point is of that cluster
 
-	parents      func(top *archive.Entry) Parents
-	begun, empty bool             // Destination.Begin was called; it has found the destination empty
-	above        []*task          // the directories above the entry that comes next
-	linked       map[uint64]*task // by inode
-	dirs         map[int][]*task  // by depth
-	absent       sync.Map         // in a dry run, the paths of the directories that would be made
-	aliases      []func() error   // writes of files with an Entry.Key; last, or one could take a directory's name
+	parents func(top *archive.Entry) Parents
+	begun   bool             // Destination.Begin was called
+	empty   bool             // Destination.Begin has found the destination empty
+	above   []*task          // a stack of the directories that lead to the current entry, the top directory first
+	linked  map[uint64]*task // by inode, the first name of each hard-linked file
+	dirs    map[int][]*task  // by depth, the directories for finish
+	absent  sync.Map         // in a dry run, the paths of the directories that would be made
+	// aliases start the writes of the files with an Entry.Key: S3 objects whose keys are no valid paths. They come
+	// last, so that no such object takes the name of a directory.
+	aliases []func() error
 
 	sharing      *sharing          // with a cluster
 	rehearsal    Rehearsal         // to, if it is one
@@ -146,7 +155,10 @@ type restore struct {
 }
 
 func newRestore(to Destination, options RestoreOptions) *restore {
-	r := &restore{RestoreOptions: options, to: to, linked: make(map[uint64]*task), dirs: make(map[int][]*task), damaged: make(map[archive.Hash]bool)}
+	r := &restore{
+		RestoreOptions: options, to: to,
+		linked: make(map[uint64]*task), dirs: make(map[int][]*task), damaged: make(map[archive.Hash]bool),
+	}
 	r.cluster, _ = to.(Cluster)
 	return r
 }
@@ -177,18 +189,7 @@ func Restore(ctx context.Context, a *archive.Archive, to Destination, options Re
 	r.Restored.Point = point.ID
 	if r.cluster != nil {
 		r.mender = newMender(r, a, objects, pages, packs, point.Dir)
-		err = r.mender.round(ctx)
-		r.sameCluster = point.Cluster == r.cluster.ID()
-	}
-	if errors.As(err, new(CannotMend)) && !r.MendOnly { // restore without the repair
-		r.mender = nil
-		err = nil
-	}
-	if err == nil && !r.MendOnly && r.cluster != nil {
-		r.sharing, err = findShared(a.ReadPages(ctx, pages, pagesWith(point.Pages, r.Path)))
-	}
-	if err == nil && r.Force && r.cluster != nil {
-		err = r.rehearse(ctx, a, point, pages, packs)
+		err = r.prepareCluster(ctx, a, point, pages, packs)
 	}
 	if err == nil && !r.MendOnly {
 		err = r.writePoint(ctx, a, point, pages, packs)
@@ -197,15 +198,41 @@ func Restore(ctx context.Context, a *archive.Archive, to Destination, options Re
 		err = r.mender.report(ctx)
 	}
 	if err == nil && len(r.damaged) > 0 && !r.DryRun {
-		_ = recordDamage(ctx, a, slices.Collect(maps.Keys(r.damaged)), nil) // a restore needs no right to write to the target
+		// Ignore a failure, because a restore needs no right to write to the archive.
+		_ = recordDamage(ctx, a, slices.Collect(maps.Keys(r.damaged)), nil)
 	}
 	return r.Restored, err
+}
+
+// prepareCluster repairs the lost chunks of the cluster, finds the blobs that files share, and rehearses a forced
+// restore.
+func (r *restore) prepareCluster(
+	ctx context.Context, a *archive.Archive, point *archive.Point, pages, packs archive.Listing,
+) error {
+	err := r.mender.round(ctx)
+	r.sameCluster = point.Cluster == r.cluster.ID() // the ID is known only after the round has asked the cluster
+	if errors.As(err, new(CannotMend)) && !r.MendOnly {
+		r.mender = nil // restore without the repair
+	} else if err != nil {
+		return err
+	}
+	if !r.MendOnly {
+		wanted := pagesWith(point.Pages, r.Path)
+		if r.sharing, err = findShared(a.ReadPages(ctx, pages, wanted)); err != nil {
+			return err
+		}
+	}
+	if r.Force {
+		return r.rehearse(ctx, a, point, pages, packs)
+	}
+	return nil
 }
 
 // writePoint writes the current files, then the noncurrent versions, then the attributes of the directories.
 func (r *restore) writePoint(ctx context.Context, a *archive.Archive, point *archive.Point, pages, packs archive.Listing) (err error) {
 	if r.cluster != nil {
-		if err := r.cluster.Start(ctx, point, r.Path == "", r.fail); err != nil {
+		wholePoint := r.Path == ""
+		if err := r.cluster.Start(ctx, point, wholePoint, r.fail); err != nil {
 			return err
 		}
 	}
@@ -213,14 +240,16 @@ func (r *restore) writePoint(ctx context.Context, a *archive.Archive, point *arc
 	r.parents = r.parentsOf(ctx, a, point, pages)
 	var writing context.Context
 	r.workers, writing = NewWorkers(ctx)
-	r.reader = a.NewReader(writing, packs) // when a worker fails, the others do not wait for the target
-	err = r.writeAll(writing, point, a.ReadPages(writing, pages, pagesWith(point.Pages, r.Path)))
+	r.reader = a.NewReader(writing, packs) // so that the failure of one worker cancels the reads of the others
+	wanted := pagesWith(point.Pages, r.Path)
+	err = r.writeAll(writing, point, a.ReadPages(writing, pages, wanted))
 	if err == nil {
 		err = r.writeVersions(writing, point, a.ReadPages(writing, pages, r.versionPages))
 	}
 	err = r.workers.Wait(err)
 	r.LeftOut = r.leftOut(point)
-	if err == nil && !r.begun && r.Restored.Failed == 0 {
+	nothingMatched := !r.begun && r.Restored.Failed == 0
+	if err == nil && nothingMatched {
 		err = dfs.Errorf(dfs.NotFound, "point %s has no %.200q; --path is relative to %.200q", point.ID, r.Path, point.Dir)
 	}
 	if err != nil || r.DryRun {
@@ -229,15 +258,16 @@ func (r *restore) writePoint(ctx context.Context, a *archive.Archive, point *arc
 	return r.finish(ctx)
 }
 
-// pagesWith returns the pages that may have a path, or what is below it.
-func pagesWith(pages []archive.PageRef, path string) []archive.PageRef {
-	if path == "" {
+// pagesWith returns the pages that may have the entry at the path top, or entries below it.
+func pagesWith(pages []archive.PageRef, top string) []archive.PageRef {
+	if top == "" {
 		return pages
 	}
-	for len(pages) > 1 && pages[1].First <= path {
+	for len(pages) > 1 && pages[1].First <= top {
 		pages = pages[1:]
 	}
-	for len(pages) > 1 && pages[len(pages)-1].First >= path+"0" { // "0" is the character after "/"
+	end := top + "0" // sorts after every path below top, since "0" is the character after "/"
+	for len(pages) > 1 && pages[len(pages)-1].First >= end {
 		pages = pages[:len(pages)-1]
 	}
 	return pages
@@ -245,7 +275,7 @@ func pagesWith(pages []archive.PageRef, path string) []archive.PageRef {
 
 // writeAll writes all wanted entries but the noncurrent versions, whose pages it notes.
 func (r *restore) writeAll(ctx context.Context, point *archive.Point, pages iter.Seq2[*archive.Page, error]) error {
-	last := ""
+	last := "" // the path of the previous entry
 	for page, err := range pages {
 		if err != nil {
 			return err
@@ -285,7 +315,7 @@ func (r *restore) relative(e *archive.Entry) (wanted bool) {
 	if r.Path == "" {
 		return true
 	}
-	if e.Path == r.Path {
+	if e.Path == r.Path { // a single file, which takes the name of the destination and so needs no alias
 		e.Path, e.Key = "", nil
 		return true
 	}
@@ -296,7 +326,7 @@ func (r *restore) relative(e *archive.Entry) (wanted bool) {
 // begin prepares the destination for e, the first wanted entry, and makes the top the parent of all others.
 func (r *restore) begin(ctx context.Context, e *archive.Entry) (err error) {
 	top := e
-	if e.Path != "" { // its page is damaged
+	if e.Path != "" { // the page with the top directory is damaged
 		top = lostDirectory("", e)
 	}
 	r.begun = true
@@ -305,40 +335,47 @@ func (r *restore) begin(ctx context.Context, e *archive.Entry) (err error) {
 	}
 	root := &task{entry: top, done: make(chan struct{}), ok: true}
 	close(root.done)
-	if r.above = []*task{root}; e.Path == "" && e.Type == archive.Directory {
-		r.dirs[0] = r.above[:1:1]
+	r.above = []*task{root}
+	if isTopDirectory(e) {
+		r.dirs[0] = []*task{root}
 	}
 	return nil
 }
 
+func isTopDirectory(e *archive.Entry) bool { return e.Path == "" && e.Type == archive.Directory }
+
 // start hands an entry to a worker, which writes it once its parent directory exists. Entries must come in path
-// order. If a damaged page has lost the parent's entry, start makes a substitute first.
+// order.
 func (r *restore) start(ctx context.Context, e *archive.Entry) error {
-	if !r.begun {
-		if err := r.begin(ctx, e); err != nil || e.Path == "" && e.Type == archive.Directory {
+	switch {
+	case !r.begun:
+		if err := r.begin(ctx, e); err != nil {
 			return err
 		}
-	} else if e.Path == "" || r.above[0].entry.Type != archive.Directory {
+		if isTopDirectory(e) { // begin has made it
+			return nil
+		}
+	// The top entry comes a second time, or it is a file and yet another entry follows.
+	case e.Path == "", r.above[0].entry.Type != archive.Directory:
 		return dfs.Errorf(dfs.Corrupt, "the point is damaged: %.200q is both a file and a directory", r.Path)
 	}
-	for !strings.HasPrefix(e.Path, r.above[len(r.above)-1].entry.Path) {
-		r.above = r.above[:len(r.above)-1]
+	parent, err := r.parentTask(ctx, e)
+	if err != nil {
+		return err
 	}
-	if parent := e.Parent(); parent != r.above[len(r.above)-1].entry.Path { // its page is damaged
-		if err := r.start(ctx, lostDirectory(parent, e)); err != nil {
-			return err
-		}
-	}
-	parent, own := r.above[len(r.above)-1], &task{entry: e, done: make(chan struct{})}
+	own := &task{entry: e, done: make(chan struct{})}
 	var first *task // of a hard link: the task of the file's first name; nil for any other entry
-	if depth := strings.Count(e.Path, "/"); e.Type == archive.Directory {
-		r.above, r.dirs[depth] = append(r.above, own), append(r.dirs[depth], own)
-	} else if e.Links > 1 && e.Key == nil {
-		if first = r.linked[e.Inode]; first == nil {
+	if e.Type == archive.Directory {
+		depth := strings.Count(e.Path, "/")
+		r.dirs[depth] = append(r.dirs[depth], own)
+		r.above = append(r.above, own)
+	} else if e.Links > 1 && e.Key == nil { // an alias is written last, so it takes no part in hard links
+		first = r.linked[e.Inode]
+		if first == nil {
 			r.linked[e.Inode] = own
 		}
 	}
-	start := func() error {
+	submit := func() error {
 		return r.workers.Go(e.Size, func() error {
 			defer close(own.done)
 			if !parent.succeeded() { // the parent's failure is reported already
@@ -348,19 +385,35 @@ func (r *restore) start(ctx context.Context, e *archive.Entry) error {
 		})
 	}
 	if e.Key != nil && e.Type != archive.Directory { // an S3 key that is no valid path; see aliases
-		r.aliases = append(r.aliases, start)
+		r.aliases = append(r.aliases, submit)
 		return nil
 	}
-	return start()
+	return submit()
 }
 
-// unreadable wraps a failure to read from the archive's store. It ends the restore, whatever its code.
-type unreadable struct{ error }
+// parentTask pops r.above down to the directory that holds e, and returns that directory's task. If a damaged page
+// has lost the directory's entry, parentTask starts a substitute.
+func (r *restore) parentTask(ctx context.Context, e *archive.Entry) (*task, error) {
+	innermost := func() *task { return r.above[len(r.above)-1] }
+	for !strings.HasPrefix(e.Path, innermost().entry.Path) {
+		r.above = r.above[:len(r.above)-1]
+	}
+	if parent := e.Parent(); parent != innermost().entry.Path {
+		if err := r.start(ctx, lostDirectory(parent, e)); err != nil { // this pushes it on r.above
+			return nil, err
+		}
+	}
+	return innermost(), nil
+}
 
-func (u unreadable) Unwrap() error { return u.error }
+// storeFailure wraps a failure to read from the archive's store. It ends the restore, whatever its code.
+type storeFailure struct{ error }
 
-// result reports an error that concerns only one entry, and returns any other.
-func (r *restore) result(e *archive.Entry, err error) error {
+func (f storeFailure) Unwrap() error { return f.error }
+
+// handleError decides whether the restore goes on after the write of e has returned err. It reports an error that
+// concerns only that entry, and then returns nil. It returns any other error.
+func (r *restore) handleError(e *archive.Entry, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -386,11 +439,11 @@ func (r *restore) nameOf(e *archive.Entry) string {
 
 // concernsOneEntry tells whether the restore can go on with other entries after an error.
 func concernsOneEntry(err error) bool {
-	local := []dfs.Code{
+	entryCodes := []dfs.Code{
 		dfs.Corrupt, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.NotEmpty, dfs.IsSymlink, dfs.Invalid, dfs.TooLarge,
 		dfs.Forbidden, dfs.Retained, dfs.OverQuota, dfs.Conflict, dfs.ACLsDisabled,
 	}
-	return slices.Contains(local, dfs.CodeOf(err)) && !errors.As(err, new(unreadable))
+	return slices.Contains(entryCodes, dfs.CodeOf(err)) && !errors.As(err, new(storeFailure))
 }
 
 func (r *restore) fail(err error) {
@@ -406,12 +459,17 @@ func (r *restore) write(ctx context.Context, e *archive.Entry, first *task) erro
 		return r.mkdir(ctx, e)
 	}
 	err := r.writeFile(ctx, e, first)
-	if code := dfs.CodeOf(err); r.Force && r.cluster != nil && (code == dfs.Conflict || code == dfs.Exists) {
-		return r.writeFile(ctx, e, first) // somebody has written the file since it was examined: that is a later edit
+	// Somebody may have written the file since it was examined. A forced restore replaces that edit like any other,
+	// so examine and write the file once more.
+	code := dfs.CodeOf(err)
+	changedMeanwhile := code == dfs.Conflict || code == dfs.Exists
+	if changedMeanwhile && r.Force && r.cluster != nil {
+		return r.writeFile(ctx, e, first)
 	}
 	return err
 }
 
+// writeFile examines the place of a file or a symbolic link, writes the entry unless it is present, and counts it.
 func (r *restore) writeFile(ctx context.Context, e *archive.Entry, first *task) error {
 	found, err := r.examine(ctx, e)
 	present := found.present
@@ -421,9 +479,9 @@ func (r *restore) writeFile(ctx context.Context, e *archive.Entry, first *task) 
 		err = r.count(ctx, e, found)
 	case r.DryRun:
 		r.plan(e, found)
-	case present && r.cluster != nil: // later files may share its chunks; it may lack its lock or ACL
-		r.sharing.offer(e, found.there.Version)
-		err = r.cluster.Complete(ctx, e)
+	case present && r.cluster != nil:
+		r.sharing.offer(e, found.existing.Version) // later files may share its chunks
+		err = r.cluster.Complete(ctx, e)           // it may lack its lock or its ACL
 	case present: // nothing to do
 	// A hard link to a file that is written already.
 	case first != nil && first.succeeded() && first.entry.Version == e.Version:
@@ -433,8 +491,8 @@ func (r *restore) writeFile(ctx context.Context, e *archive.Entry, first *task) 
 	default:
 		err = r.to.Write(ctx, e, r.content(e, e.Content), found.how)
 	}
-	if errors.Is(err, posix.ErrNotKept) {
-		err = r.result(e, err)
+	if errors.Is(err, posix.ErrNotKept) { // report the missing metadata, but count the file as written
+		err = r.handleError(e, err)
 	}
 	if err != nil {
 		return err
@@ -447,26 +505,28 @@ func (r *restore) writeFile(ctx context.Context, e *archive.Entry, first *task) 
 	} else if e.Noncurrent() {
 		r.Versions++
 	} else {
-		r.Files, r.Bytes = r.Files+1, r.Bytes+e.Size
+		r.Files++
+		r.Bytes += e.Size
 	}
 	return nil
 }
 
+// mkdir makes a directory. A dry run only checks its place, and notes whether it would have to be made.
 func (r *restore) mkdir(ctx context.Context, dir *archive.Entry) error {
 	if !r.DryRun {
 		return r.to.Mkdir(ctx, dir, r.Force)
 	}
-	there, err := r.find(ctx, dir)
+	existing, err := r.find(ctx, dir)
 	if err != nil {
 		return err
 	}
-	if there != nil && there.Type != archive.Directory {
+	if existing != nil && existing.Type != archive.Directory {
 		if !r.Force {
 			return dfs.Errorf(dfs.Exists, "a file or a link is in its place; give --force to replace that")
 		}
-		r.plan(dir, finding{there: there})
+		r.plan(dir, finding{existing: existing})
 	}
-	if there == nil || there.Type != archive.Directory {
+	if existing == nil || existing.Type != archive.Directory {
 		r.absent.Store(dir.Path, true)
 	}
 	if r.cluster != nil {
@@ -483,21 +543,22 @@ func (r *restore) plan(e *archive.Entry, found finding) {
 	case found.present: // nothing to report
 	case found.redundant:
 		r.Planned("rewrite", r.nameOf(e))
-	case found.there != nil:
+	case found.existing != nil:
 		r.Planned("replace", r.nameOf(e))
 	default:
 		r.Planned("restore", r.nameOf(e))
 	}
 }
 
+// content yields the bytes of some ranges of a file from the archive, and reads ahead.
 func (r *restore) content(e *archive.Entry, ranges []archive.Range) Content {
-	return archive.Ahead(depthFor(e), ranges, func(part archive.Range) (Range, error) {
+	return archive.Ahead(readAheadDepth(e), ranges, func(part archive.Range) (Range, error) {
 		data, err := r.readRange(r.reader, part)
 		return Range{part.At, data}, err
 	})
 }
 
-// readRange also notes the packs that are damaged.
+// readRange reads a range from the archive, and notes its pack in r.damaged if the pack is damaged.
 func (r *restore) readRange(reader *archive.Reader, part archive.Range) ([]byte, error) {
 	data, err := reader.Read(part)
 	if archive.IsDamage(err) {
@@ -505,7 +566,7 @@ func (r *restore) readRange(reader *archive.Reader, part archive.Range) ([]byte,
 		r.damaged[part.Pack] = true
 		r.mu.Unlock()
 	} else if err != nil {
-		err = unreadable{err}
+		err = storeFailure{err}
 	}
 	r.Progress.Bytes.Add(int64(len(data)))
 	return data, err
@@ -519,8 +580,12 @@ func (r *restore) finish(ctx context.Context) error {
 		var err error
 		for _, dir := range r.dirs[depth] {
 			// A directory without a time is a substitute for a lost entry, and has no attributes to give.
-			if err == nil && dir.ok && !dir.entry.MTime.IsZero() {
-				err = workers.Go(0, func() error { return r.result(dir.entry, r.to.Finish(ctx, dir.entry, r.Force)) })
+			if !dir.ok || dir.entry.MTime.IsZero() {
+				continue
+			}
+			err = workers.Go(0, func() error { return r.handleError(dir.entry, r.to.Finish(ctx, dir.entry, r.Force)) })
+			if err != nil {
+				break
 			}
 		}
 		if err := workers.Wait(err); err != nil {

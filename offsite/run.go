@@ -24,7 +24,7 @@ import (
 
 const (
 	requestsAtOnce = 16      // for small objects
-	packOverhead   = 4 << 10 // bytes of a pack that are no blob's, at most, but for age's tags
+	packOverhead   = 4 << 10 // bytes: a bound on the salt and the encryption header of a pack
 )
 
 // Snapshot is a tree that does not change. It is safe for concurrent use.
@@ -50,14 +50,15 @@ type RunOptions struct {
 	MaxDelete float64       // percent of the files that may have vanished
 	LockFor   time.Duration // 0 for no object lock
 	Scope     archive.Scope // what the point is meant to hold besides files
-	// Known is the last point that the source has recorded; "" for none. Any other base may be of
-	// a history that the source has lost in a rollback.
+	// Known is the ID of the last point that the source has recorded; "" for none. A base with another ID is not
+	// trusted, because it may be of a history that the source has lost in a rollback.
 	Known string
-	// Unlisted is what the snapshot could not list. Omits, unless nil, tells whether the snapshot leaves a path out,
-	// for that or another reason. The deletion check does not count such a file as vanished.
+	// Unlisted is what the snapshot could not list. The point names these items as omitted.
 	Unlisted []archive.Omission
-	Omits    func(path string) bool
-	// Began is called once the archive is known to be that of the origin.
+	// Omits, unless nil, tells whether the snapshot leaves a path out, because it is unlisted or for another reason.
+	// The deletion check does not count such a file as vanished.
+	Omits func(path string) bool
+	// Began is called once the run has checked that the archive belongs to this cluster and directory.
 	Began    func()
 	Warn     func(message string)
 	Progress *Progress
@@ -76,9 +77,9 @@ type run struct {
 	index    *index
 
 	base      *archive.Point                // the newest readable point, or nil
-	baseFiles []marks                       // of its readable pages
-	basePages map[archive.Hash]archive.Hash // their names, by their sums
-	oldBlobs  bool                          // some of its blobs lack the checksum of their chunk
+	baseFiles []fingerprints                // the files in the base's readable pages, for the deletion check
+	basePages map[archive.Hash]archive.Hash // the names of those pages, by Page.Sum
+	oldBlobs  bool                          // some blobs of the base lack the checksum of their chunk
 
 	unread    sync.Map // the errors of the files that are left out, by path
 	anyUnread atomic.Bool
@@ -87,8 +88,15 @@ type run struct {
 // Run adds a restore point of a snapshot. It replaces and deletes nothing. After a failure, the
 // next run does not send again what this one has noted in checkpoints.
 func Run(ctx context.Context, a archive.Archive, origin archive.Origin, snapshot Snapshot, options RunOptions) (*archive.Point, error) {
-	r := &run{RunOptions: options, archive: &a, snapshot: snapshot, point: archive.Point{Origin: origin, Scope: options.Scope}, index: newIndex()}
-	for _, step := range []func(context.Context) error{r.checkLock, r.findBase, r.loadBase, r.loadCheckpoints, r.checkPacks, r.compareWithBase, r.send, r.writePages, r.secure} {
+	r := &run{
+		RunOptions: options, archive: &a, snapshot: snapshot,
+		point: archive.Point{Origin: origin, Scope: options.Scope}, index: newIndex(),
+	}
+	steps := []func(context.Context) error{
+		r.checkLock, r.findBase, r.loadBase, r.loadCheckpoints, r.checkPacks,
+		r.compareWithBase, r.send, r.writePages, r.ensureObjects,
+	}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -112,11 +120,12 @@ func (r *run) checkLock(ctx context.Context) error {
 	return locker.CheckLock(ctx)
 }
 
-// lockEnd returns now+lockFor, rounded up to a step of a tenth of lockFor, and a day at most. Extending a lock
-// takes a request for each object. With the rounding, most runs get the same end as their base, and extend
-// nothing.
+// lockEnd returns now+lockFor, rounded up to a multiple of a step. The step is a tenth of lockFor, but between a
+// second and a day. Extending a lock takes a request for each object. With the rounding, most runs get the same end
+// as their base, and extend nothing.
 func lockEnd(now time.Time, lockFor time.Duration) time.Time {
-	step := min(max((lockFor/10).Truncate(time.Second), time.Second), 24*time.Hour)
+	tenth := (lockFor / 10).Truncate(time.Second)
+	step := min(max(tenth, time.Second), 24*time.Hour)
 	return now.Add(lockFor).Truncate(step).Add(step).UTC()
 }
 
@@ -130,14 +139,20 @@ func (r *run) findBase(ctx context.Context) error {
 		return err
 	}
 	sorted := points.Sorted()
-	if r.Known != "" && (len(sorted) == 0 || sorted[len(sorted)-1].Name < r.Known) { // a prune keeps the newest
+	newest := "" // the ID of the newest point, readable or not
+	if len(sorted) > 0 {
+		newest = sorted[len(sorted)-1].Name
+	}
+	if newest < r.Known { // a prune may have deleted the known point, but only in favour of a newer one
 		return dfs.Errorf(dfs.Conflict, "the target lacks restore point %s, which an earlier run wrote there: is it unmounted, emptied or another one? To go on with what it has, run 'dfs offsite forget' first", r.Known)
 	}
+	r.point.Previous = newest
 	for _, o := range slices.Backward(sorted) {
-		r.point.Previous = max(r.point.Previous, o.Name)
-		if r.base, err = r.archive.ReadPoint(ctx, o); err == nil {
+		r.base, err = r.archive.ReadPoint(ctx, o)
+		if err == nil {
 			break
-		} else if !archive.IsDamage(err) {
+		}
+		if !archive.IsDamage(err) {
 			return err
 		}
 		r.Warn(err.Error() + "; building on the point before it")
@@ -164,10 +179,12 @@ func (r *run) loadBase(ctx context.Context) error {
 		return err
 	}
 	r.basePages = make(map[archive.Hash]archive.Hash)
-	for rest := r.base.Pages; len(rest) > 0; { // an error ends ReadPages
+	// A cold page counts as lost, so that new points need not wait for a thaw. But its error ends ReadPages, so the
+	// outer loop resumes with the pages after it.
+	for rest := r.base.Pages; len(rest) > 0; {
 		for page, err := range r.archive.ReadPages(ctx, pages, rest) {
 			rest = rest[1:]
-			if err != nil && !errors.Is(err, archive.ErrCold) { // new points must not wait for a thaw
+			if err != nil && !errors.Is(err, archive.ErrCold) {
 				return err
 			}
 			if lost := cmp.Or(err, page.Damage); lost != nil {
@@ -195,30 +212,39 @@ func (r *run) loadEntry(e *archive.Entry) {
 	if e.Type == archive.Directory {
 		return
 	}
-	if counted(e) && (r.Omits == nil || !r.Omits(e.Path)) {
-		r.baseFiles = append(r.baseFiles, marksOf(e)) // what the deletion check recognizes it by
+	if isCounted(e) && !r.omits(e.Path) {
+		r.baseFiles = append(r.baseFiles, fingerprintsOf(e))
 	}
 	// Releases before 0.8.0 recorded no size and checksum of the chunk.
 	old := slices.ContainsFunc(e.Content, func(part archive.Range) bool { return part.ChunkBytes == 0 })
-	r.oldBlobs = r.oldBlobs || old
+	if old {
+		r.oldBlobs = true
+	}
 	trusted := r.base.ID == r.Known && !old
 	extents := make([]Extent, len(e.Content))
 	for i, part := range e.Content {
 		if !trusted {
-			part.SetSource(archive.Chunk{ID: part.Chunk})
+			part.SetSource(archive.Chunk{ID: part.Chunk}) // the ID alone makes the blob unverified
 		}
-		extents[i] = Extent{part.At, part.Source(), int32(part.From + part.Skip), int32(part.Size)}
+		from := part.From + part.Skip
+		extents[i] = Extent{At: part.At, Chunk: part.Source(), From: int32(from), Size: int32(part.Size)}
 		r.index.addBlob(&part.Blob, r.baseLocked())
 	}
-	for i := 0; i < len(e.Unused) && trusted; i++ {
+	if !trusted {
+		return
+	}
+	for i := range e.Unused {
 		r.index.addBlob(&e.Unused[i], r.baseLocked())
 	}
-	// A rollback gives versions out again, and so does a restore of the NameNodes. An entry without
-	// content does not show which release wrote it.
-	if trusted && len(extents) > 0 && r.base.Generation == r.point.Generation {
+	// Record the extents under the file's version, so that an unchanged file need not be opened. That is safe only
+	// within one generation, because a restore of the NameNodes issues versions again. An entry without content may
+	// be of an old release without showing it, so it is not recorded either.
+	if len(extents) > 0 && r.base.Generation == r.point.Generation {
 		r.index.addFile(e, extents)
 	}
 }
+
+func (r *run) omits(path string) bool { return r.Omits != nil && r.Omits(path) }
 
 // loadCheckpoints adds the blobs that interrupted runs have stored to the index.
 func (r *run) loadCheckpoints(ctx context.Context) error {
@@ -230,8 +256,12 @@ func (r *run) loadCheckpoints(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		for i := 0; i < len(c.Blobs) && c.Cluster == r.point.Cluster; i++ {
-			r.index.addBlob(&c.Blobs[i], false)
+		if c.Cluster != r.point.Cluster {
+			continue
+		}
+		const locked = false // a checkpoint does not say until when its packs are locked
+		for i := range c.Blobs {
+			r.index.addBlob(&c.Blobs[i], locked)
 		}
 	}
 	return nil
@@ -240,21 +270,24 @@ func (r *run) loadCheckpoints(ctx context.Context) error {
 // readCheckpoints yields the checkpoints of the runs that began when previous was the newest point.
 func readCheckpoints(ctx context.Context, a *archive.Archive, previous string, warn func(string)) (iter.Seq2[archive.Checkpoint, error], error) {
 	listing, err := a.List(ctx, archive.Checkpoints)
+	if err != nil {
+		return nil, err
+	}
 	current := slices.DeleteFunc(listing.Sorted(), func(o archive.Object) bool { return !archive.Follows(o, previous) })
 	// Four are read at a time.
 	return archive.Ahead(4, current, func(o archive.Object) (archive.Checkpoint, error) {
 		c, err := a.ReadCheckpoint(ctx, o)
-		if useless(err) {
+		if isDamageOrWrongKey(err) {
 			warn(err.Error() + "; it is ignored")
 			return archive.Checkpoint{}, nil
 		}
 		return c, err
-	}), err
+	}), nil
 }
 
-// useless tells whether an error says that an object is damaged or has another key, as opposed to a store that
-// could not be reached.
-func useless(err error) bool {
+// isDamageOrWrongKey tells whether an error says that an object is damaged or has another key, as opposed to a store
+// that could not be reached.
+func isDamageOrWrongKey(err error) bool {
 	return archive.IsDamage(err) || errors.Is(err, archive.ErrKey)
 }
 
@@ -269,7 +302,9 @@ func (r *run) checkPacks(ctx context.Context) error {
 		return err
 	}
 	r.index.eachPack(func(p *packRow) {
-		if p.unusable = damaged[p.name] || packs[p.name.String()].Size != p.size; p.unusable {
+		listedSize := packs[p.name.String()].Size // 0 for a missing pack
+		p.unusable = damaged[p.name] || listedSize != p.size
+		if p.unusable {
 			r.Warn(fmt.Sprintf("%s/%s is missing or damaged; its data is sent again", archive.Packs, p.name))
 		}
 	})
@@ -285,38 +320,44 @@ func (r *run) compareWithBase(ctx context.Context) error {
 	}
 	var mu sync.Mutex // guards present
 	var present census
-	note := func(e *archive.Entry, m marks, extents []Extent) {
+	record := func(e *archive.Entry, file fingerprints, extents []Extent) {
 		r.index.markLive(extents)
 		if e.Noncurrent() { // a file that survives only as a noncurrent version counts as vanished
 			return
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		present.add(m)
+		present.add(file)
 	}
 	workers, ctx := NewWorkers(ctx)
-	err := workers.Wait(r.eachFile(ctx, func(e *archive.Entry) error {
-		m := marksOf(e)
+	walkErr := r.eachFile(ctx, func(e *archive.Entry) error {
+		file := fingerprintsOf(e)
 		if extents, known := r.index.extentsOf(e); known || e.Type != archive.File {
-			note(e, m, extents)
+			record(e, file, extents)
 			return nil
 		}
+		// The index does not know this version of the file. Open the file, only to get its extents into the index.
 		return workers.Go(0, func() error {
 			err := r.open(ctx, e, func(File, []Extent) error { return nil })
 			extents, _ := r.index.extentsOf(e) // none if it cannot be opened
-			m.content = contentMark(e.Size, extents, func(x Extent) dfs.ChunkID { return x.Chunk.ID })
-			note(e, m, extents)
+			file.content = contentFingerprint(e.Size, extents, func(x Extent) dfs.ChunkID { return x.Chunk.ID })
+			record(e, file, extents)
 			return err
 		})
-	}))
-	if err != nil {
+	})
+	if err := workers.Wait(walkErr); err != nil {
 		return err
 	}
-	if gone, all := present.vanished(r.baseFiles), int64(len(r.baseFiles)); tooMany(gone, all, r.MaxDelete) {
+	gone, all := present.vanished(r.baseFiles), int64(len(r.baseFiles))
+	if tooMany(gone, all, r.MaxDelete) {
 		return dfs.Errorf(dfs.Conflict, "%d of %d files have vanished since point %s, more than the %g%% of --max-delete; if that is intended, run once with --max-delete 100", gone, all, r.base.ID, r.MaxDelete)
 	}
-	r.baseFiles = nil
-	r.index.eachPack(func(p *packRow) { p.unusable = p.unusable || p.size-packOverhead > 2*p.live })
+	r.baseFiles = nil // free the memory
+	r.index.eachPack(func(p *packRow) {
+		if 2*p.live < p.size-packOverhead {
+			p.unusable = true
+		}
+	})
 	return nil
 }
 
@@ -335,9 +376,9 @@ func (r *run) eachFile(ctx context.Context, visit func(*archive.Entry) error) er
 	return nil
 }
 
-// open makes the extents of a file known, and keeps it open while use runs. A file that cannot be
-// read is left out.
-func (r *run) open(ctx context.Context, e *archive.Entry, use func(File, []Extent) error) error {
+// open opens a file, adds its extents to the index, and calls visit with both. If the file cannot be read, open
+// leaves it out of the point and returns nil.
+func (r *run) open(ctx context.Context, e *archive.Entry, visit func(File, []Extent) error) error {
 	file, err := r.snapshot.Open(ctx, e)
 	if err != nil {
 		return r.leaveOut(ctx, e, err)
@@ -347,15 +388,18 @@ func (r *run) open(ctx context.Context, e *archive.Entry, use func(File, []Exten
 	if err != nil {
 		return err
 	}
-	return r.leaveOut(ctx, e, use(file, r.index.addFile(e, extents)))
+	extents = r.index.addFile(e, extents)
+	return r.leaveOut(ctx, e, visit(file, extents))
 }
 
+// writePages stores the pages of the new point, and sets its counts and omissions.
 func (r *run) writePages(ctx context.Context) (err error) {
 	for _, o := range r.Unlisted {
 		r.omit(o)
 	}
 	pages := r.archive.NewPageWriter(ctx, r.basePages)
-	r.point.Pages, err = pages.Close(r.addEntries(ctx, pages))
+	walkErr := r.addEntries(ctx, pages)
+	r.point.Pages, err = pages.Close(walkErr)
 	return err
 }
 
@@ -366,7 +410,7 @@ func (r *run) addEntries(ctx context.Context, pages *archive.PageWriter) error {
 		}
 		if e.Type == archive.File {
 			extents, known := r.index.extentsOf(e)
-			content, stored := r.index.use(extents)
+			content, stored := r.index.useContent(extents)
 			if !known || !stored {
 				if err := r.omitFile(e); err != nil {
 					return err
@@ -374,7 +418,7 @@ func (r *run) addEntries(ctx context.Context, pages *archive.PageWriter) error {
 				continue
 			}
 			e.Content = content
-			e.Unused = r.index.useRest(extents)
+			e.Unused = r.index.useUnusedBlobs(extents)
 		}
 		if e.Noncurrent() {
 			r.point.Versions++
@@ -389,8 +433,9 @@ func (r *run) addEntries(ctx context.Context, pages *archive.PageWriter) error {
 	return nil
 }
 
-// secure makes sure that all pages and packs of the new point exist, and are locked for as long as the point.
-func (r *run) secure(ctx context.Context) error {
+// ensureObjects makes sure that all pages and packs of the new point exist, and are locked for as long as the point.
+// It also warns of those that are in cold storage.
+func (r *run) ensureObjects(ctx context.Context) error {
 	packs, err := r.archive.List(ctx, archive.Packs)
 	if err != nil {
 		return err
@@ -399,39 +444,47 @@ func (r *run) secure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	baseLocked, stale := r.baseLocked(), false // stale: the end of the lock has moved since the run began
-	if r.LockFor > 0 {                         // a long run has used up a part of its locks
+	baseLocked := r.baseLocked() // ask before LockUntil changes
+	// A long run has used up a part of its locks. If their end has moved since the run began, extend them all.
+	extendAll := false
+	if r.LockFor > 0 {
 		until := lockEnd(time.Now(), r.LockFor)
-		stale, r.archive.LockUntil, r.point.LockedUntil = !until.Equal(r.archive.LockUntil), until, until
+		extendAll = !until.Equal(r.archive.LockUntil)
+		r.archive.LockUntil = until
+		r.point.LockedUntil = until
 	}
-	var extend []archive.Object
+	var extend []archive.Object // the objects whose locks end too early
 	var cold coldObjects
-	// need notes an object of the point: as an error if it is not there, or in extend if its lock ends too early.
-	need := func(dir string, name archive.Hash, o archive.Object, there, locked bool) {
+	var missingErr error
+	check := func(dir string, name archive.Hash, o archive.Object, exists, locked bool) {
 		cold.add(o)
-		if !there {
-			err = dfs.Errorf(dfs.Conflict, "%s/%s has vanished or changed during the run; the next run sends it again", dir, name)
-		} else if r.LockFor > 0 && (stale || !locked) {
+		if !exists {
+			missingErr = dfs.Errorf(dfs.Conflict, "%s/%s has vanished or changed during the run; the next run sends it again", dir, name)
+		} else if r.LockFor > 0 && (extendAll || !locked) {
 			extend = append(extend, o)
 		}
 	}
 	r.index.eachPack(func(p *packRow) {
-		if o := packs[p.name.String()]; p.used {
-			need(archive.Packs, p.name, o, o.Size == p.size, p.locked)
+		if p.used {
+			o := packs[p.name.String()]
+			exists := o.Size == p.size
+			check(archive.Packs, p.name, o, exists, p.locked)
 		}
 	})
-	old := make(map[archive.Hash]bool, len(r.basePages))
+	inBase := make(map[archive.Hash]bool, len(r.basePages))
 	for _, name := range r.basePages {
-		old[name] = true
+		inBase[name] = true
 	}
 	for _, page := range r.point.Pages {
-		o, there := pages[page.Name.String()]
-		need(archive.Pages, page.Name, o, there, baseLocked || !old[page.Name])
+		o, exists := pages[page.Name.String()]
+		locked := baseLocked || !inBase[page.Name] // a new page was locked when it was written
+		check(archive.Pages, page.Name, o, exists, locked)
 	}
-	if err != nil {
-		return err
+	if missingErr != nil {
+		return missingErr
 	}
-	if r.point.Cold = cold.String(); r.point.Cold != "" {
+	r.point.Cold = cold.String()
+	if r.point.Cold != "" {
 		r.Warn(r.point.Cold)
 	}
 	return eachObject(ctx, extend, func(ctx context.Context, o archive.Object) error {

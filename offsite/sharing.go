@@ -20,8 +20,8 @@ import (
 // maxCuts bounds those boundaries in one file, far below the chunks that a file may have.
 const maxCuts = 1 << 14
 
-// Origin says that a range of a file has the bytes of a restored file from Offset on. Without a
-// Donor they have to come from the archive.
+// Origin says where the bytes of one range of a file come from: from Donor, a file that is restored already, at
+// Offset in that file. If Donor is nil, they come from the archive.
 type Origin struct {
 	Donor   *archive.Entry
 	Version uint64 // that the donor had when it was written or compared
@@ -30,7 +30,7 @@ type Origin struct {
 	NewChunk bool // the range is to begin a chunk
 }
 
-// donation is the part of a blob that a file has.
+// donation is the part of a blob that a donor has, and that other files can take from the donor.
 type donation struct {
 	file           *task
 	at, skip, size int64 // its offset in the file, its offset in the blob, and its length
@@ -40,8 +40,8 @@ type donation struct {
 type sharing struct {
 	mu     sync.Mutex
 	donors map[blobLocation][]donation
-	// uses counts, by hash, the blobs and the pairs of neighbouring blobs that occur more than once.
-	// A collision only costs memory or space.
+	// uses counts how often each blob, and each pair of neighbouring blobs, occurs in the wanted files. The key is a
+	// hash; a collision only costs memory or space. What occurs only once is left out, so a count is 0 or at least 2.
 	uses map[uint64]int
 }
 
@@ -52,14 +52,14 @@ type blobLocation struct {
 
 func locationOf(r *archive.Range) blobLocation { return blobLocation{r.Pack, r.Offset} }
 
-func (p blobLocation) hash() uint64 { return maphash.Comparable(pathSeed, p) }
+func (p blobLocation) hash() uint64 { return maphash.Comparable(hashSeed, p) }
 
-// pairAt returns the hash of a file's range together with the one before it.
+// pairAt returns the key in sharing.uses for the pair of the blobs of a file's ranges i-1 and i.
 func pairAt(e *archive.Entry, i int) uint64 {
-	return maphash.Comparable(pathSeed, [2]blobLocation{locationOf(&e.Content[i-1]), locationOf(&e.Content[i])})
+	return maphash.Comparable(hashSeed, [2]blobLocation{locationOf(&e.Content[i-1]), locationOf(&e.Content[i])})
 }
 
-// findShared looks at all pages, and leaves their damage to the restore.
+// findShared counts the blobs that the files in pages share. It skips damaged pages, which the restore reports.
 func findShared(pages iter.Seq2[*archive.Page, error]) (*sharing, error) {
 	var all []uint64
 	for page, err := range pages {
@@ -85,39 +85,48 @@ func findShared(pages iter.Seq2[*archive.Page, error]) (*sharing, error) {
 	return s, nil
 }
 
-// shareOf returns the bytes that a file adds to a cluster, as they are and compressed. Files that have a
-// blob in common get equal shares of it.
+// usesOf returns how often the blob of a range occurs, or 0 if it occurs only once.
+func (s *sharing) usesOf(part *archive.Range) int { return s.uses[locationOf(part).hash()] }
+
+// shareOf estimates the bytes that a file adds to a cluster, without and with compression. The size of a whole blob
+// is divided equally among the files that have it in common. A file with holes is counted in full.
 func (s *sharing) shareOf(e *archive.Entry) (plain, compressed int64) {
 	mayShare := !e.HasHoles()
 	for i := range e.Content {
 		part := &e.Content[i]
 		users := int64(1)
 		if mayShare && part.Size == part.Bytes {
-			users = max(1, int64(s.uses[locationOf(part).hash()]))
+			users = max(1, int64(s.usesOf(part)))
 		}
+		// Assume that the range compresses as well as its blob has: from Bytes to Length.
+		compressedSize := part.Size * min(part.Length, part.Bytes) / part.Bytes
 		plain += part.Size / users
-		compressed += part.Size * min(part.Length, part.Bytes) / part.Bytes / users
+		compressed += compressedSize / users
 	}
 	return plain, compressed
 }
 
-// partsWays tells whether files diverge at the boundary between the ranges i-1 and i of a file: whether the blob
+// diverges tells whether files diverge at the boundary between the ranges i-1 and i of a file: whether the blob
 // of one of the two also occurs somewhere without the other. With files AB and AC, they diverge after A.
-func (s *sharing) partsWays(e *archive.Entry, i int) bool {
+func (s *sharing) diverges(e *archive.Entry, i int) bool {
 	if i == 0 || i == len(e.Content) {
 		return false
 	}
 	together := s.uses[pairAt(e, i)]
-	return s.uses[locationOf(&e.Content[i-1]).hash()] > together || s.uses[locationOf(&e.Content[i]).hash()] > together
+	return s.usesOf(&e.Content[i-1]) > together || s.usesOf(&e.Content[i]) > together
 }
 
-// donates tells whether a file becomes the donor of its range i, which must be shared. A current file does not
-// donate a tiny range that would need a chunk of its own, because compaction would soon merge that chunk.
+// donates tells whether a file may become the donor of its range i. Only a shared blob needs a donor. A current file
+// does not donate a tiny range that would need a chunk of its own, because compaction would soon merge that chunk.
 func (s *sharing) donates(e *archive.Entry, i int) bool {
-	if s.uses[locationOf(&e.Content[i]).hash()] == 0 {
+	if s.usesOf(&e.Content[i]) == 0 {
 		return false
 	}
-	return e.Noncurrent() || e.Content[i].Size > dfs.BlockSize || !s.partsWays(e, i) && !s.partsWays(e, i+1)
+	if e.Noncurrent() || e.Content[i].Size > dfs.BlockSize {
+		return true
+	}
+	needsOwnChunk := s.diverges(e, i) || s.diverges(e, i+1)
+	return !needsOwnChunk
 }
 
 // register returns the donation for each range of a file, or nil if no range has a donor. It makes the file the
@@ -130,20 +139,26 @@ func (s *sharing) register(own *task) []donation {
 		part := &own.entry.Content[i]
 		location := locationOf(part)
 		known := s.donors[location]
-		at := slices.IndexFunc(known, func(d donation) bool { return d.skip <= part.Skip && part.Skip+part.Size <= d.skip+d.size })
-		if at < 0 && s.donates(own.entry, i) {
-			s.donors[location] = append(known, donation{own, part.At, part.Skip, part.Size})
-		} else if at >= 0 && known[at].file != own {
-			if found == nil {
-				found = make([]donation, len(own.entry.Content))
+		holdsPart := func(d donation) bool { return d.skip <= part.Skip && part.Skip+part.Size <= d.skip+d.size }
+		match := slices.IndexFunc(known, holdsPart)
+		if match < 0 {
+			if s.donates(own.entry, i) {
+				s.donors[location] = append(known, donation{file: own, at: part.At, skip: part.Skip, size: part.Size})
 			}
-			found[i] = known[at]
+			continue
 		}
+		if known[match].file == own { // a file that repeats a blob cannot wait for itself
+			continue
+		}
+		if found == nil {
+			found = make([]donation, len(own.entry.Content))
+		}
+		found[i] = known[match]
 	}
 	return found
 }
 
-// writeSharing writes a file into a cluster, once its donors are there.
+// writeSharing writes a file into a cluster. It waits for the file's donors, and takes what it can from them.
 func (r *restore) writeSharing(ctx context.Context, e *archive.Entry, how Replacing) error {
 	own := &task{entry: e, done: make(chan struct{})}
 	defer close(own.done)
@@ -151,11 +166,13 @@ func (r *restore) writeSharing(ctx context.Context, e *archive.Entry, how Replac
 	origins := make([]Origin, len(e.Content))
 	for i, d := range donations {
 		if d.file != nil && d.file.succeeded() {
-			origins[i] = Origin{Donor: d.file.entry, Version: d.file.version, Offset: d.at + e.Content[i].Skip - d.skip}
+			offsetInDonor := d.at + (e.Content[i].Skip - d.skip)
+			origins[i] = Origin{Donor: d.file.entry, Version: d.file.version, Offset: offsetInDonor}
 		}
 	}
+	// Begin a new chunk wherever files diverge beside a range that this file may donate.
 	for i, cuts := 1, 0; i < len(origins) && cuts < maxCuts; i++ {
-		if r.sharing.partsWays(e, i) && (r.sharing.donates(e, i-1) || r.sharing.donates(e, i)) {
+		if r.sharing.diverges(e, i) && (r.sharing.donates(e, i-1) || r.sharing.donates(e, i)) {
 			origins[i].NewChunk = true
 			cuts++
 		}
@@ -163,9 +180,11 @@ func (r *restore) writeSharing(ctx context.Context, e *archive.Entry, how Replac
 	read := func(ranges []archive.Range) Content { return r.content(e, ranges) }
 	err := r.cluster.WriteFrom(ctx, e, Source{read, origins}, how)
 	if err == nil && r.sharing.isDonor(own) {
-		there, unknown := r.to.Find(ctx, e) // without it, the others read the archive
-		if own.ok = unknown == nil && there != nil; own.ok {
-			own.version = there.Version
+		// The files that wait for this donor need its version. If the lookup fails, they read the archive instead.
+		written, findErr := r.to.Find(ctx, e)
+		if findErr == nil && written != nil {
+			own.ok = true
+			own.version = written.Version
 		}
 	}
 	return err

@@ -22,64 +22,76 @@ import (
 // ErrCompacted is the error of File.ReadChunk for a chunk that the file no longer has.
 var ErrCompacted = errors.New("the file has other chunks now")
 
-// span is a part of a chunk that is stored or claimed, or that a file needs.
+// span is the bytes of a chunk between two offsets: either those of a blob, or bytes that a file needs.
 type span struct {
 	from, to int32
-	blob     int32 // 0 for a part that the file needs
+	blob     int32 // the number of the blob in the index; 0 for bytes that the file needs
 }
 
-// rest returns the blobs that complete the chunks of a file, and the gaps that no blob holds. The
-// result does not depend on the order of the blobs in the index. The caller holds mu.
-func (x *index) rest(extents []Extent) (blobs []chunkBlob, gaps []Extent) {
-	var chunks []archive.Chunk
+// unusedParts looks at the parts of a file's chunks that the file does not use. It returns the blobs that hold such
+// parts, and the gaps that no blob holds. The result does not depend on the order of the blobs in the index. The
+// caller holds mu.
+func (x *index) unusedParts(extents []Extent) (blobs []chunkBlob, gaps []Extent) {
+	var chunks []archive.Chunk // those that the file uses only in part, in the order of the file
 	needed := make(map[archive.Chunk][]span)
 	for _, e := range extents {
-		own := span{from: e.From, to: e.From + e.Size} // what the file needs: the extent, or the blob that holds it
-		if i := x.find(e); i != 0 {
-			own = span{from: x.blobs[i].from, to: x.blobs[i].from + x.blobs[i].bytes}
-		}
-		if own.to-own.from >= e.Chunk.Size {
+		s := x.neededSpan(e)
+		if s.to-s.from >= e.Chunk.Size {
 			continue
 		}
 		if needed[e.Chunk] == nil {
 			chunks = append(chunks, e.Chunk)
 		}
-		needed[e.Chunk] = append(needed[e.Chunk], own)
+		needed[e.Chunk] = append(needed[e.Chunk], s)
 	}
-	// needed now has the chunks that the file uses only in part.
 	for _, chunk := range chunks {
-		// The empty span at the end stops the sweep, so that spans is never empty.
-		spans := append(needed[chunk], span{from: chunk.Size, to: chunk.Size})
-		for i := x.chunks[chunk]; i != 0; i = x.blobs[i].next {
-			if b := &x.blobs[i]; !x.packs[b.pack].unusable {
-				spans = append(spans, span{b.from, b.from + b.bytes, i})
-			}
-		}
-		slices.SortFunc(spans, func(a, b span) int { return cmp.Compare(a.from, b.from) })
-		// Sweep through the chunk. Of the spans that begin at or before at, own is the needed span that reaches
-		// farthest, and other is the blob that does. Where neither covers at, there is a gap.
-		var own, other span
-		for at := int32(0); at < chunk.Size; {
-			for ; spans[0].from <= at; spans = spans[1:] {
-				if s := spans[0]; s.blob == 0 && s.to > own.to {
-					own = s
-				} else if s.blob != 0 && s.to > other.to {
-					other = s
+		spans := x.sortedSpans(chunk, needed[chunk])
+		// Sweep through the chunk. Of the spans that begin at or before offset, keep the needed span and the blob
+		// that reach farthest. Where neither covers offset, there is a gap up to the next span.
+		var farthestNeeded, farthestBlob span
+		for offset := int32(0); offset < chunk.Size; {
+			for ; spans[0].from <= offset; spans = spans[1:] {
+				if s := spans[0]; s.blob == 0 && s.to > farthestNeeded.to {
+					farthestNeeded = s
+				} else if s.blob != 0 && s.to > farthestBlob.to {
+					farthestBlob = s
 				}
 			}
 			switch {
-			case own.to > at:
-				at = own.to
-			case other.to > at:
-				blobs = append(blobs, chunkBlob{chunk, other.blob})
-				at = other.to
+			case farthestNeeded.to > offset:
+				offset = farthestNeeded.to
+			case farthestBlob.to > offset:
+				blobs = append(blobs, chunkBlob{chunk, farthestBlob.blob})
+				offset = farthestBlob.to
 			default:
-				gaps = append(gaps, Extent{Chunk: chunk, From: at, Size: spans[0].from - at})
-				at = spans[0].from
+				gaps = append(gaps, Extent{Chunk: chunk, From: offset, Size: spans[0].from - offset})
+				offset = spans[0].from
 			}
 		}
 	}
 	return blobs, gaps
+}
+
+// neededSpan returns the bytes of its chunk that a point has because of an extent: the whole blob that holds the
+// extent, or only the extent if there is no such blob yet.
+func (x *index) neededSpan(e Extent) span {
+	if i := x.find(e); i != 0 {
+		return span{from: x.blobs[i].from, to: x.blobs[i].from + x.blobs[i].bytes}
+	}
+	return span{from: e.From, to: e.From + e.Size}
+}
+
+// sortedSpans returns the needed spans of a chunk together with the spans of its usable blobs, sorted by their
+// beginnings. It adds an empty span at the end of the chunk, so that a sweep always has a next span.
+func (x *index) sortedSpans(chunk archive.Chunk, needed []span) []span {
+	spans := append(needed, span{from: chunk.Size, to: chunk.Size})
+	for i := x.chunks[chunk]; i != 0; i = x.blobs[i].next {
+		if b := &x.blobs[i]; !x.packs[b.pack].unusable {
+			spans = append(spans, span{from: b.from, to: b.from + b.bytes, blob: i})
+		}
+	}
+	slices.SortFunc(spans, func(a, b span) int { return cmp.Compare(a.from, b.from) })
+	return spans
 }
 
 // chunkBlob is the number of a blob with the chunk that it is filed under.
@@ -92,17 +104,18 @@ type chunkBlob struct {
 func (x *index) gaps(extents []Extent) []Extent {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	_, gaps := x.rest(extents)
+	_, gaps := x.unusedParts(extents)
 	return gaps
 }
 
-// useRest returns the unused blobs of a file for the new point, as many as a line of a page can hold.
-func (x *index) useRest(extents []Extent) (unused []archive.Blob) {
+// useUnusedBlobs returns the unused blobs of a file for the new point, and marks their packs as used. It returns at
+// most dfs.MaxExtents blobs, so that the file's entry fits into a page.
+func (x *index) useUnusedBlobs(extents []Extent) (unused []archive.Blob) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	blobs, _ := x.rest(extents)
+	blobs, _ := x.unusedParts(extents)
 	for _, listed := range blobs[:min(len(blobs), dfs.MaxExtents)] {
-		if b := &x.blobs[listed.blob]; b.pack != 0 {
+		if b := &x.blobs[listed.blob]; b.pack != 0 { // pack 0: claimed, but never stored
 			x.packs[b.pack].used = true
 			unused = append(unused, x.blobOf(b, listed.chunk))
 		}
@@ -110,14 +123,14 @@ func (x *index) useRest(extents []Extent) (unused []archive.Blob) {
 	return unused
 }
 
-// addUnused stores the gaps of a file. The file can be restored without them, so after one that cannot
-// be read the others are left to the next run.
+// addUnused stores the unused parts of a file's chunks that the archive lacks. The file can be restored without
+// them. So if a part cannot be read, addUnused only warns, and leaves the remaining parts to the next run.
 func (p *packer) addUnused(ctx context.Context, e *archive.Entry, file File, extents []Extent) error {
 	type gap struct {
 		Extent
-		frame *archive.Frame
+		frame *archive.Frame // nil if compaction has removed the chunk
 	}
-	for g, err := range archive.Ahead(depthFor(e), p.index.gaps(extents), func(x Extent) (gap, error) {
+	readGap := func(x Extent) (gap, error) {
 		data := make([]byte, x.Size)
 		if err := file.ReadChunk(data, x.Chunk, int64(x.From)); errors.Is(err, ErrCompacted) {
 			return gap{}, nil
@@ -126,12 +139,13 @@ func (p *packer) addUnused(ctx context.Context, e *archive.Entry, file File, ext
 		}
 		frame, err := archive.Compress(x.Chunk, int64(x.From), bytes.NewReader(data), len(data))
 		return gap{x, &frame}, err
-	}) {
-		if err != nil && ctx.Err() == nil {
-			p.Warn(fmt.Sprintf("the overwritten bytes in the chunks of %.300q are left to the next run: %s", e.Label(), err))
-		}
+	}
+	for g, err := range archive.Ahead(readAheadDepth(e), p.index.gaps(extents), readGap) {
 		if err != nil {
-			return context.Cause(ctx)
+			if ctx.Err() == nil {
+				p.Warn(fmt.Sprintf("the overwritten bytes in the chunks of %.300q are left to the next run: %s", e.Label(), err))
+			}
+			return context.Cause(ctx) // nil unless the run is ending
 		}
 		if g.frame == nil {
 			continue

@@ -42,10 +42,11 @@ type Verified struct {
 
 // usedPack is what the pages say of a pack.
 type usedPack struct {
-	size  int64
-	blobs map[frameKey]struct{} // only to read the data
-	// needed is false for a pack that has only unused parts of chunks, and only for earlier points.
-	// Those restore without it, and a later run has sent the parts again if files still had the chunks.
+	size  int64                 // -1 if the blobs disagree about it
+	blobs map[frameKey]struct{} // filled only with ReadData
+	// needed says that the newest point refers to the pack, or that the content of some file lies in it. Any other
+	// pack has only overwritten bytes (Entry.Unused) of earlier points. Its loss is no damage: those points restore
+	// without it, and a later run has sent the bytes again if files still had the chunks.
 	needed bool
 }
 
@@ -65,11 +66,16 @@ type verifier struct {
 	bad     map[archive.Hash]bool      // true for the packs that are missing or damaged
 }
 
-// Verify checks the points, their pages, and the presence and size of their packs. With ReadData
-// it hashes all that they use, and leaves a note on damaged packs for the next run. Damage is no error.
+// Verify checks the points, their pages, and the presence and size of their packs. With ReadData it also reads and
+// hashes the packs, and leaves a note of the damaged ones for the next run. It reports damage to options.Found, and
+// returns no error for it.
 func Verify(ctx context.Context, a *archive.Archive, options VerifyOptions) (Verified, error) {
-	v := &verifier{VerifyOptions: options, archive: a, used: make(map[archive.Hash]*usedPack), bad: make(map[archive.Hash]bool)}
-	for _, step := range []func(context.Context) error{v.checkPoints, v.checkPages, v.checkPacks, v.checkRest, v.nameFiles} {
+	v := &verifier{
+		VerifyOptions: options, archive: a,
+		used: make(map[archive.Hash]*usedPack), bad: make(map[archive.Hash]bool),
+	}
+	steps := []func(context.Context) error{v.checkPoints, v.checkPages, v.checkPacks, v.checkRest, v.nameFiles}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return v.Verified, err
 		}
@@ -82,6 +88,7 @@ func (v *verifier) report(dir, name, problem string) {
 	v.Found(Damage{Object: dir + "/" + name, Problem: problem})
 }
 
+// checkPoints reads the chosen points into v.points, and reports those that cannot be read.
 func (v *verifier) checkPoints(ctx context.Context) error {
 	objects, err := choosePoints(ctx, v.archive, v.Point)
 	if err != nil {
@@ -93,7 +100,8 @@ func (v *verifier) checkPoints(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if v.Points++; p.Damage != nil {
+		v.Points++
+		if p.Damage != nil {
 			bad = append(bad, p)
 		} else {
 			v.points = append(v.points, p.Point)
@@ -104,7 +112,7 @@ func (v *verifier) checkPoints(ctx context.Context) error {
 	}
 	for _, p := range bad {
 		if len(v.points) == 0 && errors.Is(p.Damage, archive.ErrKey) {
-			return p.Damage // a mistake of the user
+			return p.Damage // the key fits no point, so the user has given the wrong one
 		}
 		v.report(p.Dir, p.Name, p.Damage.Error())
 	}
@@ -131,16 +139,18 @@ func (v *verifier) checkPages(ctx context.Context) (err error) {
 	if v.pages, err = v.archive.List(ctx, archive.Pages); err != nil {
 		return err
 	}
-	lasts := make(map[archive.Hash]string) // the last path of each page, to find pages that overlap
+	lastPaths := make(map[archive.Hash]string) // the last path of each page, to find pages that overlap
 	err = v.eachPage(ctx, func(p *archive.Point, page *archive.Page) {
-		if v.Pages++; page.Damage != nil {
+		v.Pages++
+		if page.Damage != nil {
 			v.report(archive.Pages, page.Name.String(), lostPage(p, page).Error())
 			return
 		}
-		lasts[page.Name] = page.Entries[len(page.Entries)-1].Path
+		lastPaths[page.Name] = page.Entries[len(page.Entries)-1].Path
+		inNewest := p == v.points[0]
 		for i := range page.Entries {
 			for b := range page.Entries[i].Blobs {
-				v.recordBlob(b, p == v.points[0])
+				v.recordBlob(b, inNewest)
 			}
 			for _, r := range page.Entries[i].Content {
 				v.used[r.Pack].needed = true
@@ -148,8 +158,8 @@ func (v *verifier) checkPages(ctx context.Context) (err error) {
 		}
 	})
 	for _, p := range v.points {
-		for i, next := range p.Pages[1:] {
-			if lasts[p.Pages[i].Name] >= next.First {
+		for i := 1; i < len(p.Pages); i++ {
+			if lastPaths[p.Pages[i-1].Name] >= p.Pages[i].First {
 				v.report(archive.Points, p.ID, overlap(p).Error())
 				break
 			}
@@ -162,7 +172,7 @@ func overlap(p *archive.Point) error {
 	return dfs.Errorf(dfs.Corrupt, "%s/%s is damaged: its pages overlap", archive.Points, p.ID)
 }
 
-// lostPage says which files a damaged page has listed.
+// lostPage returns the error for a damaged page, which names the range of paths that the page has listed.
 func lostPage(p *archive.Point, page *archive.Page) error {
 	from, to := "from the first", "to the last"
 	if page.First != "" {
@@ -174,10 +184,11 @@ func lostPage(p *archive.Point, page *archive.Page) error {
 	return dfs.Errorf(dfs.Corrupt, "%w; it lists the files of point %s %s %s", page.Damage, p.ID, from, to)
 }
 
-func (v *verifier) recordBlob(b *archive.Blob, newest bool) {
+// recordBlob adds a blob to v.used. inNewest says that the newest point refers to it; that point is visited first.
+func (v *verifier) recordBlob(b *archive.Blob, inNewest bool) {
 	pack := v.used[b.Pack]
 	if pack == nil {
-		pack = &usedPack{size: b.PackSize, blobs: make(map[frameKey]struct{}), needed: newest}
+		pack = &usedPack{size: b.PackSize, blobs: make(map[frameKey]struct{}), needed: inNewest}
 		v.used[b.Pack] = pack
 	}
 	if pack.size != b.PackSize {
@@ -195,68 +206,77 @@ func (v *verifier) checkPacks(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var recorded map[archive.Hash]bool
+	var noted map[archive.Hash]bool // the packs that an earlier read has found damaged
 	if !v.ReadData {
-		if recorded, err = readNotes(ctx, v.archive, v.Warn); err != nil {
+		if noted, err = readNotes(ctx, v.archive, v.Warn); err != nil {
 			return err
 		}
 	}
-	var intact []archive.Hash
+	var toRead []archive.Hash
 	var cold coldObjects
-	for _, name := range slices.SortedFunc(maps.Keys(v.used), func(a, b archive.Hash) int { return bytes.Compare(a[:], b[:]) }) {
-		o, there := listing[name.String()]
+	names := slices.SortedFunc(maps.Keys(v.used), func(a, b archive.Hash) int { return bytes.Compare(a[:], b[:]) })
+	for _, name := range names {
+		o, exists := listing[name.String()]
 		v.Packs++
 		cold.add(o)
-		v.bad[name] = !there || o.Size != v.used[name].size || recorded[name]
-		if !v.bad[name] {
-			intact = append(intact, name)
-		} else if there && recorded[name] {
+		v.bad[name] = !exists || o.Size != v.used[name].size || noted[name]
+		switch {
+		case !v.bad[name]:
+			toRead = append(toRead, name)
+		case exists && noted[name]:
 			v.report(o.Dir, o.Name, o.Path()+" is damaged, as an earlier read has found; --read-data checks it again")
-		} else if there {
+		case exists:
 			v.report(o.Dir, o.Name, o.Path()+" is damaged: it has the wrong size")
-		} else if !v.used[name].needed {
+		case !v.used[name].needed:
 			v.Warn(archive.Packs + "/" + name.String() + " is missing, as after a prune by 0.10.0 or earlier; it had only overwritten bytes of earlier points, which restore without it")
-		} else {
+		default:
 			v.report(archive.Packs, name.String(), archive.Packs+"/"+name.String()+" is missing")
 		}
 	}
-	if v.Cold = cold.count; v.Cold > 0 {
+	v.Cold = cold.count
+	if v.Cold > 0 {
 		v.Warn(cold.String())
 	}
 	if !v.ReadData {
 		return nil
 	}
+	return v.readPacks(ctx, listing, toRead)
+}
+
+// readPacks reads and hashes packs, reports those that are damaged, and updates the notes of damage.
+func (v *verifier) readPacks(ctx context.Context, listing archive.Listing, names []archive.Hash) error {
+	const packsReadAtOnce = 3
 	type readResult struct {
-		pack   archive.Hash
-		damage error
+		pack    archive.Hash
+		problem error // of this pack alone: it is damaged, cold, or has another key
 	}
-	var damaged []archive.Hash
-	whole := make(map[archive.Hash]bool)
-	// Three packs are read at a time.
-	for result, err := range archive.Ahead(3, intact, func(name archive.Hash) (readResult, error) {
+	read := func(name archive.Hash) (readResult, error) {
 		err := v.readPack(ctx, listing[name.String()], name)
-		if useless(err) || errors.Is(err, archive.ErrCold) {
-			return readResult{name, err}, nil
+		if isDamageOrWrongKey(err) || errors.Is(err, archive.ErrCold) {
+			return readResult{pack: name, problem: err}, nil
 		}
 		return readResult{pack: name}, err
-	}) {
-		if err != nil {
+	}
+	var damaged []archive.Hash
+	intact := make(map[archive.Hash]bool)
+	for result, err := range archive.Ahead(packsReadAtOnce, names, read) {
+		switch {
+		case err != nil:
 			return err
-		}
-		if errors.Is(result.damage, archive.ErrCold) {
-			if v.Unread++; v.Unread == 1 {
-				v.Warn(result.damage.Error())
+		case result.problem == nil:
+			intact[result.pack] = true
+		case errors.Is(result.problem, archive.ErrCold):
+			v.Unread++
+			if v.Unread == 1 { // one warning is enough
+				v.Warn(result.problem.Error())
 			}
-			continue
-		}
-		whole[result.pack] = result.damage == nil
-		if result.damage != nil {
+		default:
 			v.bad[result.pack] = true
 			damaged = append(damaged, result.pack)
-			v.report(archive.Packs, result.pack.String(), result.damage.Error())
+			v.report(archive.Packs, result.pack.String(), result.problem.Error())
 		}
 	}
-	if err := recordDamage(ctx, v.archive, damaged, whole); err != nil {
+	if err := recordDamage(ctx, v.archive, damaged, intact); err != nil {
 		v.Warn("later runs will not know what was found, since the notes of damage cannot be changed: " + err.Error())
 	}
 	return nil
@@ -272,7 +292,7 @@ func (v *verifier) readPack(ctx context.Context, o archive.Object, name archive.
 	return v.archive.Check(ctx, o, blobs)
 }
 
-// checkRest hashes the checkpoints and the notes.
+// checkRest hashes the checkpoints and the notes, but only when all points are verified with ReadData.
 func (v *verifier) checkRest(ctx context.Context) error {
 	if !v.ReadData || v.Point != "" {
 		return nil
@@ -283,9 +303,10 @@ func (v *verifier) checkRest(ctx context.Context) error {
 			return err
 		}
 		for _, o := range listing.Sorted() {
-			if err := v.archive.Check(ctx, o, nil); archive.IsDamage(err) {
+			err := v.archive.Check(ctx, o, nil)
+			if archive.IsDamage(err) {
 				v.report(dir, o.Name, err.Error()+"; no file depends on it")
-			} else if err != nil && !useless(err) {
+			} else if err != nil && !errors.Is(err, archive.ErrKey) { // an object with another key has passed the hash
 				return err
 			}
 		}
@@ -306,11 +327,14 @@ func (v *verifier) nameFiles(ctx context.Context) error {
 			if at < 0 {
 				continue
 			}
-			if d := (Damage{Object: archive.Packs + "/" + e.Content[at].Pack.String(), Path: e.Label()}); !named[d] {
-				named[d], d.Point = true, p.ID
-				v.Files++
-				v.Found(d)
+			d := Damage{Object: archive.Packs + "/" + e.Content[at].Pack.String(), Path: e.Label()}
+			if named[d] {
+				continue
 			}
+			named[d] = true // without Point, so that older points do not report the file again
+			d.Point = p.ID
+			v.Files++
+			v.Found(d)
 		}
 	})
 }

@@ -10,16 +10,18 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// Cluster is a Destination that can take more than files.
+// Cluster is a Destination in a DFS cluster. Besides files it takes S3 versions, locks and access keys, and it lets
+// its lost chunks be repaired.
 type Cluster interface {
 	Destination
-	// Start comes before Begin. Of a whole point it restores the access keys, and tells failed of those that
-	// are left out.
+	// Start prepares the restore of a point, and is called before Begin. If the whole point is restored, Start also
+	// restores the access keys, and calls failed for each key that it leaves out.
 	Start(ctx context.Context, point *archive.Point, whole bool, failed func(error)) error
 	// WriteFrom is Write that shares chunks with files that are restored already.
 	WriteFrom(ctx context.Context, e *archive.Entry, source Source, how Replacing) error
-	// Versioned tells whether a file or a noncurrent version gets its version ID and its lock. Its
-	// bucket has been made. Find and Write take a noncurrent version only then.
+	// Versioned tells whether a file or a noncurrent version goes into a versioned bucket, and so gets its version ID
+	// and its lock. The bucket must have been made before. Find and Write accept a noncurrent version only if it is
+	// Versioned.
 	Versioned(e *archive.Entry) bool
 	// Complete gives a file that is present the lock and the ACL that it lacks.
 	Complete(ctx context.Context, e *archive.Entry) error
@@ -36,8 +38,8 @@ type Cluster interface {
 	ID() string
 	// MendChunk stores a lost chunk again under its ID.
 	MendChunk(ctx context.Context, id dfs.ChunkID, stored []byte) error
-	// Rewrite puts bytes that a file has already into new chunks, unless it has another version by
-	// now. The file keeps its identity, its time and its attributes. Errors: dfs.Conflict after a write.
+	// Rewrite writes content, which is what the file had in its lost chunks, into new chunks. The file keeps its
+	// identity, its time and its attributes. Errors: dfs.Conflict if the file no longer has the given version.
 	Rewrite(ctx context.Context, path string, version uint64, content Content) error
 }
 
@@ -65,7 +67,8 @@ func (r *restore) writeVersions(ctx context.Context, point *archive.Point, pages
 				r.versionsLeft++
 				continue
 			}
-			before, own := last, &task{entry: &e, done: make(chan struct{})}
+			before := last
+			own := &task{entry: &e, done: make(chan struct{})}
 			last = own
 			if err := r.workers.Go(e.Size, func() error { return r.writeVersion(ctx, own, before) }); err != nil {
 				return err
@@ -75,18 +78,19 @@ func (r *restore) writeVersions(ctx context.Context, point *archive.Point, pages
 	return nil
 }
 
-// writeVersion writes one version; before is the task of the previous entry. If that is a newer version of the
-// same key and has succeeded, the next older version may begin at once. Otherwise it waits for this write.
+// writeVersion writes one noncurrent version. The versions of a key come newest first, and before is the task of the
+// previous entry, or nil. Here a task succeeds as soon as its version, or a newer one of the same key, exists.
 func (r *restore) writeVersion(ctx context.Context, own, before *task) error {
 	if before != nil && sameKey(own.entry, before.entry) && before.succeeded() {
+		// A newer version exists, so the next older one need not wait for this write.
 		own.ok = true
 		close(own.done)
-		return r.result(own.entry, r.write(ctx, own.entry, nil))
+		return r.handleError(own.entry, r.write(ctx, own.entry, nil))
 	}
 	defer close(own.done)
 	err := r.write(ctx, own.entry, nil)
 	own.ok = err == nil
-	return r.result(own.entry, err)
+	return r.handleError(own.entry, err)
 }
 
 func sameKey(a, b *archive.Entry) bool {
@@ -95,7 +99,7 @@ func sameKey(a, b *archive.Entry) bool {
 	return bucket == otherBucket && key == otherKey
 }
 
-// failOmissions names what the run could not read, as far as it is wanted.
+// failOmissions reports as failures the items that the run could not read, if they lie at, below or above r.Path.
 func (r *restore) failOmissions(point *archive.Point) {
 	for _, o := range point.Omissions {
 		dir, wanted := strings.TrimSuffix(o.Path, "/")+"/", r.Path+"/"
