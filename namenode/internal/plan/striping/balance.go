@@ -41,8 +41,8 @@ func (s *scanner) listMoves(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	}
 	var splitNodes []*node // the nodes of whose pair a shard is listed
 	for i := range shards {
-		from := s.nodes[shards[i].Replicas[0]]
-		if from == nil || slices.Contains(splitNodes, from) {
+		from := s.liveHolder(&shards[i])
+		if slices.Contains(splitNodes, from) {
 			continue
 		}
 		if s.shouldSplit(from, shards, stripe.Parity) && hasTarget(from, i) {
@@ -55,12 +55,19 @@ func (s *scanner) listMoves(stripe *fsm.Stripe, shards []fsm.Chunk) {
 		return
 	}
 	for i := range shards {
-		from := s.nodes[shards[i].Replicas[0]]
-		hasRoom := from != nil && len(s.movable[from.Num]) < maxMovable // tested first, to save the search
+		from := s.liveHolder(&shards[i])
+		hasRoom := len(s.movable[from.Num]) < maxMovable // tested first, to save the search
 		if hasRoom && hasTarget(from, i) {
 			list(from, i)
 		}
 	}
+}
+
+// liveHolder returns the one live holder of a shard of a settled stripe. A DataNode that is down may still be listed
+// before it.
+func (s *site) liveHolder(shard *fsm.Chunk) *node {
+	isLive := func(num fsm.NodeNum) bool { return s.nodes[num] != nil && s.nodes[num].Live() }
+	return s.nodes[shard.Replicas[slices.IndexFunc(shard.Replicas, isLive)]]
 }
 
 // moveTarget returns the first of the nodes to which a shard should move, or nil. A move must improve the balance

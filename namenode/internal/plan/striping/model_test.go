@@ -358,6 +358,25 @@ func TestShardsAreBalanced(t *testing.T) {
 	}
 }
 
+// A DataNode that is down stays listed as a holder of the shards that were rebuilt elsewhere.
+func TestRebuiltShardsAreBalanced(t *testing.T) {
+	const stripes = 24
+	w := newWorld(t, 1, make([]string, 4)...)
+	w.setPolicy("/d", "encode-after=0s redundancy=2+1")
+	w.write("/d/f", 2*stripes*chunkSize)
+	w.settle()
+	w.stop(w.disks[0])
+	w.settle()
+	w.must(&fsm.SettleNode{Node: w.disks[0].num})
+	w.addNode("")
+	movable := Scan(w.view()).movable
+	for _, d := range w.disks[1:4] {
+		if len(movable[d.num]) != stripes {
+			t.Errorf("%d of the %d shards of DataNode %d may move", len(movable[d.num]), stripes, d.num)
+		}
+	}
+}
+
 // TestMatchingIsMaximal compares with trying everything.
 func TestMatchingIsMaximal(t *testing.T) {
 	s := newSite(newWorld(t, 1, "a", "a", "a", "b", "b", "c").view())
