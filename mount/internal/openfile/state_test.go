@@ -847,6 +847,9 @@ func TestARewriteAtAFullQuotaIsHeld(t *testing.T) {
 		if err := r.write(Write{Data: make([]byte, 4<<10), Offset: 5}); err == nil {
 			t.Error("it takes more than the freed block")
 		}
+		if err := r.write(Write{Data: []byte("x"), Offset: 5}); err == nil {
+			t.Error("a smaller write follows the refused one")
+		}
 		r.must(r.operator.SetQuota(r.ctx, r.dir, client.Quota{}))
 		if got := r.result(r.sync()); got != "ok Clean 3210\n -" {
 			t.Errorf("without the quota: %q", got)

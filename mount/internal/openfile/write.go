@@ -46,6 +46,15 @@ func (f *File[F]) Admit(h *Handle, w *Write) error {
 	if w.Forced {
 		return nil
 	}
+	err := f.checkWrite(h, w)
+	if err != nil {
+		h.truncatedFrom = 0 // a smaller write must not succeed after this one: see checkSpaceOf
+	}
+	return err
+}
+
+// checkWrite rejects a write that the cluster is known to reject.
+func (f *File[F]) checkWrite(h *Handle, w *Write) error {
 	if f.State() == Held && f.reusesTruncated(h, w.growth(f.writeBuffer.Size()), f.cause) {
 		return nil
 	}
@@ -192,7 +201,9 @@ func (f *File[F]) Truncate(ctx context.Context, h *Handle, size int64) error {
 			return err
 		}
 		h.saving.Store(true)
-		h.truncatedFrom = max(h.truncatedFrom, f.writeBuffer.Size())
+		if before := f.writeBuffer.Size(); size < before {
+			h.truncatedFrom = max(h.truncatedFrom, before)
+		}
 	}
 	if size == 0 {
 		_ = f.m.Losses.Take(f.inode()) // what was lost earlier is not wanted any more
