@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -80,7 +81,8 @@ func outdatedNames(b bed, root string) {
 
 // renameOfARefusedFile would put a file without its changes in the place of a good one.
 func renameOfARefusedFile(b bed, root string) {
-	dir := b.mount(root)
+	spool := b.t.TempDir()
+	dir := b.mount(root, func(s *setup) { s.SpoolDir = spool })
 	b.put(root+"/good", "good")
 	for _, name := range []string{"/unsynced", "/synced"} {
 		f := b.open(dir+name, os.O_CREATE|os.O_WRONLY)
@@ -95,7 +97,15 @@ func renameOfARefusedFile(b bed, root string) {
 		b.refused("close", f.Close(), syscall.EDQUOT)
 		b.shows(f.Name(), "ours")
 		b.refused("a rename after the close", os.Rename(f.Name(), dir+"/good"), syscall.EDQUOT)
+
+		// A script's trap removes the file, perhaps after its input.
 		must(b.t, os.Remove(f.Name()))
+		virtual.Eventually(b.t, "a sync reports the loss", func() bool { return errors.Is(b.sync(dir), syscall.EIO) })
+		saved, err := filepath.Glob(spool + "/dfs-saved-" + name[1:] + "-*")
+		if err != nil || len(saved) != 1 {
+			b.t.Fatalf("%s is saved as %q: %v", name, saved, err)
+		}
+		b.shows(saved[0], "ours")
 	}
 }
 
