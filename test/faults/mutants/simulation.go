@@ -57,6 +57,12 @@ func ofServerSimulation() []Mutant {
 			Symptom: `without one server, .* cannot be read`, Reruns: 2,
 		},
 		{
+			Name:    "a-cut-off-leader-stays",
+			Edits:   []Edit{{File: "cluster/eligibility.go", Old: "w.transport.StandForElection(ctx)", New: ""}},
+			Package: simulation, Scenario: "TestSimulation", Flags: []string{"-only=let the leader", "-servers=3", "-rounds=2", "-seed=2"},
+			Symptom: `no new connections, and still leads`,
+		},
+		{
 			Name:    "compaction-undoes-a-write",
 			Edits:   []Edit{{File: "fsm/tree/editor.go", Old: "case old.Chunk != 0 && x.InLine(old):", New: "case old.Chunk != 0 && x.Length > 0:"}},
 			Package: simulation, Scenario: "TestSimulation", Flags: []string{"-only=database", "-servers=3", "-rounds=2", "-seed=2"},
