@@ -14,7 +14,9 @@ import (
 
 // SizedSnapshot is a snapshot with its size.
 type SizedSnapshot struct {
-	Dir   string    `json:"dir"` // of a directory in the trash, a label that does not begin with a slash
+	// Dir is the path of the directory that the snapshot was taken of. If that directory is in the trash, Dir is a
+	// label instead, which does not begin with a slash.
+	Dir   string    `json:"dir"`
 	Name  string    `json:"name"`
 	Taken time.Time `json:"taken"`
 	// Holds is what deleting it frees once all older snapshots are gone: stored bytes, without redundancy.
@@ -22,9 +24,9 @@ type SizedSnapshot struct {
 	Holds *int64 `json:"holds_bytes,omitempty"`
 }
 
-// SnapshotBytes returns what only snapshots, of whichever directory, hold of a directory and all below it.
-// It also returns the snapshots of the directory itself, the oldest first.
-func (c *Client) SnapshotBytes(ctx context.Context, dir string) (int64, []SizedSnapshot, error) {
+// SnapshotBytes returns how many bytes at and below dir are kept only because snapshots hold them. A snapshot of any
+// directory counts, such as one of a parent. It also returns the snapshots of dir itself, the oldest first.
+func (c *Client) SnapshotBytes(ctx context.Context, dir string) (bytes int64, snapshots []SizedSnapshot, _ error) {
 	var reply protocol.SnapshotSizesReply
 	err := c.about(ctx, protocol.SnapshotSizes, dir, namenodes.FollowLast, &reply, nil)
 	return reply.Bytes, appendSized(nil, &reply), err

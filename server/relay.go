@@ -95,14 +95,16 @@ func (p *portRelay) issue() error {
 	if err != nil {
 		return err
 	}
-	// After a rotation of the secret, the gateway's certificate comes with a chain to earlier CAs. The relay must also
-	// send the CA at the end of that chain: browsers have that CA in a file, but access keys contain only its
-	// fingerprint. If the file ChainEnd is missing or damaged, clients with such older keys use other servers.
+	// After a rotation of the secret, the gateway's certificate comes with a chain of CAs, each signed by an earlier
+	// CA. The chain omits the CA that signed its last link, the chain end, because browsers have that CA in a file.
+	// But a client with an access key from before the rotation has only the CA's fingerprint, and can verify the chain
+	// only if the CA itself is sent. So append the chain end. If its file is missing or damaged, such clients reject
+	// this relay, and use other servers.
 	hasChain := len(gateway.Certificate) > 1
 	text, _ := owner.ReadFile(p.dir.File(serverdir.ChainEnd), maxChainEnd)
-	firstCA, err := base64.StdEncoding.DecodeString(string(text))
-	if err == nil && hasChain && isCertificate(firstCA) {
-		gateway.Certificate = append(gateway.Certificate, firstCA)
+	chainEnd, err := base64.StdEncoding.DecodeString(string(text))
+	if err == nil && hasChain && isCertificate(chainEnd) {
+		gateway.Certificate = append(gateway.Certificate, chainEnd)
 	}
 	certificate, err := relay.Issue(secrets.All, &gateway, p.plan.dataNode.Now())
 	if err == nil {

@@ -22,6 +22,17 @@ import (
 // These methods make the Delegator an inodes.Namespace. A read is answered from the cached subtree of a delegation if
 // possible. A change is queued (tryQueue) only if the cluster is certain to accept it. All other requests go to the
 // cluster, after the queue is stored. See doc.go for the protocol.
+//
+// Log indexes. Each inode in a response has a Raft log index (info.Index), and of two responses about one inode the
+// mount's inode table keeps the one with the higher index. The current index is the higher of two: the highest that
+// the mount has heard of (latest), and the highest that the cached subtree has seen (g.index).
+//
+//   - A read from the cache reports the current index, since nobody else can have changed the subtree (indexOf).
+//   - The result of this mount's own change must not lose to such a read. It could: while the change is in flight,
+//     the current index may already be that of the change or higher, although the cache still lacks the change.
+//   - So under a read delegation, a read reports the inode's own index while a change is in flight (indexOf).
+//   - Under a write delegation, the result of the change is raised to the current index instead (raiseIndexes).
+//   - Without a write delegation, a result is never raised: other clients may have changed its inodes since.
 
 const (
 	maxQueuedAttributes = 1 << 10 // bytes of one operation, so that a batch fits into a request
@@ -71,13 +82,8 @@ func (d *Delegator) delegationOf(dir uint64) *delegation {
 	})
 }
 
-// indexOf returns the log index to report with an inode that is served from a cached subtree. The mount's table
-// prefers the response with the higher index. The cache is current, so the inode normally gets latest, the highest
-// index that the mount knows.
-//
-// While a change is in flight, latest may be that change's index, although the cache lacks the change. The change's
-// result must still win. So a read delegation then reports the inode's own index, and a write delegation raises the
-// indexes of the result instead (raiseIndexes). The caller holds mu.
+// indexOf returns the log index to report with an inode that is read from a cached subtree; see "Log indexes" above.
+// The caller holds mu.
 func (d *Delegator) indexOf(g *delegation, info inodes.Inode, latest uint64) uint64 {
 	if d.changesInFlight > 0 && !g.write {
 		return info.Index
@@ -176,8 +182,8 @@ func (d *Delegator) listLocally(dir inodes.Location, after string) (page inodes.
 	return page, known
 }
 
-// raiseIndexes raises the log indexes of a result under a write delegation, so that the result does not look older
-// than any response that was served from the cache before it.
+// raiseIndexes raises the log indexes of a change's result to the current index; see "Log indexes" above.
+// The caller passes g.index of the write delegation.
 func (d *Delegator) raiseIndexes(result inodes.Touched, index uint64) inodes.Touched {
 	index = max(index, d.mount.LatestIndex())
 	for i := range result.Inodes {
@@ -248,8 +254,7 @@ func (d *Delegator) change(ctx context.Context, dirs []uint64, do func() (inodes
 		}
 		d.boundMemory()
 	}
-	// Raise the indexes only if a write delegation was held before or after the change. Without one, other clients may
-	// have changed the inodes since, and the result must not look newer than it is.
+	// Raise the indexes if a write delegation is held now, or was held when the change began.
 	writer = cmp.Or(d.writer(), writer)
 	if writer == nil {
 		d.mu.Unlock()
@@ -309,6 +314,8 @@ func (d *Delegator) Create(ctx context.Context, at inodes.Location, what inodes.
 		func() (inodes.Touched, error) { return d.cluster.Create(ctx, at, what) },
 		func(g *delegation, res inodes.Touched) {
 			g.setName(at.Ref, res.Inode)
+			// Cache a new directory as empty. It comes first in Inodes, unless the leader could not find it for the
+			// response, as when another client had removed it already. Inodes[0] is then the parent.
 			if what.Directory && res.Inodes[0].Inode == res.Inode {
 				g.learnEmpty(at.Dir, res.Inodes[0])
 			}
@@ -413,8 +420,9 @@ func (g *delegation) queueRemove(at dfs.Ref, directory bool, keep protocol.Keepi
 }
 
 func (d *Delegator) SetAttributes(ctx context.Context, at inodes.Location, set client.Attributes, remove []string) (inodes.Touched, error) {
-	// A persistent context marks a call that is part of a file's commit. Such a call is not queued, because a rename of
-	// the file may run at the same time, and would overtake the queued operation.
+	// Do not queue the attributes that are stored with the commit of an open file: a rename of the file may run at the
+	// same time, and would overtake the queued operation. That commit (openfile's commitOnce) is recognized by its
+	// context. It must outlast an outage, so it is the only caller of this method whose context is persistent.
 	if len(remove) == 0 && !waiting.Persistent(ctx) {
 		result, queued := d.tryQueue(ctx, at, func(g *delegation) inodes.Touched { return g.queueSetAttributes(at.Ref, set) })
 		if queued {
@@ -463,8 +471,9 @@ func (d *Delegator) Link(ctx context.Context, source, to inodes.Location) (inode
 		func(g *delegation, result inodes.Touched) { g.setName(to.Ref, result.Inode) })
 }
 
-// Move renames a file, and updates the cached subtrees. The caller renames a directory inside Alone, so a directory
-// gets here only if the kernel has taken it for a file.
+// Move renames a file or a directory in the cluster. The cached subtrees can follow only the rename of a file, so the
+// caller renames a directory inside Alone, while no delegation is held. If the caller did not know that the source is
+// a directory, Move finds no moved file in the result, and gives up the delegations.
 func (d *Delegator) Move(ctx context.Context, from, to inodes.Location, replace bool, keep protocol.Keeping) (inodes.Touched, error) {
 	return d.change(ctx, []uint64{from.Dir, to.Dir},
 		func() (inodes.Touched, error) { return d.cluster.Move(ctx, from, to, replace, keep) },

@@ -12,11 +12,11 @@ import (
 // caller's key, the method, the path, the query and the body. It leaves out what this NameNode adds, such as where
 // chunks go, and the headers, which differ in a retry: one of them gives its age.
 func (c *Request) RequestInfo() fsm.RequestInfo {
-	// A request needs no digest if it has no ID, or if its ID was made up here and the cluster has no keys. With
-	// keys, even a made-up ID gets a digest: the ID is in the audit log, where the holder of another key could find
-	// it and send it to get the remembered response.
-	nothingToProtect := c.requestID == "" || !c.Mode.HasSecret()
-	if !c.hasCallersID && nothingToProtect {
+	// An ID that the caller has chosen always gets a digest. Any other ID is empty, or was made up by this NameNode.
+	// A made-up ID needs a digest only if the cluster has a secret, and so tells callers apart by their access keys:
+	// another caller could find the ID in the audit log, and send it to get the remembered response.
+	noIDOrNoSecret := c.requestID == "" || !c.Mode.HasSecret()
+	if !c.hasCallersID && noIDOrNoSecret {
 		return fsm.RequestInfo{ID: c.requestID, By: c.By}
 	}
 	if c.digest == 0 {

@@ -17,9 +17,11 @@ import (
 // A storage policy is a directory's settings for redundancy (replicas or an erasure code), compression and
 // deduplication. It holds for all below that directory, unless a deeper one overrides it.
 
-// defaultReplication returns the replication of an upload that names none: that of the storage policy at its path.
-// New content for an existing file (by inode, or appended) gets dfs.DefaultReplication instead. A client names the
-// replication of such a file whenever it differs from that default, so naming none means the default.
+// defaultReplication returns the replication for an upload whose request names none. A new file gets the replication
+// of the storage policy at its path, or the constant dfs.DefaultReplication if there is no policy.
+//
+// New content for an existing file (by inode, or appended) always gets the constant. That is the file's present
+// replication, because a client names any other value in its request (upload.KeptReplication).
 func (n *Namespace) defaultReplication(path dfs.Path, conditions *dfs.Conditions) (replication int) {
 	replication = dfs.DefaultReplication
 	byInode := conditions != nil && conditions.Inode != 0
@@ -79,9 +81,8 @@ func (n *Namespace) getPolicy(c *api.Request) (api.Reply, error) {
 	return api.OK(policyReply(c, l, state, path)), nil
 }
 
-// policyReply describes the policy at a path: its settings with the directories that they come from, what the files
-// there take, and their margin, which is how many DataNodes may be lost. A pair is two shards of one stripe on one
-// server.
+// policyReply describes the policy at a path: its settings with the directories that they come from, the space that
+// the files there take, and their margin, which is how many more DataNodes may be lost.
 func policyReply(c *api.Request, l *leader.Leader, state *fsm.State, path dfs.Path) protocol.PolicyReply {
 	sources := make(map[string]string) // for each setting, the deepest directory that sets it
 	state.Policies(path, func(depth int, own dfs.StoragePolicy) {
@@ -92,17 +93,36 @@ func policyReply(c *api.Request, l *leader.Leader, state *fsm.State, path dfs.Pa
 	policy := state.PolicyAt(path)
 	account := l.Stripes.Account(state, path, policy.Redundancy())
 	reply := protocol.PolicyReply{
-		Path: c.Shown(path.String()), InUse: account.Prevailing.String(), Cost: account.Prevailing.Cost(), Replication: account.InUse.Replication(),
-		DataNodes: account.DataNodes, Spare: max(0, account.DataNodes-account.Prevailing.Width()),
-		Bytes: account.Bytes, Coded: account.Coded, Stored: account.Stored, Waiting: append(account.Waiting, repair.Waiting(state, path)...),
-		Margin: repair.WorstMargin(state, path), Pairs: account.Pairs, PairBytes: account.PairBytes, Choices: account.Choices,
+		Path: c.Shown(path.String()),
+
+		// account.InUse is the redundancy that fits the cluster now, but most bytes may still be in narrower stripes.
+		// The reply describes what most bytes have, which is account.Prevailing. The two differ only in their data
+		// shards, and Replication depends only on the parity, so it is the same for both.
+		InUse:       account.Prevailing.String(),
+		Cost:        account.Prevailing.Cost(),
+		Replication: account.InUse.Replication(),
+		DataNodes:   account.DataNodes,
+		Spare:       max(0, account.DataNodes-account.Prevailing.Width()),
+
+		Bytes:   account.Bytes,
+		Coded:   account.Coded,
+		Stored:  account.Stored,
+		Waiting: append(account.Waiting, repair.Waiting(state, path)...),
+		Margin:  repair.WorstMargin(state, path),
+
+		// A pair is two shards of one stripe on different disks of one DataNode.
+		Pairs:     account.Pairs,
+		PairBytes: account.PairBytes,
+		Choices:   account.Choices,
 	}
-	if account.Pairs {
+	if account.Pairs { // the prevailing redundancy at this path makes pairs
 		reply.ServerLosses = striping.PairLosses
 	}
-	if pairs := l.Pairs(state); pairs.Used && reply.Margin != nil {
-		diskMargin := repair.WorstDiskMargin(state, path, &pairs)
-		reply.DiskMargin = new(pairs.Promise(state.Nodes(), *reply.Margin, *diskMargin))
+	// If the cluster allows pairs or ever did (Used), report the margin in disks too.
+	if clusterView := l.Pairs(state); clusterView.Used && reply.Margin != nil {
+		// diskMargin is not nil: like Margin, it is nil only if the path has no data in this frozen state.
+		diskMargin := repair.WorstDiskMargin(state, path, &clusterView)
+		reply.DiskMargin = new(clusterView.Promise(state.Nodes(), *reply.Margin, *diskMargin))
 	}
 	saved := state.SavingsAt(path)
 	reply.SavedByCompression, reply.SavedByDedup = saved.Compression, saved.Dedup

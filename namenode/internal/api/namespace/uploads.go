@@ -22,12 +22,15 @@ const (
 	nothingStored              = false // for place and placeAroundSlow: no DataNode holds a chunk of the upload yet
 )
 
-// createFile begins an upload.
+// createFile begins an upload: it chooses DataNodes for the first chunks, proposes fsm.BeginUpload, and responds with
+// the IDs and the DataNodes of those chunks. A small file may get a single chunk and no upload.
 func (n *Namespace) createFile(c *api.Request) (api.Reply, error) {
 	var request protocol.CreateRequest
 	if err := c.Decode(&request); err != nil {
 		return api.Reply{}, err
 	}
+
+	// Check the request, and build the command with its chunk size and replication.
 	n.applyChunkSize(&request)
 	command, err := beginCommand(c, &request)
 	if err := cmp.Or(err, n.checkObjectLock(request.Conditions)); err != nil {
@@ -40,8 +43,10 @@ func (n *Namespace) createFile(c *api.Request) (api.Reply, error) {
 	if request.Replication == nil && !request.Editing {
 		command.Replication = n.defaultReplication(command.Path, command.Conditions)
 	}
+
+	// A retry gets the remembered result of its first try. Any other request is authorized, placed and proposed.
 	result, err, known := n.State.Remembered(c.RequestInfo(), command)
-	if !known { // not a retry whose result is remembered
+	if !known {
 		if err := cmp.Or(n.mayBegin(c, command), n.mayAllocate(newUpload, int(request.NumChunks))); err != nil {
 			return api.Reply{}, err
 		}
@@ -53,8 +58,10 @@ func (n *Namespace) createFile(c *api.Request) (api.Reply, error) {
 		if err != nil {
 			return api.Reply{}, err
 		}
-		// A small file gets a reserved chunk ID instead of an upload. But if the NameNode has no space for its log, the
-		// PutFile that follows would fail, so Propose is left to report that now.
+
+		// Save a log entry for a small file: hand out a chunk ID that the leader has reserved in advance. The client
+		// then makes the file with one PutFile. That needs space in the log, which CheckSpace tests now, so that
+		// without space the client gets the error from Propose below, before it sends any data.
 		small := request.Single && len(command.Targets) == 1
 		if small && n.State.CheckSpace() == nil {
 			allocation, inStock, err := n.handOut(c, command)
@@ -172,8 +179,9 @@ func (n *Namespace) place(c *api.Request, request plan.PlaceRequest, explicit, h
 		if request.Chunks > 0 {
 			var failed error
 			targets, failed = n.placeAroundSlow(l, request, hasStored)
-			// ErrNotReady is temporary, so the client may wait and retry. But a client that excludes DataNodes gets a
-			// final error: it then asks again without the exclusion, which is quicker than waiting.
+			// ErrNotReady passes once the DataNodes have started, so the client is told to repeat the same request.
+			// Any other error is marked Final, which tells it not to. So is ErrNotReady if the request excludes
+			// DataNodes: the client then sends a new request that excludes none, which is quicker than waiting.
 			if errors.Is(failed, plan.ErrNotReady) && len(request.Exclude) == 0 {
 				return failed
 			}
@@ -325,7 +333,9 @@ func (n *Namespace) committed(c *api.Request, result fsm.Result) api.Reply {
 	path, err := dfs.ParsePath(result.Path)
 	if err == nil {
 		c.Paths = append(c.Paths, path)
-	} else { // the result has no valid path
+	} else {
+		// The path of a retry is empty if the file's directory has been deleted since the first try. A path that does
+		// not parse is shown only to a caller who may add files at the root.
 		path = dfs.Root
 	}
 	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Authorize(dfs.RightAdd, path) })
