@@ -38,7 +38,8 @@ func (tx *transaction) settleEdit(attributes *dfs.Attributes, t Target) error {
 	return tx.authorizeSharing(*attributes, path.Parent(), key, n)
 }
 
-// settleWrite settles and authorizes the ACL of a file or an object that is being uploaded.
+// settleWrite settles and authorizes the ACL of a file or an object that is being uploaded. The path is that
+// of the file, or that of the bucket for a write by key.
 func (tx *transaction) settleWrite(path dfs.Path, conditions *dfs.Conditions) error {
 	if conditions == nil {
 		return nil
@@ -51,20 +52,20 @@ func (tx *transaction) settleWrite(path dfs.Path, conditions *dfs.Conditions) er
 	if !requested && !mayNeedOwner {
 		return nil
 	}
-	bucket, key := path.Parent(), path.Name()
-	if byKey { // the path is that of the bucket; from here on it is the object's directory
-		bucket, key = path, conditions.Object.Key
-		path, _ = dfs.SplitKey(bucket, key)
+	base, key := path.Parent(), path.Name()
+	if byKey {
+		base, key = path, conditions.Object.Key
+		path, _ = dfs.SplitKey(base, key) // the object's directory, which settleACL accepts in place of a file's path
 	}
 	if err := tx.settleACL(&conditions.Attributes, path, nil); err != nil {
 		return err
 	}
-	return tx.authorizeSharing(conditions.Attributes, bucket, key, nil)
+	return tx.authorizeSharing(conditions.Attributes, base, key, nil)
 }
 
 // authorizeSharing authorizes an ACL that comes with content, if it grants something to others than the writer.
-// The record n is nil for a new object.
-func (tx *transaction) authorizeSharing(settled dfs.Attributes, bucket dfs.Path, key string, n *tree.Inode) error {
+// The key is relative to base, which is a bucket or the file's parent directory. The record n is nil for a new object.
+func (tx *transaction) authorizeSharing(settled dfs.Attributes, base dfs.Path, key string, n *tree.Inode) error {
 	text, _ := settled.Get(dfs.AttrACL)
 	writer := string(tx.acting.Key())
 	acl, err := iam.ParseACL(text)
@@ -74,14 +75,15 @@ func (tx *transaction) authorizeSharing(settled dfs.Attributes, bucket dfs.Path,
 	if acl.OnlyFor(writer) {
 		return nil
 	}
-	q := tx.acting.objectRequest(iam.PutObjectACL, dfs.RightWrite, bucket, key, n)
+	q := tx.acting.objectRequest(iam.PutObjectACL, dfs.RightWrite, base, key, n)
 	// Below level 13, or if the ACL shares only with the owner of the innermost bucket, no allow is needed.
 	onlyWithBucketOwner := len(q.Above) > 0 && acl.OnlyFor(writer, q.Above[len(q.Above)-1].Bucket.Owner)
 	if tx.level < dfs.Level012 || onlyWithBucketOwner {
 		return tx.acting.undenied(q)
 	}
 	if n == nil {
-		q.Right, q.Brings = dfs.RightAdd, iam.PutObjectACL // the ACL comes with a write
+		// The ACL comes with the put of a new object, so a grant or a bucket ACL that allows the put covers the ACL too.
+		q.Right, q.Brings = dfs.RightAdd, iam.PutObjectACL
 	}
 	return tx.acting.authorize(q)
 }
@@ -102,11 +104,14 @@ func (tx *transaction) settleACL(attributes *dfs.Attributes, path dfs.Path, old 
 		bucket = scopes[len(scopes)-1].Bucket
 	}
 	block := access.BlockOf(scopes)
-	blocked := block.BlockPublicAcls && acl.Public() // checkACL refuses such an ACL in any bucket
+	// A blocked ACL skips the next branch, so that checkACL reports the block even in a bucket without object ACLs.
+	blocked := block.BlockPublicAcls && acl.Public()
 	if !bucket.ObjectACLs() && !blocked {
 		// A bucket without object ACLs stores none, so turning ACLs on later publishes nothing. It either drops
 		// the ACL silently, or refuses it.
 		private := parseErr == nil && acl.OnlyFor(bucket.Owner, writer)
+		// An upload does not fail for an ACL that comes with it, unless the bucket's ownership says to refuse ACLs. An
+		// edit asks for the ACL itself, so it must not appear to succeed.
 		tolerated := old == nil && bucket.Ownership != iam.OwnerEnforced
 		if private || tolerated {
 			return nil

@@ -20,10 +20,12 @@ import (
 //
 //   - A handle has a writebuffer.Reader only while the handle can be used. Whoever makes it unusable
 //     closes the reader before anybody is told.
-//   - The read takes the lock after all (readLocked) if the write buffer has yet to take in a newer version, an
-//     overdue write or an overdue backlog, or if the file has lost its flock or fcntl locks.
-//   - The node is marked as cached before the write buffer is looked at, and the kernel keeps a page locked
-//     until its read is answered. So dropping the pages also drops what a read under way will put there.
+//   - The read takes the lock after all (readLocked) if the file has lost its flock or fcntl locks, or if the write
+//     buffer lacks something: a newer version (view.Behind), a write that has outlasted its request (file.overdue),
+//     or mapped pages that were acknowledged before it took them (backlog.isOverdue).
+//   - The read notes that the kernel has pages of the file (nodes.Caching) before it looks at the write buffer, and
+//     the kernel keeps a page locked until its read is answered. So dropping the pages also drops what a read under
+//     way will put there.
 //   - A read may overtake a write that is not acknowledged yet. That write drops the page again: see refills.go.
 
 // Read implements fuse.RawFileSystem. It never returns a result with an error: go-fuse would send
@@ -42,7 +44,7 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 	}
 	for first := true; ; first = false {
 		var result fuse.ReadResult
-		var unavailable bool
+		var unavailable bool // the read has timed out, or the cluster has not answered
 		err := fs.await(&in.InHeader, func(ctx context.Context) (err error) {
 			fs.nodes.Caching(h.Node) // for a direct handle too, since it can be mapped
 			result, err = fs.readUnlocked(ctx, h, buffer, offset)
@@ -57,9 +59,10 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 		if err == nil {
 			return result, fuse.OK
 		}
-		// In a page fault, an error would kill the program with SIGBUS. So such a read retries in two cases: the
-		// cluster refuses it, as when a login has ended, or the cluster is unavailable and collectMapped has dropped
-		// the program's pages.
+		// In a page fault, an error would kill the program with SIGBUS. So such a read retries in two cases:
+		//   - The cluster refuses the read, as when a login has ended.
+		//   - The cluster is unavailable, and the mount may have caused the fault itself, by dropping the file's pages
+		//     (collectMapped). Any other fault in an outage fails after the timeout, as a plain read does.
 		refused := waiting.IsRejection(err) && h.usable()
 		droppedInOutage := unavailable && h.collected.Load()
 		retries := fillsPages && (refused || droppedInOutage)

@@ -88,9 +88,12 @@ func (l *ChunkMap) releaseClaims(now Moment, u *upload.Upload) {
 
 // dedupCheck validates the deduplicated chunks of a commit, which are those that name no DataNode. Such a chunk
 // must have been claimed, or be a repetition of a chunk of the same upload that has a digest.
+//
+// A long file is committed in several steps, one command each. A step at position 0 starts the commit over, so the
+// references that earlier steps have taken do not count then.
 type dedupCheck struct {
 	id       dfs.UploadID
-	position int           // in the file, of the commit's first chunk
+	position int           // in the file, of this step's first chunk
 	claimed  []dfs.ChunkID // sorted
 }
 
@@ -111,7 +114,7 @@ func (d dedupCheck) allows(l *ChunkMap, stored *Stored, namedBefore bool) bool {
 	if c.Upload != d.id || c.Content().Digest.IsZero() {
 		return false
 	}
-	sealedBefore := c.Refs > 0 && d.position > 0 // by an earlier step of the commit; position 0 undoes those steps
+	sealedBefore := c.Refs > 0 && d.position > 0 // an earlier step has named the chunk
 	return namedBefore || sealedBefore
 }
 

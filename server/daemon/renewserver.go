@@ -97,6 +97,8 @@ func (t *renewalTarget) prepare(requiresEncryption bool) error {
 	case t.record == nil: // a server that has lost its directory
 		return t.keyring.Prepare(t.server.Path)
 	}
+	// CheckRequired looks up what Unlock has recorded under the same path. Unlock again, because open has made
+	// t.metaDir absolute since the first time.
 	if err := t.keyring.Unlock(t.metaDir); err != nil {
 		return err
 	}

@@ -13,8 +13,11 @@ import (
 )
 
 // This file has the two short paths of doc.go. They store a file of one chunk with a put: a single request that
-// commits a chunk from the leader's pool, without an upload. An Upload with the id 0 is on such a path. If the put
-// fails, the file may start over as a regular upload.
+// commits a chunk from the leader's pool, without an upload. If the put fails, the file may start over as a regular
+// upload. A small write takes the same paths: its bytes are an edit of an existing file, and Upload.write is set.
+//
+// Upload.id tells the two states apart. It is 0 while the file is headed for a put. Once begin or beginSmall has begun
+// a regular upload, the id is set, and the file goes on in run.
 
 // MaxSmall is the size of the largest file that is read whole before the leader is asked. The memory for such a
 // file is not taken from a Budget.
@@ -73,15 +76,15 @@ func (up *Uploader) storeOneChunk(ctx context.Context, path dfs.Path, r io.Reade
 }
 
 // storeWhole stores a file that has been read to its end. If an Upload already has a chunk for the file, the caller
-// passes it as begun; otherwise begun is nil.
-func (up *Uploader) storeWhole(ctx context.Context, path dfs.Path, file head, options Options, begun *Upload) (result Result, err error) {
+// passes it as u; otherwise u is nil.
+func (up *Uploader) storeWhole(ctx context.Context, path dfs.Path, file head, options Options, u *Upload) (result Result, err error) {
 	if len(file.data) == 0 {
-		begun = nil // an empty file has no chunk
+		u = nil // an empty file has no chunk
 	}
 	var regular bool
 	err = up.Names.At(ctx, path.String(), options.edits(), func(path dfs.Path) (err error) {
-		result, regular, err = up.uploadSmall(ctx, path, file.data, options, begun)
-		begun = nil // if At calls again, it has followed a link to another path
+		result, regular, err = up.uploadSmall(ctx, path, file.data, options, u)
+		u = nil // if At calls again, it has followed a link to another path
 		return err
 	})
 	if !regular { // after a regular upload, an abandoned Read may still use the buffer
@@ -100,30 +103,32 @@ func (up *Uploader) uploadSmall(ctx context.Context, path dfs.Path, data []byte,
 	options.Throttle = nil // the bytes are throttled only once
 	options.Size = int64(len(data))
 	stock := up.stockFor(options)
-	if u != nil {
+	if u != nil { // only now is the real size known
 		u.size = options.Size
 		u.throttle = nil
 	} else {
 		u = up.newUpload(path, options)
-		if len(data) > 0 {
+		if len(data) > 0 { // an empty file needs no chunk
 			if err := u.beginSmall(ctx, options, stock); err != nil {
 				return Result{}, false, NotStored(ctx, path, err)
 			}
 		}
 	}
-	if u.id == 0 {
-		result, startOver, err := u.put(ctx, data, options)
+	if u.id == 0 { // no regular upload has begun, so try a put
+		putResult, startOver, putErr := u.put(ctx, data, options)
 		if stock != nil && len(data) > 0 {
-			stock.record(time.Now(), err == nil && u.mayKeepStock(options, result))
+			stock.record(time.Now(), putErr == nil && u.mayKeepStock(options, putResult))
 		}
 		if !startOver {
-			return result, false, err
+			return putResult, false, putErr
 		}
-		up.Log.Info("the fast upload of a small file failed; retrying as a regular upload", "path", path, "error", err)
+		up.Log.Info("the fast upload of a small file failed; retrying as a regular upload",
+			"path", path, "error", putErr)
 		if err := u.begin(ctx, options, uploadOnly); err != nil {
 			return Result{}, true, NotStored(ctx, path, err)
 		}
 	}
+	// A regular upload has begun, either in beginSmall or after the failed put.
 	result, err = u.run(ctx, bytes.NewReader(data))
 	return result, true, err
 }
@@ -133,8 +138,8 @@ func (u *Upload) mayKeepStock(options Options, result Result) bool {
 	if len(u.nodes.Failed()) > 0 || u.accessTokensExpired.Load() {
 		return false
 	}
-	// Chunks in stock are placed for the default replication. If a policy has chosen another, making up the
-	// difference is cheap only for a small file.
+	// Chunks in stock are placed for the default replication. If a policy has chosen another, replicas must be added
+	// or dropped afterwards, which is cheap only up to MaxSmall.
 	placedRight := options.Replication != nil || result.Replication == dfs.DefaultReplication
 	return placedRight || options.Size <= MaxSmall
 }
@@ -174,8 +179,8 @@ func (u *Upload) needsUpload() bool {
 	return beginsFile && reduces(u.reduction)
 }
 
-// put sends the chunk, if there is one, and makes the file. The result again says that the put has failed, can never
-// take effect later, and that the file should start over as a regular upload.
+// put sends the chunk, if there is one, and makes the file. If it returns true, the put has failed and can never
+// take effect later, and the file should start over as a regular upload.
 func (u *Upload) put(ctx context.Context, data []byte, options Options) (result Result, again bool, err error) {
 	if len(data) > 0 && options.Size > u.chunkSize {
 		return Result{}, true, dfs.Errorf(dfs.TooLarge, "the chunks of this cluster have only %d bytes", u.chunkSize)

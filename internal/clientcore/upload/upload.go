@@ -119,7 +119,7 @@ type Upload struct {
 	lender      datanodes.Lender  // grants the memory of all buffers but the first; may be nil
 	conditions  *dfs.Conditions
 	adopted     []protocol.Adoption // chunks of other files that the commit takes over
-	write       *Write              // may be nil
+	write       *Write              // set if the bytes are an edit of an existing file; else nil
 	journal     *journal            // may be nil
 	staysOpen   func(error) bool    // whether the upload is not to be aborted after an error; may be nil
 	resumed     int64               // bytes that an earlier try had stored

@@ -115,7 +115,8 @@ func (d *Delegator) choices(run demand) []scope {
 //   - the common ancestor of the demand's directories, and then its last directory;
 //   - the same two for reading only.
 //
-// The caller holds mu.
+// If a new delegation would displace one that is in use, the list ends after the first item. It ends after the second
+// if the demand is for writing and the delegation in use is only for reading. The caller holds mu.
 func (d *Delegator) candidates(run demand) (all []scope) {
 	if d.paused() || d.holds(run.scope) {
 		return nil
@@ -129,6 +130,8 @@ func (d *Delegator) candidates(run demand) (all []scope) {
 		// Keep a delegation that is in use. Otherwise a reader who goes from directory to directory would cost two log
 		// entries in each, for a grant and a return.
 		usedDuringRun := g.used.After(run.began)
+		// With Writeback, use before the run does not count. Such a mount holds a single delegation, which has nearly
+		// always just been used when the work moves on to another subtree.
 		usedRecently := !d.config.Writeback && time.Since(g.used) < demandGap
 		switch inUse := usedDuringRun || usedRecently; {
 		case inUse && run.write && !g.write: // the exception: a write delegation may displace a read delegation
@@ -150,14 +153,14 @@ func (d *Delegator) Run() {
 		case run := <-d.demands:
 			maps.DeleteFunc(refused, func(_ scope, until time.Time) bool { return !time.Now().Before(until) })
 			if !d.askForOne(d.choices(run), refused) {
-				_ = dfs.Sleep(d.life, demandGap)
+				_ = dfs.Sleep(d.life, demandGap) // back off, since every request has failed
 			}
 		}
 	}
 }
 
 // askForOne requests the choices in order until one is granted. It skips those in refused, and adds new refusals
-// there. It returns false if it made a request and nothing was granted.
+// there. It returns true if a request was granted or there was nothing to request, and false if Run should back off.
 func (d *Delegator) askForOne(choices []scope, refused map[scope]time.Time) bool {
 	requested := false
 	for _, want := range choices {
