@@ -156,9 +156,6 @@ func (r *run) create() *cobra.Command {
 			if *ifNotExists { // without the flag there is no "changed", because scripts compare the whole object
 				result = subcommand.WithChanged(result, changed)
 			}
-			if !changed {
-				return r.Show(result, "the bucket %s exists already", name)
-			}
 			return r.Show(result, "created the bucket %s", name)
 		}
 		wantVersioning := *versioning || *lock // object lock needs versioning
@@ -240,11 +237,7 @@ func (r *run) remove(ctx context.Context, c *client.Client, arg string, ifExists
 	name, _ := r.split(arg)
 	dir := path.Join(r.root, name)
 	report := func(changed bool) error {
-		result := subcommand.WithChanged(bucketResult{name, dir}, changed)
-		if !changed {
-			return r.Show(result, "there is no bucket %s", name)
-		}
-		return r.Show(result, "removed the bucket %s", name)
+		return r.Show(subcommand.WithChanged(bucketResult{name, dir}, changed), "removed the bucket %s", name)
 	}
 	bucket, findErr := r.find(ctx, c, arg)
 	// Nothing is removed yet: RemovedAt only decides whether --if-exists excuses a missing bucket.
