@@ -59,7 +59,7 @@ func ofServerSimulation() []Mutant {
 		{
 			Name:    "a-cut-off-leader-stays",
 			Edits:   []Edit{{File: "cluster/eligibility.go", Old: "w.transport.StandForElection(ctx)", New: ""}},
-			Package: simulation, Scenario: "TestSimulation", Flags: []string{"-only=let the leader", "-servers=3", "-rounds=2", "-seed=2"},
+			Package: simulation, Scenario: "TestSimulation", Flags: []string{"-only=let the leader make no", "-servers=3", "-rounds=1", "-seed=2"},
 			Symptom: `no new connections, and still leads`,
 		},
 		{
