@@ -21,7 +21,7 @@ var mayReadErrorText = map[string]string{
 	"server/roles/settings.parse":           "the errors of the YAML library have their line only in the text",
 	"server/roles/settings.Locate":          "it looks for the names of flags, whatever the words",
 	"cmd/internal/cli/files.tellTroubles":   "it looks for the name of the file, whatever the words",
-	"internal/protocol.Err":                 "it bounds the length, whatever the words",
+	"internal/protocol.shownMessage":        "it bounds the length, whatever the words",
 }
 
 // matchers are the functions and methods of strings, bytes and regexp that look for something in a text.

@@ -8,7 +8,6 @@ import (
 	"io"
 	"reflect"
 	"strconv"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -146,8 +145,10 @@ func (w *Writer) Text(name, value string) {
 			escaped = "&quot;"
 		case r < ' ':
 			escaped = "&#x" + strconv.FormatInt(int64(r), 16) + ";"
-		case r == utf8.RuneError && !strings.HasPrefix(value[i:], string(utf8.RuneError)):
-			// This is a byte that is not valid UTF-8, and not a real replacement character in the value.
+		case r == utf8.RuneError: // a byte that is not valid UTF-8, or a real replacement character
+			if _, width := utf8.DecodeRuneInString(value[i:]); width > 1 {
+				continue
+			}
 			escaped = string(utf8.RuneError)
 		default:
 			continue

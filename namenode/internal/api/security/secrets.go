@@ -101,9 +101,10 @@ func (s *Security) requestedSecret(c *api.Request, k *api.Keyring) (dfs.Fingerpr
 	for _, used := range k.Policy.Secrets {
 		known = append(known, used.Fingerprint)
 	}
+	name := request.Secret // the number of a line, or the beginning of a fingerprint
 	for i, f := range known {
-		byNumber := i < lines && request.Secret == strconv.Itoa(i+1)
-		byPrefix := len(request.Secret) >= shortestFingerprint && strings.HasPrefix(string(f), request.Secret)
+		byNumber := i < lines && name == strconv.Itoa(i+1)
+		byPrefix := len(name) >= shortestFingerprint && strings.HasPrefix(string(f), name)
 		if byNumber || byPrefix {
 			c.Subject = f.Short()
 			return f, nil
