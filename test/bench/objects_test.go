@@ -136,7 +136,7 @@ func useObjects(t *turn, s store) {
 	t.record("peak memory of all processes, MiB", peak, below("MinIO"))
 }
 
-// listAndStoreMedium lists small objects, and stores those that are too large to be packed.
+// listAndStoreMedium lists small objects, and stores objects of 100 KiB, which are packed, and of 1 MiB, which are not.
 func listAndStoreMedium(t *turn, s store) {
 	smalls := t.size("OBJECTS", 3000, 1000)
 	t.together(smallClients, smalls, putUnique(s.S3, noise(smallSize), smallClients, 0))
