@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
@@ -56,6 +57,29 @@ func Presign(ctx context.Context, c *client.Client, link Link) (string, error) {
 		accessKey, secret = string(key.ID), key.Text()
 	}
 	return s3client.Presign(ctx, object, link.Version, cmp.Or(link.Region, "us-east-1"), accessKey, secret, link.Seconds)
+}
+
+// StatusWithGateways returns the cluster's status once it names a working S3 gateway, or all servers that are up
+// have reported. A new leader learns of the gateways only from the next heartbeats.
+func StatusWithGateways(ctx context.Context, c *admin.Client) (health.Status, error) {
+	const pause, timeout = 250 * time.Millisecond, 30 * time.Second
+	// The list of disks comes with each heartbeat, as the gateways do.
+	unheard := func(n health.DataNode) bool { return n.State == admin.StateUp && len(n.Disks) == 0 }
+	for deadline := time.Now().Add(timeout); time.Now().Before(deadline); {
+		status, err := c.Status(ctx)
+		if err != nil {
+			return status, err
+		}
+		server, _ := WorkingGateway(&status)
+		reportsPending := status.Servers && slices.ContainsFunc(status.DataNodes, unheard)
+		if server != nil || !reportsPending {
+			return status, nil
+		}
+		if err := dfs.Sleep(ctx, pause); err != nil {
+			return status, err
+		}
+	}
+	return health.Status{}, dfs.Errorf(dfs.Unavailable, "the servers have not reported their gateways to the leader; see 'dfs status', and try again")
 }
 
 // WorkingGateway returns the first server that serves S3, or nil, and its S3 gateway. If the cluster has a shared

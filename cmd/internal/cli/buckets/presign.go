@@ -100,7 +100,7 @@ func (p *presigner) findGateway(ctx context.Context, cluster *admin.Client) erro
 	if p.link.Endpoint != "" && p.link.Region != "" {
 		return nil
 	}
-	status, err := cluster.Status(ctx)
+	status, err := s3bucket.StatusWithGateways(ctx, cluster)
 	if err != nil && !dfs.Hidden(err) { // Hidden: the key lacks the grant
 		return err
 	}

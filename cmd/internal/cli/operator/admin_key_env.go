@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/s3bucket"
@@ -72,7 +71,7 @@ func findAccess(ctx context.Context, c *admin.Client, name string) (userAccess, 
 	if err != nil {
 		return userAccess{}, err
 	}
-	status, err := statusWithGateways(ctx, c)
+	status, err := s3bucket.StatusWithGateways(ctx, c)
 	if err != nil {
 		return userAccess{}, err
 	}
@@ -90,29 +89,6 @@ func findAccess(ctx context.Context, c *admin.Client, name string) (userAccess, 
 	security, err := c.Security(ctx)
 	access.CA = security.CA
 	return access, err
-}
-
-// statusWithGateways returns the cluster's status once it names a working S3 gateway, or all servers that are up
-// have reported. A new leader learns of the gateways only from the next heartbeats.
-func statusWithGateways(ctx context.Context, c *admin.Client) (health.Status, error) {
-	const pause, timeout = 250 * time.Millisecond, 30 * time.Second
-	// A DataNode that is up has no version until this leader has had a heartbeat from it.
-	unheard := func(n health.DataNode) bool { return n.State == admin.StateUp && n.Version == "" }
-	for deadline := time.Now().Add(timeout); time.Now().Before(deadline); {
-		status, err := c.Status(ctx)
-		if err != nil {
-			return status, err
-		}
-		server, _ := s3bucket.WorkingGateway(&status)
-		reportsPending := status.Servers && slices.ContainsFunc(status.DataNodes, unheard)
-		if server != nil || !reportsPending {
-			return status, nil
-		}
-		if err := dfs.Sleep(ctx, pause); err != nil {
-			return status, err
-		}
-	}
-	return health.Status{}, dfs.Errorf(dfs.Unavailable, "the servers have not reported their gateways to the leader; see 'dfs status', and try again")
 }
 
 // script returns the variables as a file for a POSIX shell to source. S3 tools read a CA only from a file, so the
