@@ -124,7 +124,7 @@ func (fs *fileSystem) submit(ctx context.Context, h *handle, in *fuse.WriteIn, d
 	if finished := w.responded.Swap(true); finished {
 		return n, failure
 	}
-	return len(data), nil // the write buffer waits for the cluster, and is going to have the bytes
+	return len(w.Data), nil // the write buffer waits for the cluster, and is going to have the admitted bytes
 }
 
 // write puts a write into the write buffer, and returns how many bytes were taken. It first drops the file's
@@ -163,8 +163,8 @@ func (fs *fileSystem) write(ctx context.Context, h *handle, w *pendingWrite) (in
 		h.Shown = max(h.Shown, w.Offset+int64(n))
 		h.openedEmpty = false
 	}
-	if fs.replaced.Load() && !w.Mapped && !h.awaitsRest() {
-		_ = h.CommitIfOpen() // the write is accepted; a failure leaves the file held or lost, as after a close
+	if !w.Mapped {
+		h.commitIfReplaced(fs)
 	}
 	return n, err
 }
@@ -187,6 +187,7 @@ func (fs *fileSystem) Fallocate(_ <-chan struct{}, in *fuse.FallocateIn) fuse.St
 		err := h.WithLock(ctx, func() error {
 			err := h.Allocate(ctx, h.Handle, offset, length, grows, punches)
 			holeMade.Store(punches && err == nil)
+			h.commitIfReplaced(fs)
 			return err
 		})
 		if err != nil || !punches {

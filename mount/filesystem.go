@@ -74,7 +74,7 @@ type fileSystem struct {
 	barrier  barrier
 	watched  atomic.Uint64         // the log index up to which changes were taken in; 0 for none
 	stopped  atomic.Bool           // by Config.Stop
-	replaced atomic.Bool           // by another mount; see replacedAttribute
+	replaced atomic.Bool           // by another mount; see successor.go
 	outages  waiting.OutageMonitor // times how long the cluster has been unavailable
 
 	drainReason atomic.Pointer[string] // see reasonAttribute; may be nil

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -20,11 +19,6 @@ import (
 // moveMountBeneath is MOVE_MOUNT_BENEATH of move_mount(2), which came with Linux 6.5.
 const moveMountBeneath = 0x200
 
-// replacedAttribute is an extended attribute of a mount's root. By reading it, root tells the mount that it is being
-// replaced. The mount then commits every write before the write returns. A buffered write would be invisible in the
-// new mount, and its commit would overwrite what programs have written there since.
-const replacedAttribute = "security.dfs-replaced"
-
 // replacement puts a new mount in the place of an old mount, so that the mount point is never empty:
 //
 //  1. beginReplacement makes a staging directory, at which the caller then mounts the new mount.
@@ -32,7 +26,8 @@ const replacedAttribute = "security.dfs-replaced"
 //  3. complete attaches the clone beneath the old mount, has the old mount stop buffering, and detaches it.
 //
 // Programs that use the old mount stay there, and to them the new mount is like another machine. So complete refuses
-// unless they have only plain open files; see users.go. complete and close do nothing on a nil replacement.
+// unless they have only plain open files; see users.go and successor.go. complete and close do nothing on a nil
+// replacement.
 type replacement struct {
 	dir, staging string // the mount point, and where the new mount begins
 	replaced     mounted
@@ -97,15 +92,6 @@ func (r *replacement) complete(lockHolders func(root string) ([]string, error)) 
 	}
 	_, _ = unix.Getxattr(r.dir, replacedAttribute, nil) // it has no value, so this always fails
 	return unmount(r.dir, unmountLazily)
-}
-
-// serveReplaced answers for replacedAttribute, once the writes that were buffered until now are committed.
-func (fs *fileSystem) serveReplaced(in *fuse.InHeader) fuse.Status {
-	if in.Uid == 0 {
-		fs.replaced.Store(true)
-		_ = fs.await(in, fs.files.CommitAll) // the files record their failures themselves
-	}
-	return fuse.ENOATTR
 }
 
 // checkUsers fails if the replacement would harm a program. A dead or fenced mount serves no program, so it passes.

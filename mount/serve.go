@@ -70,6 +70,7 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 	}()
 	err = fs.activate(ctx, swap)
 	if err == nil {
+		fs.running.Go(func() { watchSuccessor(fs) })
 		ready()
 	}
 	swap.close() // only after ready, since this lets the process of the old mount end

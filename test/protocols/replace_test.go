@@ -212,3 +212,22 @@ func mountsAt(t *testing.T, dir string) (lines []string) {
 	}
 	return lines
 }
+
+// The first write is still buffered when the successor comes. Its commit shows that the old mount has noticed that.
+func TestAWriteThroughAnUnmountedMountOverwritesNoLaterOne(t *testing.T) {
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	m := site.mount("--commit-interval", "0s")
+	old := m.cmd
+	f, err := os.Create(m.dir + "/f")
+	check(t, err)
+	_, err = f.WriteString("first")
+	check(t, errors.Join(err, syscall.Unmount(m.dir, syscall.MNT_DETACH)))
+	m.start()
+	m.eventuallyShows("/f", "first")
+
+	check(t, syscall.Fallocate(int(f.Fd()), 0, 0, 6))
+	m.shows("/f", "first\x00")
+	_, err = f.WriteAt([]byte("EARLY"), 0)
+	check(t, errors.Join(err, os.WriteFile(m.dir+"/f", []byte("later"), 0o644), f.Close(), old.Wait()))
+	m.shows("/f", "later")
+}
