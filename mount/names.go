@@ -197,6 +197,10 @@ func (fs *fileSystem) freeName(ctx context.Context, at name, change func(protoco
 	if err != nil {
 		return err
 	}
+	if f != nil {
+		info := fs.nodes.Info(n)
+		fs.files.RecordDeleted(info.Path, max(info.Size, f.Size()))
+	}
 	fs.nodes.Unnamed(at, n, result)
 	if f != nil {
 		f.Removed()

@@ -274,7 +274,17 @@ func TestAScriptThatNeverClosesItsOutputFailsAtAFullQuota(t *testing.T) {
 func TestAFileThatIsRewrittenOnFullDataNodesKeepsItsNewContent(t *testing.T) {
 	site, rejections := newRefusingSite(t)
 	m := site.mount()
-	check(t, os.WriteFile(m.dir+"/f", []byte("b\nc\na\n"), 0o644))
+	rewrites := []struct{ name, script, want string }{
+		{"sorted", `sort -o $f $f`, "a\nb\nc\n"},
+		{"emptied", `x=$(sort $f); : >$f; echo "$x" >>$f`, "a\nb\nc\n"},
+		{"line-by-line", `x=$(sort $f); echo header >$f; for line in $x; do echo $line >>$f; done`, "header\na\nb\nc\n"},
+		{"deleted", `x=$(sort $f); rm $f; echo "$x" >$f`, "a\nb\nc\n"},
+		{"too-long", `head -c 5000 /dev/zero | dd of=$f bs=5000 iflag=fullblock`, strings.Repeat("\x00", 4096)},
+		{"synchronous", `x=$(sort $f); echo "$x" | dd of=$f oflag=dsync`, "b\nc\na\n"},
+	}
+	for _, r := range rewrites {
+		check(t, os.WriteFile(m.dir+"/"+r.name, []byte("b\nc\na\n"), 0o644))
+	}
 	large, source := noise(9*mib), filepath.Join(t.TempDir(), "source")
 	check(t, errors.Join(os.WriteFile(m.dir+"/large", bytes.Repeat([]byte("x"), len(large)), 0o644), os.WriteFile(source, large, 0o644)))
 	full := rejections[slices.IndexFunc(rejections, func(r rejection) bool { return r.name == "full DataNodes" })]
@@ -286,13 +296,17 @@ func TestAFileThatIsRewrittenOnFullDataNodesKeepsItsNewContent(t *testing.T) {
 		_, err = f.WriteString("x")
 		return errors.Is(err, syscall.ENOSPC)
 	})
-	_, _ = bash(t, m.dir, "sort -o f f") // its close may report the full DataNodes
+	for _, r := range rewrites {
+		_, _ = bash(t, m.dir, "set +e; f="+r.name+"; "+r.script) // a close may report the full DataNodes
+	}
 	// The sync fails, so the file is held before the second part comes.
 	_, _ = bash(t, m.dir, "set +e; { head -c 1M; sync large; cat; } >large <"+source)
 	end()
 	other := site.mount()
-	other.eventuallyShows("/f", "a\nb\nc\n")
 	site.WaitUntil("the held writes are stored", func() bool { return exec.Command("sync", m.dir).Run() == nil })
+	for _, r := range rewrites {
+		other.shows("/"+r.name, r.want)
+	}
 	if stored, err := os.ReadFile(other.dir + "/large"); !bytes.Equal(stored, large) {
 		t.Errorf("%d of %d bytes are stored: %v", len(stored), len(large), err)
 	}

@@ -15,7 +15,7 @@
 //     handles, and a new open finds its bytes. Only a truncation gives them up, or the last close of a file that this
 //     mount has deleted without trying to rename it first. (handles.go)
 //  2. What is known to be refused is not accepted. The exceptions are a mapped page, whose failure no program sees,
-//     and as many bytes as the handle has truncated. (freespace.go)
+//     and new content in place of what this mount has truncated or deleted. (freespace.go, rewrites.go)
 //  3. A call that fails leaves nothing behind. A synchronous write or a hole follows the commit of all earlier
 //     changes, is sent by itself, and is discarded if it fails. (write.go)
 //  4. A late commit overwrites nobody. After a rejection, a sleep, the end of the session or a stall of 30 seconds, the

@@ -50,6 +50,7 @@ type whileOpen struct {
 	commits        uint64       // how many commits have stored changes
 	committedInode inodes.Inode // from the response to the last commit; may be zero
 	heldSince      time.Time    // when the file last became Held
+	freed          int64        // the size to which it may grow back; see rewrites.go
 	saved          string       // the local file with its lost bytes; "" for none
 
 	// deletionKnown says that the changes are knowingly made to a deleted file: this mount has deleted it, or learned
@@ -144,7 +145,7 @@ func (f *File[F]) open(ctx context.Context, stored *client.File) (err error) {
 	}
 	f.whileOpen = whileOpen{
 		users: 1, Shown: entry.Size, openedVersion: entry.Version,
-		deletionKnown: f.m.Nodes.Info(f.Node).Deleted, term: f.m.Session.Term(),
+		deletionKnown: f.m.Nodes.Info(f.Node).Deleted, term: f.m.Session.Term(), freed: f.m.freed.get(f.path()),
 	}
 	f.writeBuffer.Fence(f.term.Token)
 	f.apply(opened, nil)

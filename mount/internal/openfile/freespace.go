@@ -27,6 +27,9 @@ const (
 
 // This file rejects a write at once if its commit would fail for lack of quota or of space (rule 2 in doc.go).
 
+// ErrFull refuses a call because no DataNode takes chunks.
+var ErrFull = dfs.Errorf(dfs.NoSpace, "the DataNodes are full; delete files or add a DataNode")
+
 // spaceCache caches the free space of directories. Every write of the mount counts against all of them, since they
 // may share a quota. That overestimates usage, so the cache can only admit a write; a rejection needs a fresh
 // response. The zero value is empty.
@@ -115,10 +118,9 @@ func (m *Mount[F]) pendingByDir(quota int64, except *File[F]) map[string]int64 {
 // refusedGrowth is a write that has not fitted, and the size that its file had.
 type refusedGrowth struct{ bytes, size int64 }
 
-// checkSpaceOf is checkSpace for a write through a handle, with two more rules. A write that reusesTruncated is
-// admitted. And once a write has exceeded a quota, a smaller write at the same file size counts as equally large, so
-// that it fails too. Programs such as zip check only their last write, because a full local disk stays full. They
-// would take a file with a gap for whole.
+// checkSpaceOf is checkSpace for a write through a handle, with one more rule. Once a write has exceeded a quota, a
+// smaller write at the same file size counts as equally large, so that it fails too. Programs such as zip check only
+// their last write, because a full local disk stays full. They would take a file with a gap for whole.
 func (f *File[F]) checkSpaceOf(h *Handle, growth int64) error {
 	size := f.writeBuffer.Size()
 	if growth > 0 && size == h.refused.size {
@@ -128,21 +130,7 @@ func (f *File[F]) checkSpaceOf(h *Handle, growth int64) error {
 	if growth > 0 && dfs.CodeOf(err) == dfs.OverQuota {
 		h.refused = refusedGrowth{growth, size}
 	}
-	if f.reusesTruncated(h, growth, err) && f.m.heldFiles.Load() < maxHeld {
-		return nil
-	}
 	return err
-}
-
-// reusesTruncated tells whether a write is admitted although space or quota is lacking. A handle may write as much as
-// it has truncated, in whole blocks, also while the file is held. A local disk would reuse the freed blocks, and
-// "sort -o f f" counts on that: the old content is gone already.
-func (f *File[F]) reusesTruncated(h *Handle, growth int64, rejection error) bool {
-	const block = 4 << 10 // of ext4
-	freed := (h.truncatedFrom + block - 1) / block * block
-	fits := freed > 0 && f.writeBuffer.Size()+growth <= freed
-	code := dfs.CodeOf(rejection)
-	return fits && (code == dfs.NoSpace || code == dfs.OverQuota)
 }
 
 // checkSpace refuses a write whose commit would certainly fail: shells do not check close, and a refused commit holds
@@ -195,7 +183,7 @@ func (f *File[F]) askSpace(dir string, growth int64) error {
 	m.space.put(dir, free, freeSpace.Full, spaceAge)
 	switch {
 	case freeSpace.Full:
-		return dfs.Errorf(dfs.NoSpace, "the DataNodes are full; delete files or add a DataNode")
+		return ErrFull
 	case free < 0 && growth > 0:
 		return dfs.Errorf(dfs.OverQuota, "the quota at or above %s leaves %d bytes, which is too little for the pending writes", dir, freeSpace.QuotaBytes)
 	}

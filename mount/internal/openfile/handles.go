@@ -32,7 +32,6 @@ type Handle struct {
 	closed        time.Time // when a descriptor of it was last closed
 	released      bool
 	refused       refusedGrowth // its last write that exceeded a quota; see checkSpaceOf
-	truncatedFrom int64         // the largest size that the file had before a truncation through it; see reusesTruncated
 }
 
 // Reader returns a reader that works without the file's lock, or nil if the handle cannot be used.
@@ -224,6 +223,7 @@ func (f *File[F]) giveUpIfDeleted() {
 		return
 	}
 	// This mount has deleted the file itself, so nobody wants the changes.
+	f.m.Log.Warn("a file was deleted while its changes were refused; they are given up", "path", f.path())
 	f.writeBuffer.Discard()
 	f.m.Nodes.EndCommit(f.Node, f.writeBufferState())
 	f.m.Nodes.Rewritten(f.Node)

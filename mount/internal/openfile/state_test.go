@@ -844,14 +844,13 @@ func TestARewriteAtAFullQuotaIsHeld(t *testing.T) {
 			t.Errorf("at the quota: %s", got)
 		}
 		r.must(r.write(Write{Data: []byte("10\n"), Offset: 2}))
-		if err := r.write(Write{Data: make([]byte, 4<<10), Offset: 5}); err == nil {
+		rest := strings.Repeat(".", freedBlock-5)
+		r.must(r.write(Write{Data: make([]byte, 2*freedBlock), Offset: 5})) // cut short at the end of the freed block
+		if err := r.write(Write{Data: []byte("x"), Offset: freedBlock}); err == nil {
 			t.Error("it takes more than the freed block")
 		}
-		if err := r.write(Write{Data: []byte("x"), Offset: 5}); err == nil {
-			t.Error("a smaller write follows the refused one")
-		}
 		r.must(r.operator.SetQuota(r.ctx, r.dir, client.Quota{}))
-		if got := r.result(r.sync()); got != "ok Clean 3210\n -" {
+		if got := r.result(r.sync()); got != "ok Clean 3210\n"+rest+" -" {
 			t.Errorf("without the quota: %q", got)
 		}
 	})

@@ -37,8 +37,8 @@ func (w *Write) growth(size int64) int64 {
 	return int64(len(w.Data)) - max(0, size-w.Offset)
 }
 
-// Admit makes every check that can reject a write, except for space in the local spool. The caller then calls
-// File.Write without releasing the lock in between.
+// Admit makes every check that can reject a write, except for space in the local spool. It may shorten the write. The
+// caller then calls File.Write without releasing the lock in between.
 func (f *File[F]) Admit(h *Handle, w *Write) error {
 	if err := f.Usable(h); err != nil {
 		return err
@@ -46,18 +46,19 @@ func (f *File[F]) Admit(h *Handle, w *Write) error {
 	if w.Forced {
 		return nil
 	}
+	if f.State() == Held && f.reusesFreed(w, f.cause) {
+		return nil
+	}
 	err := f.checkWrite(h, w)
-	if err != nil {
-		h.truncatedFrom = 0 // a smaller write must not succeed after this one: see checkSpaceOf
+	mayHold := f.State() != Lost && f.m.heldFiles.Load() < maxHeld
+	if err != nil && mayHold && f.reusesFreed(w, err) {
+		return nil
 	}
 	return err
 }
 
 // checkWrite rejects a write that the cluster is known to reject.
 func (f *File[F]) checkWrite(h *Handle, w *Write) error {
-	if f.State() == Held && f.reusesTruncated(h, w.growth(f.writeBuffer.Size()), f.cause) {
-		return nil
-	}
 	// A write buffer holds either appends or other changes, so a switch between them commits first. A held file takes
 	// a write only if its commit now succeeds.
 	switchesKind := f.State() == Dirty && w.Appends != f.appends
@@ -201,10 +202,8 @@ func (f *File[F]) Truncate(ctx context.Context, h *Handle, size int64) error {
 			return err
 		}
 		h.saving.Store(true)
-		if before := f.writeBuffer.Size(); size < before {
-			h.truncatedFrom = max(h.truncatedFrom, before)
-		}
 	}
+	before := f.writeBuffer.Size()
 	if size == 0 {
 		_ = f.m.Losses.Take(f.inode()) // what was lost earlier is not wanted any more
 	}
@@ -217,6 +216,9 @@ func (f *File[F]) Truncate(ctx context.Context, h *Handle, size int64) error {
 	}
 	if err != nil {
 		return f.afterUse(inodes.NoEdit, err)
+	}
+	if size < before {
+		f.recordTruncated(before)
 	}
 	f.unfinished = true
 	f.Shown = size

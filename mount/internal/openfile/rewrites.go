@@ -1,0 +1,80 @@
+//go:build linux
+
+package openfile
+
+import (
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// This file has an exception to rule 2 in doc.go. A full local disk reuses the blocks of a file that is truncated or
+// deleted, and "sort -o f f" or "rm f; echo $text >f" counts on that: the old content is gone already. The cluster
+// frees chunks later, and others may take the quota. So the new content is accepted up to the old size, and held.
+
+const (
+	freedBlock = 4 << 10          // bytes, as on ext4; the old size is rounded up to whole blocks
+	freedAge   = 10 * time.Minute // for which a path keeps its old size while its file is not open
+	maxFreed   = 4096             // paths that are remembered
+)
+
+// freedPaths remembers how large files were before this mount truncated or deleted them. The zero value is empty.
+type freedPaths struct {
+	mu     sync.Mutex
+	byPath map[string]freedSize
+}
+
+type freedSize struct {
+	bytes int64
+	until time.Time
+}
+
+// put keeps the old size of a path, unless a larger one is known.
+func (p *freedPaths) put(path string, bytes int64) {
+	bytes = max(bytes, p.get(path))
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.byPath == nil || len(p.byPath) >= maxFreed {
+		p.byPath = make(map[string]freedSize)
+	}
+	p.byPath[path] = freedSize{bytes, time.Now().Add(freedAge)}
+}
+
+// get returns the old size of a path, or 0.
+func (p *freedPaths) get(path string) int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if freed := p.byPath[path]; time.Now().Before(freed.until) {
+		return freed.bytes
+	}
+	return 0
+}
+
+// RecordDeleted notes the size of a file that this mount has deleted, for a new file at its path.
+func (m *Mount[F]) RecordDeleted(path string, size int64) { m.freed.put(path, size) }
+
+// recordTruncated notes the size that the file had before a truncation.
+func (f *File[F]) recordTruncated(size int64) {
+	f.freed = max(f.freed, size)
+	f.m.freed.put(f.path(), size)
+}
+
+// reusesFreed tells whether a write is admitted in spite of a rejection, because it refills what was freed. Like a
+// local disk, it cuts a write short that goes beyond that, so that no smaller write can follow a refused one.
+func (f *File[F]) reusesFreed(w *Write, rejection error) bool {
+	if code := dfs.CodeOf(rejection); code != dfs.NoSpace && code != dfs.OverQuota {
+		return false
+	}
+	limit := (f.freed + freedBlock - 1) / freedBlock * freedBlock
+	size, length := f.writeBuffer.Size(), int64(len(w.Data))
+	excess := size + w.growth(size) - limit
+	if limit == 0 || size > limit || excess >= length {
+		return false
+	}
+	w.Data = w.Data[:length-max(0, excess)]
+	if w.Appends && f.State() == Held && !f.appends { // an append could follow other changes only after their commit
+		w.Appends, w.Offset = false, size
+	}
+	return true
+}
