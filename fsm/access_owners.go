@@ -258,7 +258,7 @@ func (tx *transaction) ownChanged(n *tree.Inode, path string, next, set dfs.Attr
 			return "", err
 		}
 	}
-	if samePermissions(old, next) {
+	if samePermissions(old, next) && !closesUnowned(n, set) {
 		return next, nil
 	}
 	if err := v.authorizeOwner(n, path, next); err != nil {
@@ -271,6 +271,15 @@ func (tx *transaction) ownChanged(n *tree.Inode, path string, next, set dfs.Attr
 		return next, nil
 	}
 	return v.claim(next)
+}
+
+// closesUnowned tells whether set gives n the mode that it has, and that hides nothing only because n has no owner.
+// Such a chmod must make n private, as it would from any other mode.
+func closesUnowned(n *tree.Inode, set dfs.Attributes) bool {
+	old := n.Attributes()
+	oldMode, _ := old.Mode()
+	mode, setsMode := set.Mode()
+	return setsMode && mode == oldMode && old.ExcludesOthers(n.Directory) && old.Owner() == ""
 }
 
 // authorizeOwner refuses to give n the attributes next if the caller may not make that change of permissions.
