@@ -49,6 +49,10 @@ restores from there. This needs the write grant on PATH. Without a record it exi
 			if err := printHistory(r, history, sources); err != nil {
 				return err
 			}
+			deleted := slices.ContainsFunc(history.Records, func(d client.Departure) bool { return d.To == "" })
+			if findErr == nil && deleted && len(sources) == 0 {
+				r.Notice("no trash, version or snapshot that this key may see has the path. Only admins see undo snapshots, which lack what was written since the last one")
+			}
 			if findErr == nil && len(history.Records) == 0 {
 				return dfs.Errorf(dfs.NotFound, "no deletion or move of %s is recorded; the records reach back to %s", display.Quoted(name), display.Time(history.Since))
 			}
