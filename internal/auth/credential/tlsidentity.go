@@ -119,7 +119,7 @@ func ServerConfig(tlsIdentity func() *TLSIdentity, protocols ...string) *tls.Con
 func (p *TLSIdentity) Verify(chain []*x509.Certificate, want Identity) (Identity, error) {
 	who, key := Claimed(chain)
 	if who.Role == "" || !p.trustsAnyLeaf(chain, who, key) {
-		return Identity{}, dfs.Errorf(dfs.Unauthenticated, "the two sides have no secret in common: a key, a DataNode token or a secret file is of another cluster, or of a secret that was dropped or lost; compare 'dfs secret show --fingerprint'")
+		return Identity{}, dfs.Errorf(dfs.Unauthenticated, "the two sides have no secret in common: a key, a DataNode token or a secret file is of another cluster, or of a secret that was dropped or lost; get it anew from an admin, or compare 'dfs secret show --fingerprint'")
 	}
 	wrongRole := want.Role != "" && who.Role != want.Role
 	wrongID := want.ID != "" && who.ID != want.ID
