@@ -10,6 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
+	"github.com/dfs-go/dfs-go/namenode"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // openTerminal returns the two ends of a pseudo-terminal.
@@ -70,6 +74,18 @@ func TestConfigSetAsksOnATerminal(t *testing.T) {
 	defer null.Close()
 	if code := cli.Main(t.Context(), []string{"--namenodes", s.names, "admin", "config", "set", "trash-expiry", "1h"}, null, null, null); code != 0 {
 		t.Errorf("with the null device: exit %d", code)
+	}
+}
+
+func TestConfigUnsetAsksAboutTheValueOfAConfigFile(t *testing.T) {
+	c := startCluster(t, inproc.Config{Open: true, NameNodes: 1, Change: func(n *namenode.Config) { n.Set(clusterconfig.TrashExpiry, "1h") }})
+	s := session{t, c.URLs()[0], c}
+	virtual.Eventually(t, "the NameNode has reported its value", func() bool {
+		return strings.Contains(s.run("admin", "config", "get", "trash-expiry", "--json").out, `"local"`)
+	})
+	s.run("admin", "config", "set", "trash-expiry", "1d", "--override-files")
+	if code, shown := s.onTerminal("n\n", "admin", "config", "unset", "trash-expiry"); code != 1 || !strings.Contains(shown, "from 1d to 1h?") {
+		t.Errorf("exit %d, %s", code, shown)
 	}
 }
 

@@ -77,14 +77,13 @@ func (s *settingChange) apply(ctx context.Context) error {
 }
 
 // confirm asks a person whether to make a change that deletes or cuts off something, and fails if the answer is no.
-// The question shows the meaning and the loss of the new value, which for unset is the default. It does not take the
-// values of the config files into account.
+// The question shows the meaning and the loss of the new value.
 func (s *settingChange) confirm(ctx context.Context, key *clusterconfig.Key, before *health.Setting) (asked bool, err error) {
 	alreadyUnset := s.value == "" && before.Cluster == ""
 	if s.yes || !s.run.Interactive() || alreadyUnset {
 		return false, nil
 	}
-	value := key.Default
+	value := valueAfterUnset(key, before)
 	if s.value != "" {
 		if value, err = key.Parse(s.value); err != nil {
 			return false, err
@@ -99,6 +98,16 @@ func (s *settingChange) confirm(ctx context.Context, key *clusterconfig.Key, bef
 		return true, dfs.Errorf(dfs.Conflict, "%s stays %s; nothing was changed", s.key, before.Value)
 	}
 	return true, nil
+}
+
+// valueAfterUnset returns the value that the config files give a key, or else its default. While the cluster has a
+// value, the setting does not say which nodes have none. Their default may prove safer than this result.
+func valueAfterUnset(key *clusterconfig.Key, setting *health.Setting) string {
+	var files clusterconfig.Table
+	for _, local := range setting.Local { // the overridden ones too, since unset ends an override
+		files = append(files, dfs.ConfigValue{Node: local.Node, Key: key.Name, Value: local.Value})
+	}
+	return files.Resolve(key).Value
 }
 
 // print shows the value that applies now, followed by notices on what the change does.
