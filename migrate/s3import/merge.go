@@ -156,16 +156,16 @@ func (b *bucket) mergeSettings(ctx context.Context, s *settings) error {
 // since the last import, or with Options.Overwrite. It updates the record imported, which the caller stores.
 func (b *bucket) settleVersioning(ctx context.Context, s *settings, imported url.Values) error {
 	suspend := b.before.Versioning == client.VersioningSuspended || imported.Has(wasSuspended)
-	if suspend && (s.locked || b.before.ObjectLock) {
-		b.warn("versioning of %s stays enabled, because object lock needs it", b.dir)
-		suspend = false
-	}
 	if b.Prefix == "" {
 		changedAtSource := imported.Get("versioning") != digestOf(s.versioning)
 		if changedAtSource || b.Overwrite {
 			suspend = s.versioning == client.VersioningSuspended
 		}
 		imported.Set("versioning", digestOf(s.versioning))
+	}
+	if suspend && (s.locked || b.before.ObjectLock) {
+		b.warn("versioning of %s stays enabled, because object lock needs it", b.dir)
+		suspend = false
 	}
 	imported.Del(wasSuspended)
 	if !suspend {

@@ -157,6 +157,9 @@ func (s *sites) interruptSuspendedImport() {
 			s.Errorf("versioning is %s after it was set to %t", config.Versioning, step.enabled)
 		}
 	}
+	s.must(here.SetObjectLock(ctx, client.DefaultRetention{}))
+	s.must(there.SetVersioning(ctx, false))
+	s.dfs(0, "stays enabled", "import", "s3://paused", "/paused")
 }
 
 // A prefix leaves versioning as it was, unless it brings object lock.
