@@ -199,7 +199,9 @@ func (c *request) copy(params *copyRequest) (out client.Entry, _ error) {
 			return out, s3err.InvalidRequest("This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 		}
 		to.Match.Version = from.Version // else the copy could undo a concurrent write
-	} else if !params.replaceTags {
+	}
+	// A copy onto itself that keeps its tags sets none, so policies see none, unless the request claims some.
+	if !params.replaceTags && (!ontoItself || c.header["X-Amz-Tagging"] != nil) {
 		c.restateTags(attribute(from.Entry, dfs.AttrTags)) // the target gets the tags of the source
 	}
 	m := params.metadata(from.Entry)

@@ -95,6 +95,8 @@ func TestACopyIsJudgedByTheTagsThatItGets(t *testing.T) {
 		}
 		only.want("403 AccessDenied", "PUT", "/box/copy", nil, source, "/box/untagged", tags, "class=plain")
 		never.want("200", "PUT", "/box/secret", nil, source, "/box/secret", "X-Amz-Metadata-Directive", "REPLACE")
+		only.want("403 AccessDenied", "PUT", "/box/secret", nil, source, "/box/secret", "X-Amz-Metadata-Directive", "REPLACE", tags, "class=plain")
+		only.want("200", "PUT", "/box/plain", nil, source, "/box/plain", "X-Amz-Metadata-Directive", "REPLACE", tags, "class=plain")
 	})
 }
 
