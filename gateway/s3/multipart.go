@@ -231,7 +231,7 @@ func (c *request) listParts() error {
 			continue // not a part: another protocol has put it there
 		}
 		if limit == 0 {
-			truncated = true
+			truncated = last > 0 // an empty page has no marker to continue from
 			break
 		}
 		w.Begin("Part")

@@ -282,6 +282,11 @@ func TestWrongCompletions(t *testing.T) {
 		b := newBed(t, inproc.Config{})
 		upload := b.begin("/box/k")
 		one, two := b.part(upload, 1, []byte("one")), b.part(upload, 2, []byte("two"))
+		for limit, truncated := range []string{"false", "true", "false"} {
+			if page := b.want("200", "GET", fmt.Sprint(upload, "&max-parts=", limit), nil); page.Field("IsTruncated") != truncated {
+				t.Errorf("at most %d of 2 parts: %s", limit, page)
+			}
+		}
 		b.want("400 EntityTooSmall", "POST", upload, gateways.Completion(one, two))
 		b.want("400 InvalidPart", "POST", upload, gateways.Completion(two))
 		b.want("400 InvalidPart", "POST", upload, bytes.Replace(gateways.Completion(one), []byte(">1<"), []byte(">3<"), 1))
