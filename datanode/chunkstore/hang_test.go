@@ -137,6 +137,23 @@ func TestTheRestGoesOnWhileADiskHangs(t *testing.T) {
 	})
 }
 
+func TestADiskThatHungGetsTheRaisedIncarnation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, s := openHanging(t, disk.OpRename)
+		h.on.Store(true)
+		for _, incarnation := range []uint64{7, 8} { // the first write hangs, so the second skips that disk
+			if err := s.RaiseIncarnation(incarnation); err != nil {
+				t.Fatal(err)
+			}
+		}
+		h.release()
+		s.Probe()
+		if found, err := ReadIdentity(s.volumes()[1].Dir); err != nil || found.Incarnation != 8 {
+			t.Errorf("%+v, %v; want incarnation 8", found, err)
+		}
+	})
+}
+
 // The disk may fail, or hang, or answer again, at any moment of Create.
 func TestCreateOnADiskThatComesAndGoes(t *testing.T) {
 	s := openTrash(t, nil, t.TempDir())

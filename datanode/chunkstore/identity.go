@@ -167,6 +167,7 @@ func (s *identityState) catchUp(v *volume) error {
 	records := *s.records.Load()
 	switch {
 	case v.saved.Era().Before(current.Era()),
+		v.saved.Incarnation < current.Incarnation,
 		v.saved.ClusterID == "" && current.ClusterID != "",
 		v.saved.TrustRevision() < current.TrustRevision(),
 		v.saved.Pairs != current.Pairs,
