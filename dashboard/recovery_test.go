@@ -219,6 +219,11 @@ func TestADirectoryShowsTheSnapshotsThatHoldIt(t *testing.T) {
 		s.expect(409, "symbolic link", "POST snapshots/copy?source=/home/.snapshot/monday/alice/d/a&path=/home/alice/d/a", nil, boss)
 		s.wantFiles("/home/bob", "")
 
+		// A deleted path has the type of its newest snapshot, whichever directory that was taken of.
+		take("/home/alice", "tuesday")
+		must(t, s.operator.Remove(t.Context(), "/home/alice/d"))
+		s.expect(200, `"type":"symlink","deleted":true`, "GET snapshots?path=/home/alice/d", nil, alice)
+
 		const schedule = "POST snapshots/schedule?path=/home/alice"
 		s.expect(403, "needs own", schedule+"&every_seconds=3600&keep=2", nil, alice)
 		s.expect(400, "keeps 1 to", schedule+"&every_seconds=3600", nil, boss)

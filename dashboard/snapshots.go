@@ -40,9 +40,9 @@ func listSnapshots(c *request) (any, error) {
 		return nil, err
 	}
 	found, err := c.client.Lstat(c.ctx, p.Path)
-	if isAbsent(err) && len(all) > 0 { // only snapshots have the path, so take its type from one of them
+	if isAbsent(err) && len(all) > 0 { // only snapshots have the path, so take its type from the newest
 		p.Deleted = true
-		found, err = c.client.Lstat(c.ctx, all[len(all)-1].Path)
+		found, err = c.client.Lstat(c.ctx, slices.MinFunc(all, newestFirst).Path)
 	}
 	if err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func listSnapshots(c *request) (any, error) {
 		all = append(own, all...)
 		p.Schedule = schedule
 	}
-	slices.SortStableFunc(all, func(a, b client.Snapshot) int { return b.Taken.Compare(a.Taken) })
+	slices.SortStableFunc(all, newestFirst)
 	first = min(first, int64(len(all)))
 	p.Rows = all[first:]
 	if len(p.Rows) > pageSize {
@@ -71,6 +71,8 @@ func listSnapshots(c *request) (any, error) {
 	p.MaySchedule = checks.pass(checks.Limit(p.Path))
 	return p, checks.failure()
 }
+
+func newestFirst(a, b client.Snapshot) int { return b.Taken.Compare(a.Taken) }
 
 // snapshotsOf returns the snapshots that were taken of dir itself.
 func (c *request) snapshotsOf(dir string) ([]client.Snapshot, error) {
