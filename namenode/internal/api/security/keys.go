@@ -182,6 +182,9 @@ func (s *Security) renewKey(c *api.Request) (api.Reply, error) {
 	if err != nil {
 		return api.Reply{}, err
 	}
+	// Look before the change: it ends the credentials of a workload, whose key may then be removed as idle at any time.
+	var known *access.Key
+	s.State.Read(func(state *fsm.State) { known = state.Key(request.ID) })
 	result, response, err := s.change(c, command, request.Now)
 	if err != nil {
 		return api.Reply{}, err
@@ -190,7 +193,9 @@ func (s *Security) renewKey(c *api.Request) (api.Reply, error) {
 		response.Warnings = []string{fmt.Sprintf("the S3 credentials of %s have ended too, %d in all: %.500s", request.ID, len(ended), strings.Join(ended, ", "))}
 	}
 	response.ID = request.ID
-	response.Key, err = s.textOf(request.ID, result)
+	if known == nil || known.User == nil { // the key of a federated user has no text
+		response.Key, err = s.textOf(request.ID, result)
+	}
 	return api.OK(response), err
 }
 
