@@ -167,6 +167,21 @@ func TestListsShowWhatCredentialsHave(t *testing.T) {
 	})
 }
 
+func TestRenewingTheKeyOfAUserNamesAnUnreachableDataNode(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+		provider := idp.Start(t)
+		cluster, c := inproc.Run(t, 1, 1)
+		dfsOn(t, cluster, "", "admin oidc set ci --audience dfs --issuer "+provider.URL)
+		dfsOn(t, cluster, "", "admin oidc grant ci --subject main read:/pub")
+		_, err := admin.New(c).LoginWithToken(t.Context(), provider.Token(idp.Claims{"sub": "main"}), 0)
+		succeed(t, err, cluster.Stop("dn1"))
+		if got := dfsOn(t, cluster, "", "admin key renew --all --now"); !strings.Contains(got, "dn1 could not be reached") {
+			t.Errorf("it prints %q", got)
+		}
+	})
+}
+
 func TestAHiddenSnapshotDoesNotLookLikeNone(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		t.Setenv("XDG_CONFIG_HOME", t.TempDir())

@@ -235,18 +235,23 @@ func printChange(run *subcommand.Run, change admin.Change, err error, format str
 	if err != nil {
 		return err
 	}
-	for _, warning := range change.Warnings {
-		run.Notice("warning: " + warning)
-	}
-	if len(change.Unreached) > 0 {
-		run.Notice(strings.Join(change.Unreached, ", ") + " could not be reached, and will get the change when back")
-	}
+	noteChange(run, change)
 	if run.JSON {
 		changed := !change.Unchanged
 		change.Unchanged = false // omits this field from the JSON, which has "changed" instead
 		return run.PrintJSON(subcommand.WithChanged(change, changed))
 	}
 	return run.Say(format, args...)
+}
+
+// noteChange prints the warnings of a change of access, and the daemons that it has not reached yet.
+func noteChange(run *subcommand.Run, change admin.Change) {
+	for _, warning := range change.Warnings {
+		run.Notice("warning: " + warning)
+	}
+	if len(change.Unreached) > 0 {
+		run.Notice(strings.Join(change.Unreached, ", ") + " could not be reached, and will get the change when back")
+	}
 }
 
 // nowFlag adds --now to a command that takes access away, and returns the command.
@@ -339,6 +344,7 @@ func renewAll(ctx context.Context, run *subcommand.Run, c *admin.Client, now boo
 		change, err := c.RenewKey(ctx, key.ID, now && i == len(keys)-1) // wait for the DataNodes only once, at the end
 		// The key of a user who signs in has no text to print.
 		if err == nil && key.User != nil {
+			noteChange(run, change)
 			run.Notice("the credentials of user " + key.ID + " are ended")
 			continue
 		}
