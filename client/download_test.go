@@ -448,7 +448,7 @@ func TestDownloadFileThatFails(t *testing.T) {
 }
 
 // The temporary file has a name that fits beside the longest there can be, and
-// is never open to more eyes than what it replaces.
+// is never open to more eyes than what it replaces. Its owner may write it, to resume.
 func TestTemporaryFile(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		c := clusterWith(t, randomBytes(3*chunkSize))
@@ -472,7 +472,7 @@ func TestTemporaryFile(t *testing.T) {
 				}
 				info, err := os.Stat(local)
 				succeeds(t, err)
-				if permissions != 0 && (meanwhile&^permissions != 0 || info.Mode().Perm() != permissions) {
+				if permissions != 0 && (meanwhile != 0o600 || info.Mode().Perm() != permissions) {
 					t.Errorf("of %v: %v meanwhile, %v after", permissions, meanwhile, info.Mode().Perm())
 				}
 			}

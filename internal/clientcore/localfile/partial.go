@@ -188,14 +188,14 @@ func (w *Writer) setPermissions(place string, replaced fs.FileInfo, permissions 
 	return w.f.Chmod(info.Mode() & permissions)
 }
 
-// ownerBits are added to the permissions of a new file while it is partial, so that a later download can open it
-// to resume.
+// ownerBits are added to the permissions of a file while it is partial, so that a later download can open it to
+// resume.
 const ownerBits = 0o600
 
 // replace writes a partial file and renames it to place. The argument replaced describes the file that is there now,
 // and is nil if there is none.
 func replace(local, place string, replaced fs.FileInfo, permissions fs.FileMode, write func(*Writer) error) error {
-	f, err := createBeside(place, replaced, permissions|ownerBits)
+	f, err := createBeside(place, replaced, permissions)
 	if err != nil {
 		code := dfs.CodeOf(localError(local, err))
 		return dfs.Errorf(code, "%s: no file can be made in its directory: %s", local, reason(err))
@@ -226,6 +226,7 @@ func createBeside(place string, replaced fs.FileInfo, permissions fs.FileMode) (
 	if replaced != nil {
 		permissions = replaced.Mode().Perm() & 0o700
 	}
+	permissions |= ownerBits
 	dir, name := filepath.Split(place)
 	partial := dir + PartialName(name)
 	f, err := OpenOwn(partial, permissions)
