@@ -70,6 +70,12 @@ func (b Bucket) findInSnapshot(ctx context.Context, ref protocol.ObjectRef, open
 	default:
 		o.Entry, err = b.c.Stat(WithoutLinks(ctx), name)
 	}
+	if err == nil && wantsDir && o.IsDir() { // in a versioned bucket, a hidden file in the directory is the object
+		var folder *Entry
+		if folder, err = b.c.folderFile(WithoutLinks(ctx), name); folder != nil {
+			o.Attributes, o.Implicit = folder.Attributes, false
+		}
+	}
 	// Only a key that ends in a slash names a directory. An implicit directory, made only as a parent, is no object.
 	isObject := o.IsDir() == wantsDir && !o.Implicit
 	foundOther := err == nil && !isObject

@@ -37,6 +37,11 @@ func TestAFolderWithVersionsIsOnlyADirectory(t *testing.T) {
 				t.Errorf("%s shows %q", top, got)
 			}
 		}
+		for _, method := range []string{"HEAD", "GET"} {
+			if h := b.want("200", method, "/lake/.snapshot/s/d/", nil).Header; h.Get("X-Amz-Meta-A") != "1" {
+				t.Errorf("%s of the folder in the snapshot: %v", method, h)
+			}
+		}
 		if err := b.Operator.Remove(ctx, "/s3/lake/d"); client.CodeOf(err) != client.ErrNotEmpty {
 			t.Errorf("removing a folder with a file: %v", err)
 		}
