@@ -144,8 +144,8 @@ func (d *longDecoder) readList() error {
 		return jsonError(err)
 	case begin == nil:
 		return d.appendOther(d.List, []byte("null"))
-	case begin != json.Delim('['): // not a list: the token is skipped, and the field stays empty
-		return nil
+	case begin != json.Delim('['):
+		return notJSON("its " + d.List + " are not a list")
 	}
 	d.made = reflect.New(d.into.Type()).Elem()
 	d.made.Grow(firstElements)

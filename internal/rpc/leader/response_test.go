@@ -75,6 +75,7 @@ func TestAnswersThatAreTooLong(t *testing.T) {
 		"kept chunks without end":       {protocol.ListKept, new(protocol.KeptReply), io.MultiReader(strings.NewReader(`{"chunks":[{"chunk":"0000000000000001"}`), endless(`,{"chunk":"0000000000000001"}`)), dfs.TooLarge},
 		"two lists":                     {protocol.List, new(protocol.Listing), strings.NewReader(`{"entries":[],"entries":[]}`), dfs.Invalid},
 		"a list that is none":           {protocol.List, new(protocol.Listing), strings.NewReader(`{"entries":{"a":[]}}`), dfs.Invalid},
+		"a number for a list":           {protocol.List, new(protocol.Listing), strings.NewReader(`{"entries":7}`), dfs.Invalid},
 		"an element that is none":       {protocol.List, new(protocol.Listing), strings.NewReader(`{"entries":[7]}`), dfs.Invalid},
 		"no object":                     {protocol.List, new(protocol.Listing), strings.NewReader(`[]`), dfs.Invalid},
 		"nothing":                       {protocol.List, new(protocol.Listing), strings.NewReader(``), dfs.Invalid},
