@@ -279,6 +279,7 @@ func TestAFileThatIsRewrittenOnFullDataNodesKeepsItsNewContent(t *testing.T) {
 		{"emptied", `x=$(sort $f); : >$f; echo "$x" >>$f`, "a\nb\nc\n"},
 		{"line-by-line", `x=$(sort $f); echo header >$f; for line in $x; do echo $line >>$f; done`, "header\na\nb\nc\n"},
 		{"deleted", `x=$(sort $f); rm $f; echo "$x" >$f`, "a\nb\nc\n"},
+		{"allocated", `x=$(sort $f); { fallocate -l 6 $f; echo "$x"; } >$f`, "a\nb\nc\n"},
 		{"too-long", `head -c 5000 /dev/zero | dd of=$f bs=5000 iflag=fullblock`, strings.Repeat("\x00", 4096)},
 		{"synchronous", `x=$(sort $f); echo "$x" | dd of=$f oflag=dsync`, "b\nc\na\n"},
 	}

@@ -13,7 +13,7 @@
 //
 //  1. Closing drops nothing, because shells, Python and Rust ignore the error of close. A held file stays without
 //     handles, and a new open finds its bytes. Only a truncation gives them up, or the last close of a file that this
-//     mount has deleted without trying to rename it first. (handles.go)
+//     mount has deleted. After a refused rename, both save them. (handles.go)
 //  2. What is known to be refused is not accepted. The exceptions are a mapped page, whose failure no program sees,
 //     and new content in place of what this mount has truncated or deleted. (freespace.go, rewrites.go)
 //  3. A call that fails leaves nothing behind. A synchronous write or a hole follows the commit of all earlier

@@ -57,7 +57,7 @@ type whileOpen struct {
 	// of the deletion before the changes were late. Otherwise a late commit to a deleted file fails.
 	deletionKnown bool
 	// namingRefused says that a rename or a link has failed because the file is Held. A script may have destroyed its
-	// input by then, and delete the file as a leftover. So even a deletion by this mount then saves the changes.
+	// input by then, and delete the file as a leftover, or empty it as a rotated log. Either then saves the changes.
 	namingRefused bool
 
 	isNew      bool // the current open created the file, and nothing was committed since

@@ -60,13 +60,25 @@ func (f *File[F]) recordTruncated(size int64) {
 	f.m.freed.put(f.path(), size)
 }
 
-// reusesFreed tells whether a write is admitted in spite of a rejection, because it refills what was freed. Like a
-// local disk, it cuts a write short that goes beyond that, so that no smaller write can follow a refused one.
-func (f *File[F]) reusesFreed(w *Write, rejection error) bool {
+// freedLimit returns the size to which the file may grow back.
+func (f *File[F]) freedLimit() int64 { return (f.freed + freedBlock - 1) / freedBlock * freedBlock }
+
+// mayHoldRewrite tells whether a rejection, which may be nil, is only for lack of space or quota, and whether the
+// file can wait for its end.
+func (f *File[F]) mayHoldRewrite(rejection error) bool {
 	if code := dfs.CodeOf(rejection); code != dfs.NoSpace && code != dfs.OverQuota {
 		return false
 	}
-	limit := (f.freed + freedBlock - 1) / freedBlock * freedBlock
+	return f.State() == Held || f.State() != Lost && f.m.heldFiles.Load() < maxHeld
+}
+
+// reusesFreed tells whether a write is admitted in spite of a rejection, because it refills what was freed. Like a
+// local disk, it cuts a write short that goes beyond that, so that no smaller write can follow a refused one.
+func (f *File[F]) reusesFreed(w *Write, rejection error) bool {
+	if !f.mayHoldRewrite(rejection) {
+		return false
+	}
+	limit := f.freedLimit()
 	size, length := f.writeBuffer.Size(), int64(len(w.Data))
 	excess := size + w.growth(size) - limit
 	if limit == 0 || size > limit || excess >= length {

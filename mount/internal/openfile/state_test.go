@@ -779,6 +779,24 @@ func TestOnlyAHeldLogGetsANewName(t *testing.T) {
 	})
 }
 
+// A script that rotates a file does not check its mv.
+func TestATruncationAfterARefusedRenameSavesTheChanges(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		r := next()
+		r.reach(Dirty)
+		r.must(r.operator.SetQuota(r.ctx, r.dir, client.Quota{Bytes: 4}))
+		_ = r.close() // as a shell does
+		if r.Publish(Moved) == nil {
+			t.Error("it can be renamed")
+		}
+		r.must(r.Truncate(r.ctx, nil, 0))
+		r.timer(retryPause)
+		if got := r.result(r.m.Sync(r.ctx, SyncCommand)); got != "fails Closed - ...AB" {
+			t.Error(got)
+		}
+	})
+}
+
 func TestLostBytesThatDoNotFitAreSavedInAnotherDirectory(t *testing.T) {
 	for _, missing := range []bool{false, true} {
 		first, spare := t.TempDir(), t.TempDir()

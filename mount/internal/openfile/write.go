@@ -50,8 +50,7 @@ func (f *File[F]) Admit(h *Handle, w *Write) error {
 		return nil
 	}
 	err := f.checkWrite(h, w)
-	mayHold := f.State() != Lost && f.m.heldFiles.Load() < maxHeld
-	if err != nil && mayHold && f.reusesFreed(w, err) {
+	if f.reusesFreed(w, err) {
 		return nil
 	}
 	return err
@@ -166,14 +165,15 @@ func (f *File[F]) Allocate(ctx context.Context, h *Handle, offset, length int64,
 		return nil
 	}
 	hasAppends := f.State() == Dirty && f.appends
+	refills := !punches && offset+length <= f.freedLimit()
 	if hasAppends || f.State() == Held { // commit first, as in Admit
-		if err := f.Commit(); err != nil {
+		if err := f.Commit(); err != nil && !(refills && f.mayHoldRewrite(err)) {
 			return err
 		}
 	}
 	grow := func() error { return nil }
 	if grows {
-		if err := f.checkSpace(growth); err != nil {
+		if err := f.checkSpace(growth); err != nil && !(refills && f.mayHoldRewrite(err)) {
 			return err
 		}
 		grow = func() error { return f.writeBuffer.Grow(offset + length) }
@@ -192,6 +192,8 @@ func (f *File[F]) Allocate(ctx context.Context, h *Handle, offset, length int64,
 	return f.afterUse(inodes.Wrote, nil)
 }
 
+var errTruncated = dfs.Errorf(dfs.Conflict, "the file was truncated after its rename or link was refused")
+
 // Truncate sets the size of the file. The handle is nil for truncate(2). Like a hole, the new size is committed at
 // once or not at all. A held file can still shrink, which gives up its changes beyond that size.
 func (f *File[F]) Truncate(ctx context.Context, h *Handle, size int64) error {
@@ -209,6 +211,11 @@ func (f *File[F]) Truncate(ctx context.Context, h *Handle, size int64) error {
 	}
 	if err := f.Commit(); err != nil && f.State() != Held {
 		return err
+	}
+	if f.namingRefused && size < before {
+		f.saveChanges(errTruncated)
+		f.m.Losses.record(errTruncated, afterClose)
+		f.namingRefused, f.saved = false, "" // later changes belong in another local file
 	}
 	attributes, err := client.NewAttributes(map[string]string{dfs.AttrMTime: dfs.FormatTime(time.Now())})
 	if err == nil {
