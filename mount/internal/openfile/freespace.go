@@ -145,8 +145,8 @@ func (f *File[F]) checkSpace(growth int64) error {
 			return rejection
 		}
 	}
-	if m.heldFiles.Load() >= maxHeld {
-		return dfs.Errorf(dfs.NoSpace, "the cluster refuses the changes of %d files of this mount; make room for them, or delete them", maxHeld)
+	if err := m.checkHeldFiles(); err != nil {
+		return err
 	}
 	if delegated, hasQuota := m.Cluster.Writable(info.Inode); delegated && !hasQuota {
 		return nil
@@ -157,6 +157,14 @@ func (f *File[F]) checkSpace(growth int64) error {
 		return nil
 	}
 	return f.askSpace(dir, growth)
+}
+
+// checkHeldFiles fails if the mount can hold no further file.
+func (m *Mount[F]) checkHeldFiles() error {
+	if m.heldFiles.Load() < maxHeld {
+		return nil
+	}
+	return dfs.Errorf(dfs.NoSpace, "the cluster refuses the changes of %d files of this mount; make room for them, or delete them", maxHeld)
 }
 
 // askSpace asks the NameNode for the free space of dir, caches it, and refuses the write if it does not fit. If no

@@ -14,9 +14,10 @@ import (
 // frees chunks later, and others may take the quota. So the new content is accepted up to the old size, and held.
 
 const (
-	freedBlock = 4 << 10          // bytes, as on ext4; the old size is rounded up to whole blocks
-	freedAge   = 10 * time.Minute // for which a path keeps its old size while its file is not open
-	maxFreed   = 4096             // paths that are remembered
+	freedBlock      = 4 << 10          // bytes, as on ext4; the old size is rounded up to whole blocks
+	freedAge        = 10 * time.Minute // for which a path keeps its old size while its file is not open
+	maxFreed        = 4096             // paths that are remembered
+	maxHeldRewrites = 2 * maxHeld      // truncations fail from maxHeld on, and the rewrites under way must still fit
 )
 
 // freedPaths remembers how large files were before this mount truncated or deleted them. The zero value is empty.
@@ -69,7 +70,7 @@ func (f *File[F]) mayHoldRewrite(rejection error) bool {
 	if code := dfs.CodeOf(rejection); code != dfs.NoSpace && code != dfs.OverQuota {
 		return false
 	}
-	return f.State() == Held || f.State() != Lost && f.m.heldFiles.Load() < maxHeld
+	return f.State() == Held || f.State() != Lost && f.m.heldFiles.Load() < maxHeldRewrites
 }
 
 // reusesFreed tells whether a write is admitted in spite of a rejection, because it refills what was freed. Like a

@@ -779,6 +779,21 @@ func TestOnlyAHeldLogGetsANewName(t *testing.T) {
 	})
 }
 
+func TestAMountThatCanHoldNoMoreFilesDestroysNoContent(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		r := next()
+		r.must(r.Truncate(r.ctx, r.h, 2))
+		r.m.heldFiles.Add(maxHeld)
+		if got := r.result(r.Truncate(r.ctx, r.h, 0)); got != "fails Clean 01 -" {
+			t.Errorf("a further truncation: %s", got)
+		}
+		r.must(r.write(Write{Data: []byte("AB"), Offset: 2}))
+		if got := r.result(r.sync()); got != "ok Clean 01AB -" {
+			t.Errorf("the rewrite that had begun: %s", got)
+		}
+	})
+}
+
 // A script that rotates a file does not check its mv.
 func TestATruncationAfterARefusedRenameSavesTheChanges(t *testing.T) {
 	withRigs(t, func(next func() *rig) {

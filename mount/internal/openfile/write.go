@@ -206,6 +206,11 @@ func (f *File[F]) Truncate(ctx context.Context, h *Handle, size int64) error {
 		h.saving.Store(true)
 	}
 	before := f.writeBuffer.Size()
+	if size < before && f.State() != Held { // destroy nothing whose replacement would be refused
+		if err := f.m.checkHeldFiles(); err != nil {
+			return err
+		}
+	}
 	if size == 0 {
 		_ = f.m.Losses.Take(f.inode()) // what was lost earlier is not wanted any more
 	}
