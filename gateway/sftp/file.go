@@ -54,7 +54,7 @@ type file struct {
 
 	unlinked    bool // the session has removed or replaced the file; set by session.markUnlinked
 	emptied     bool // truncate has cut the file to 0 bytes since the last commit
-	provisional bool // stored early by needDraft; release deletes it, unless a later publish has succeeded
+	provisional bool // stored early by needDraft; fail and release delete it, unless a later publish has succeeded
 
 	entry      client.Entry      // as it was opened or first stored, with the size and time that it has now
 	attributes map[string]string // to be stored with the next commit
@@ -220,6 +220,9 @@ func (f *file) needDraft() error {
 // fail records err as the failure of the file, unless it has one already, and returns the failure. err may be nil.
 func (f *file) fail(err error) error {
 	f.failure = cmp.Or(f.failure, err)
+	if f.failure != nil { // GNOME's Files may never close a file whose write has failed
+		f.withdraw()
+	}
 	return f.failure
 }
 
@@ -528,13 +531,15 @@ func (f *file) release() {
 		f.draft.Close()
 	}
 	f.chunkList.Close()
-	if f.provisional {
-		f.withdraw()
-	}
+	f.withdraw()
 }
 
-// withdraw removes the provisional file, unless somebody has changed it since.
+// withdraw removes the file if it is provisional, unless somebody has changed it since.
 func (f *file) withdraw() {
+	if !f.provisional {
+		return
+	}
+	f.provisional = false
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(f.ctx), withdrawTimeout)
 	defer cancel()
 	options := client.DeleteOptions{Permanent: true, If: client.Condition{Version: f.entry.Version}}

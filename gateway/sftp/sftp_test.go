@@ -410,7 +410,11 @@ func TestTheWriteThatPassesAQuotaIsRefused(t *testing.T) {
 		}
 
 		s.must(errors.Join(c.Mkdir("/few"), s.Operator.SetQuota(t.Context(), "/few", client.Quota{Files: 1, Bytes: 8192})))
+		exclusive := s.begin(c, "/few/one", anew|os.O_EXCL, nil)
+		refused(second(exclusive.Write(random(8193))))
+		s.lacks("/few/one") // before the close
 		s.put(c, "/few/one", nil)
+		refused(exclusive.Close())
 		refused(second(c.Create("/few/two")))
 		refused(c.Truncate("/few/one", 8193))
 		if freeSpace, err := c.StatVFS("/few"); err != nil || freeSpace.FreeSpace() != 8192 {
