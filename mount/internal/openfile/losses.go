@@ -115,6 +115,13 @@ func (l *Losses) Unreported() error {
 	return l.untold
 }
 
+// explainUnreported has Unreported return err, unless that is nil.
+func (l *Losses) explainUnreported(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.untold = cmp.Or(err, l.untold)
+}
+
 // NeverStale turns a conflict or ESTALE into EIO. It is for a failed commit before a file gets a name: after ESTALE
 // the kernel would try again, with what is left of the file.
 func NeverStale(err error) error {

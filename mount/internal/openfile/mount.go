@@ -187,6 +187,7 @@ func (m *Mount[F]) saveHeld(ctx context.Context) (err error) {
 	if slices.ContainsFunc(files, func(f *File[F]) bool { return len(f.Handles()) > 0 }) {
 		return nil // the mount is in use, and stays
 	}
+	var saved error // says where the changes are
 	for _, f := range files {
 		err = errors.Join(err, f.WithLock(ctx, func() error {
 			if f.State() != Held {
@@ -194,6 +195,7 @@ func (m *Mount[F]) saveHeld(ctx context.Context) (err error) {
 			}
 			hasBytes := f.writeBuffer.Changed()
 			lost := f.Abandon()
+			saved = errors.Join(saved, lost)
 			if hasBytes && !f.isSavedWhole() {
 				return lost
 			}
@@ -203,6 +205,7 @@ func (m *Mount[F]) saveHeld(ctx context.Context) (err error) {
 	if err != nil {
 		return cmp.Or(m.Losses.report(Unmounter), err) // report clears the loss, so the next unmount can succeed
 	}
+	m.Losses.explainUnreported(saved)
 	return nil
 }
 
