@@ -13,21 +13,23 @@ import (
 
 // skips are the reasons for which the suite may skip a test, with the capability that the driver must then not advertise.
 var skips = map[string]string{
-	"GetCapacity not supported":                         "controller GET_CAPACITY",
-	"Modify volume not supported":                       "controller MODIFY_VOLUME",
-	"Modify Volume not supported":                       "controller MODIFY_VOLUME",
-	"ControllerModifyVolume not supported":              "controller MODIFY_VOLUME",
-	"ControllerPublishVolume not supported":             "controller PUBLISH_UNPUBLISH_VOLUME",
-	"ControllerUnpublishVolume not supported":           "controller PUBLISH_UNPUBLISH_VOLUME",
-	"Controller Publish, UnpublishVolume not supported": "controller PUBLISH_UNPUBLISH_VOLUME",
-	"GetSnapshot not supported":                         "controller GET_SNAPSHOT",
-	"ControllerGetVolumeHealth not supported":           "controller GET_VOLUME_HEALTH",
-	"ControllerListVolumeHealth not supported":          "controller LIST_VOLUME_HEALTH",
-	"NodeExpandVolume not supported":                    "node EXPAND_VOLUME",
-	"NodeGetVolumeHealth not supported":                 "node GET_VOLUME_HEALTH",
-	"NodeGetStorageHealth not supported":                "node GET_STORAGE_HEALTH",
-	"SNAPSHOT_ACCESSIBILITY_CONSTRAINTS not supported":  "plugin SNAPSHOT_ACCESSIBILITY_CONSTRAINTS",
-	"GroupControllerService not supported":              "plugin GROUP_CONTROLLER_SERVICE",
+	"GetCapacity not supported":                                "controller GET_CAPACITY",
+	"Modify volume not supported":                              "controller MODIFY_VOLUME",
+	"Modify Volume not supported":                              "controller MODIFY_VOLUME",
+	"ControllerModifyVolume not supported":                     "controller MODIFY_VOLUME",
+	"ControllerPublishVolume not supported":                    "controller PUBLISH_UNPUBLISH_VOLUME",
+	"ControllerUnpublishVolume not supported":                  "controller PUBLISH_UNPUBLISH_VOLUME",
+	"Controller Publish, UnpublishVolume not supported":        "controller PUBLISH_UNPUBLISH_VOLUME",
+	"GetSnapshot not supported":                                "controller GET_SNAPSHOT",
+	"ControllerGetVolumeHealth not supported":                  "controller GET_VOLUME_HEALTH",
+	"ControllerListVolumeHealth not supported":                 "controller LIST_VOLUME_HEALTH",
+	"ControllerGetNodeInfo not supported":                      "controller GET_NODE_INFO",
+	"NodeGetInfo.controller_get_node_info field not supported": "node NODE_INFO_FROM_CONTROLLER",
+	"NodeExpandVolume not supported":                           "node EXPAND_VOLUME",
+	"NodeGetVolumeHealth not supported":                        "node GET_VOLUME_HEALTH",
+	"NodeGetStorageHealth not supported":                       "node GET_STORAGE_HEALTH",
+	"SNAPSHOT_ACCESSIBILITY_CONSTRAINTS not supported":         "plugin SNAPSHOT_ACCESSIBILITY_CONSTRAINTS",
+	"GroupControllerService not supported":                     "plugin GROUP_CONTROLLER_SERVICE",
 }
 
 func sanitySuite(s *site) {
