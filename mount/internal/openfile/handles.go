@@ -174,7 +174,7 @@ func (f *File[F]) Release(h *Handle) {
 	f.closeIfUnused()
 }
 
-var errDeleted = dfs.Errorf(dfs.Conflict, "the file was deleted while this mount could not store its changes")
+var errDeleted = dfs.Errorf(dfs.Conflict, "the file was deleted or replaced while this mount could not store its changes")
 
 // saveIfDeleted handles a late commit (doc.go, rule 4) that failed because another client deleted the file while it
 // is still open here. That client has missed the changes, so they are saved locally and reported as lost. It then
