@@ -46,9 +46,10 @@ type Write struct {
 // checks them, because a write can stall anywhere between its sender and the log.
 // It has nothing to do with a late upload.
 type Late struct {
-	From    int64  // on the clock of the state
-	Version uint64 // of the file; 0 for any
-	Named   bool   // the file must not be deleted
+	From     int64  // on the clock of the state
+	Version  uint64 // of the file; 0 for any
+	Named    bool   // the file must not be deleted
+	Unlocked bool   // no other session may have a lock on the file
 }
 
 // checkLate enforces c.Late on the file old. The path is zero if the file is deleted.
@@ -59,7 +60,14 @@ func (c *Write) checkLate(tx *transaction, old *tree.Inode, path dfs.Path) error
 	case c.Late.Named && path.IsZero():
 		return dfs.Errorf(dfs.Conflict, "the write comes late, and another client has deleted or replaced %s", c.Path)
 	}
-	return checkVersion(&dfs.Condition{Version: c.Late.Version}, old, c.Path)
+	if err := checkVersion(&dfs.Condition{Version: c.Late.Version}, old, c.Path); err != nil {
+		return err
+	}
+	ofAnother := func(l dfs.FileLock) bool { return l.Session != c.Session }
+	if c.Late.Unlocked && slices.ContainsFunc(tx.open.LocksOf(old.ID), ofAnother) {
+		return dfs.Errorf(dfs.Locked, "the write comes after its unlock, and another client has locked %s since; it can be stored when that lock ends", c.Path)
+	}
+	return nil
 }
 
 func (c *Write) code(x *codec.Coder) {
@@ -86,6 +94,7 @@ func (c *Write) code(x *codec.Coder) {
 			x.Int(&l.From)
 			x.Uint(&l.Version)
 			x.Bool(&l.Named)
+			x.Bool(&l.Unlocked)
 		})
 	}
 }

@@ -21,7 +21,7 @@ func editCommands(t testing.TB) []Command {
 			Target: a, Session: 4, Base: 5, Writer: 11, If: dfs.Condition{Version: 6}, Attributes: attributes(t, "mode", "640"), Source: &Target{b, 7},
 			Edits: []dfs.Edit{{Op: dfs.OpClone, Offset: math.MaxInt64, Length: 1, From: -2}, {Op: dfs.OpGrow}}, Upload: 8, Position: 9, Chunks: stored(10),
 		},
-		&Write{Target: a, Unfinished: &Unfinished{}, Late: &Late{From: 1 << 40, Version: 6, Named: true}},
+		&Write{Target: a, Unfinished: &Unfinished{}, Late: &Late{From: 1 << 40, Version: 6, Named: true, Unlocked: true}},
 		&Compact{Inode: 3, Moves: []dfs.Extent{{Offset: 1, Chunk: 2, Skip: 3, Length: dfs.MaxChunkSize}, {Offset: 1 << 40, Length: 1}}, Pool: 4, Chunk: stored(5)[0]},
 		&Flatten{Layout: 3, Replication: 2, ChunkSize: testChunkSize, Seconds: 60, Position: 1, Parts: []PlainPart{{4, stored(5)[0]}, {0, StoredChunk{ID: 6}}}},
 		&Link{a, b},
@@ -37,6 +37,7 @@ func (d *driver) edits(s *State, from, to dfs.Path, pinned, session uint64) []Co
 	}
 	if s.level >= dfs.Level012 && d.rng.IntN(4) == 0 {
 		write.Unfinished, write.Late = &Unfinished{}, &Late{From: s.clock * d.rng.Int64N(3), Version: e.Version + d.rng.Uint64N(2), Named: d.rng.IntN(2) == 0}
+		write.Late.Unlocked = write.Late.Version%2 == 0
 	}
 	compact := &Compact{Inode: e.Inode}
 	flatten := &Flatten{Layout: e.Version, Replication: 1, ChunkSize: testChunkSize, Seconds: 9, Parts: []PlainPart{{Chunk: StoredChunk{ID: d.chunkID(s)}}}}

@@ -78,9 +78,10 @@ type WriteRequest struct {
 
 // Late holds conditions that a write must meet only if it is applied at or after the time From.
 type Late struct {
-	From    int64  `json:"from_ms,omitempty"` // on the clock of the cluster, in Unix milliseconds
-	Version uint64 `json:"version,omitempty"` // the file must have this version; 0 for any
-	Named   bool   `json:"named,omitempty"`   // the file must not have been deleted
+	From     int64  `json:"from_ms,omitempty"`  // on the clock of the cluster, in Unix milliseconds
+	Version  uint64 `json:"version,omitempty"`  // the file must have this version; 0 for any
+	Named    bool   `json:"named,omitempty"`    // the file must not have been deleted
+	Unlocked bool   `json:"unlocked,omitempty"` // no other session may have a lock on the file; else the error is dfs.Locked
 }
 
 // WriteReply answers POST /write.

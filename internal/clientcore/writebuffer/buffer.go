@@ -54,6 +54,7 @@ type Buffer struct {
 	rejectedSince time.Time // valid while the store has a rejection
 	base          uint64    // the version on which the changes were made
 	guarded       bool      // the commit fails unless the file is still at base
+	unlocked      bool      // a lock under which the changes were made has been released
 
 	// See late.go.
 	supervision *supervision // may be nil
@@ -442,6 +443,6 @@ func (b *Buffer) resetTo(entry Committed, edits []dfs.Edit) {
 	b.store.release()
 	b.entry = entry
 	b.cut, b.end = uncut, 0
-	b.appending, b.changed, b.guarded = false, false, false
+	b.appending, b.changed, b.guarded, b.unlocked = false, false, false, false
 	b.due = time.Time{}
 }

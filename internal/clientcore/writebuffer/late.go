@@ -33,6 +33,10 @@ func (b *Buffer) Backdate(at time.Time, version uint64) {
 	b.base = min(b.base, version)
 }
 
+// Unlocked says that a lock is released before the changes are committed. The next holder reads the file without
+// them, and may then overwrite them. So their late commit is refused while another client has a lock on the file.
+func (b *Buffer) Unlocked() { b.unlocked = b.changed }
+
 // dueBy notes that the commit is due at a time, at the latest.
 func (b *Buffer) dueBy(at time.Time) {
 	if b.due.IsZero() || at.Before(b.due) {
@@ -62,7 +66,7 @@ func (b *Buffer) lateConditions() *protocol.Late {
 	if b.supervision == nil || b.due.IsZero() || !known {
 		return nil
 	}
-	late := &protocol.Late{Named: b.supervision.named()}
+	late := &protocol.Late{Named: b.supervision.named(), Unlocked: b.unlocked}
 	if !b.guarded { // a guarded commit is late at any time, so From stays 0
 		late.From = due.Add(lateAfter).UnixMilli()
 	}

@@ -20,7 +20,8 @@
 //     changes, is sent by itself, and is discarded if it fails. (write.go)
 //  4. A late commit overwrites nobody. After a rejection, a sleep, the end of the session or a stall of 30 seconds, the
 //     cluster takes it only for the version on which the changes were made, unless they are appends, and not for a
-//     file that another has deleted. So an unlock need not wait for ever. (session.go, locks.go)
+//     file that another has deleted. So an unlock need not wait for ever; the commit then waits while another client
+//     has a lock on the file. (session.go, locks.go)
 //  5. Lost bytes are saved in a local file, which the log names. (losses.go)
 //
 // A "late close" is unrelated to rule 4: it is a commit that goes on after its close has returned (File.CloseLater).

@@ -232,6 +232,9 @@ func (f *File[F]) sendUnlocks(holder Holder) error {
 	if locks == nil || len(locks.deferred) == 0 || f.unlockDelay() > 0 {
 		return nil
 	}
+	if f.State() == Held {
+		f.writeBuffer.Unlocked()
+	}
 	lost := f.m.Cluster.Drain(f.m.Life)
 	// Fail if a queued change in the file's directory was lost under the lock: SQLite commits by unlinking the journal
 	// beside the database.

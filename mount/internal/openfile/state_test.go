@@ -681,6 +681,44 @@ func TestAnUnlockWaitsForHalfAMinute(t *testing.T) {
 	})
 }
 
+// The next holder has read the file without the held changes, and would overwrite them.
+func TestHeldChangesAreNotStoredUnderTheLockOfAnother(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		for _, test := range []struct {
+			appends, otherWrites bool
+			want                 string
+		}{
+			{false, false, "ok Clean 012AB -"},
+			{false, true, "fails Lost Z123 ...AB"},
+			{true, false, "ok Clean 0123AB -"},
+			{true, true, "ok Clean Z123AB -"},
+		} {
+			r := next()
+			l := r.lock(r.File, r.h)
+			r.must(r.write(Write{Data: []byte("AB"), Offset: 3, Appends: test.appends}))
+			r.refuse()
+			r.must(r.Unlock(holderOf(l).unlock()))
+			r.pass(unlockWait, r.session.term.Token)
+			r.Retry()
+
+			other, err := r.operator.NewSession(r.ctx, time.Minute)
+			l.Session = other.Token
+			r.must(err, errorOf(inodes.NewClient(r.operator).Lock(r.ctx, r.m.Nodes.LocationOf(r.Node).Ref, l, 0)))
+			r.allow()
+			if got := r.result(r.sync()); got != "fails Held 0123 -" {
+				t.Errorf("%+v, under the other's lock: %s", test, got)
+			}
+			if test.otherWrites {
+				r.overtake(0)
+			}
+			r.must(r.operator.Release(r.ctx, other.Token))
+			if got := r.result(r.sync()); got != test.want {
+				t.Errorf("%+v, afterwards: %s", test, got)
+			}
+		}
+	})
+}
+
 // SQLite writes its WAL under the locks of another file.
 func TestALostLockFencesTheFilesThatOthersHaveWritten(t *testing.T) {
 	withRigs(t, func(next func() *rig) {
