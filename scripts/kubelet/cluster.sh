@@ -108,6 +108,7 @@ step "boot"
 trap '(($? == 0)) || tail -n 5 "$kube"/*.log' EXIT
 make_network
 ip route add 10.9.0.0/24 via 10.8.0.2
+# shellcheck disable=SC2119 # it needs no flags
 start_outside
 disown "$outside" # a step kills it
 start_control_plane &

@@ -195,6 +195,7 @@ test_cut() {
   # containerd does not flush its records of a new pod's network, and cannot start that pod again if they are empty.
   there 'sync --file-system /var/lib'
   cut_power
+  # shellcheck disable=SC2119 # it needs no flags
   start_outside
   power_on
   await_rows db
