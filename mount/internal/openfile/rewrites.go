@@ -86,7 +86,8 @@ func (f *File[F]) reusesFreed(w *Write, rejection error) bool {
 		return false
 	}
 	w.Data = w.Data[:length-max(0, excess)]
-	if w.Appends && f.State() == Held && !f.appends { // an append could follow other changes only after their commit
+	hasOtherWrites := f.State() == Held && f.writeBuffer.Changed() && !f.appends
+	if w.Appends && hasOtherWrites { // an append could follow those only after their commit
 		w.Appends, w.Offset = false, size
 	}
 	return true
