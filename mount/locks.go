@@ -158,6 +158,11 @@ func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted dfs.File
 	}
 	holds, contended = h.Holds(wanted)
 	h.Give()
+	if !holds {
+		if err := h.SendEarlierUnlocks(ctx, wanted); err != nil {
+			return false, false, err
+		}
+	}
 	mayDowngrade := holds && wanted.Kind == dfs.LockShared
 	if mayDowngrade { // a downgrade lets readers in, so they must see the mapped pages, as after an unlock
 		if err := h.collectForUnlock(ctx, fs, thread); err != nil {

@@ -120,6 +120,30 @@ func (f *File[F]) AwaitCloses(ctx context.Context, wanted dfs.FileLock, timeout 
 	}
 }
 
+// SendEarlierUnlocks sends the deferred unlocks of the lost Files that f has replaced. The cluster knows a lock by its
+// inode and its holder, so one that is sent later would release a new lock of the same process. The caller does not
+// hold the lock of any file.
+func (f *File[F]) SendEarlierUnlocks(ctx context.Context, wanted dfs.FileLock) error {
+	holder := holderOf(wanted)
+	for _, earlier := range f.m.files() {
+		if earlier == f || !earlier.Locked() || earlier.inode() != f.inode() {
+			continue
+		}
+		err := earlier.WithLock(ctx, func() error {
+			err := earlier.sendUnlocks(holder)
+			if locks := earlier.holders[holder]; locks != nil && len(locks.deferred) > 0 {
+				return cmp.Or(err, error(syscall.ENOLCK))
+			}
+			earlier.retryNow() // it may be unused now
+			return nil         // the loss of that file is no failure of the new lock
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // PrepareLock does what must come before the request for a lock. It sends the holder's deferred unlocks. It commits
 // before an exclusive lock may become a shared one. And as on Linux, it drops a shared flock that is to become
 // exclusive: otherwise two holders that upgrade would wait for each other.

@@ -719,6 +719,33 @@ func TestHeldChangesAreNotStoredUnderTheLockOfAnother(t *testing.T) {
 	})
 }
 
+// A process closes a locked file while its key is disabled, loses that lock, and then opens and locks the file again.
+func TestAnUnlockThatHasWaitedReleasesNoNewLock(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		r := next()
+		l := r.lock(r.File, r.h)
+		r.must(errorOf(admin.New(r.operator).DisableKey(r.ctx, r.key, true)), r.Flush(r.h, holderOf(l)))
+		r.Release(r.h)
+		time.Sleep(silence)
+		other, err := r.operator.NewSession(r.ctx, time.Minute)
+		theirs := dfs.FileLock{Session: other.Token, Kind: dfs.LockExclusive, End: dfs.MaxOffset}
+		r.must(err, errorOf(inodes.NewClient(r.operator).Lock(r.ctx, r.m.Nodes.LocationOf(r.Node).Ref, theirs, time.Second)))
+		r.must(r.operator.Release(r.ctx, other.Token), errorOf(admin.New(r.operator).EnableKey(r.ctx, r.key)))
+		r.session.Renew(r.ctx)
+		if r.Ready() == nil {
+			t.Fatal("the file is not lost")
+		}
+
+		again, h := r.open(r.m, "f")
+		r.must(again.Rejoin(r.ctx), again.SendEarlierUnlocks(r.ctx, l))
+		r.lock(again, h)
+		r.timer(retryPause)
+		if err := r.lockElsewhere(again); !errors.Is(err, client.ErrLocked) || r.State() != Closed {
+			t.Errorf("another lock says %v, and the lost file has the state %d", err, r.State())
+		}
+	})
+}
+
 // SQLite writes its WAL under the locks of another file.
 func TestALostLockFencesTheFilesThatOthersHaveWritten(t *testing.T) {
 	withRigs(t, func(next func() *rig) {
