@@ -37,12 +37,12 @@ func drain(dir string) error {
 	if !slices.Contains(drainErrors, err) {
 		return nil
 	}
-	reason := fmt.Sprintf("%v; the log of the mount says why", err)
+	reason := "the log of the mount says why"
 	text := make([]byte, 1<<16)
 	if n, err := unix.Getxattr(dir, reasonAttribute, text); err == nil {
 		reason = string(text[:n])
 	}
-	return dfs.Errorf(dfs.Unavailable, "some writes to %s are not stored, so it is still mounted: %s", dir, reason)
+	return dfs.Errorf(dfs.Unavailable, "some writes to %s are not stored (%w), so it is still mounted: %s", dir, err, reason)
 }
 
 // serveDrain answers for drainAttribute and reasonAttribute.

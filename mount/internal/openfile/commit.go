@@ -85,6 +85,7 @@ func (f *File[F]) commitOnce(merge func(*writebuffer.Buffer, dfs.Attributes) err
 		return err
 	}
 	f.commits++
+	f.recordRewritten()
 	f.mapped = false
 	nodes.EndCommit(f.Node, f.writeBufferState())
 	// Update the node from the response. With Writeback the response may be older than changes that are still queued.

@@ -42,6 +42,12 @@ func (p *freedPaths) put(path string, bytes int64) {
 	p.byPath[path] = freedSize{bytes, time.Now().Add(freedAge)}
 }
 
+func (p *freedPaths) remove(path string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.byPath, path)
+}
+
 // get returns the old size of a path, or 0.
 func (p *freedPaths) get(path string) int64 {
 	p.mu.Lock()
@@ -55,10 +61,17 @@ func (p *freedPaths) get(path string) int64 {
 // RecordDeleted notes the size of a file that this mount has deleted, for a new file at its path.
 func (m *Mount[F]) RecordDeleted(path string, size int64) { m.freed.put(path, size) }
 
-// recordTruncated notes the size that the file had before a truncation.
-func (f *File[F]) recordTruncated(size int64) {
+// recordTruncated notes the size that the file had before a truncation, and how much of that was stored.
+func (f *File[F]) recordTruncated(size, stored int64) {
 	f.freed = max(f.freed, size)
-	f.m.freed.put(f.path(), size)
+	f.m.freed.put(f.path(), stored)
+}
+
+// recordRewritten notes that new content is stored, so that a later open gets no exception.
+func (f *File[F]) recordRewritten() {
+	if f.freed > 0 && f.writeBuffer.Size() > 0 {
+		f.m.freed.remove(f.path())
+	}
 }
 
 // freedLimit returns the size to which the file may grow back.

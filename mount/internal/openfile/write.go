@@ -222,6 +222,7 @@ func (f *File[F]) Truncate(ctx context.Context, h *Handle, size int64) error {
 		f.m.Losses.record(errTruncated, afterClose)
 		f.namingRefused, f.saved = false, "" // later changes belong in another local file
 	}
+	stored := f.writeBuffer.Entry().Size
 	attributes, err := client.NewAttributes(map[string]string{dfs.AttrMTime: dfs.FormatTime(time.Now())})
 	if err == nil {
 		err = f.send(ctx, func() error { return f.writeBuffer.Resize(size, clientcore.Of(f.m.Client).Pack(attributes)) })
@@ -230,7 +231,7 @@ func (f *File[F]) Truncate(ctx context.Context, h *Handle, size int64) error {
 		return f.afterUse(inodes.NoEdit, err)
 	}
 	if size < before {
-		f.recordTruncated(before)
+		f.recordTruncated(before, stored)
 	}
 	f.unfinished = true
 	f.Shown = size
