@@ -51,6 +51,7 @@ type whileOpen struct {
 	committedInode inodes.Inode // from the response to the last commit; may be zero
 	heldSince      time.Time    // when the file last became Held
 	freed          int64        // the size to which it may grow back; see rewrites.go
+	reused         bool         // a write was admitted only for that reason
 	saved          string       // the local file with its lost bytes; "" for none
 
 	// deletionKnown says that the changes are knowingly made to a deleted file: this mount has deleted it, or learned

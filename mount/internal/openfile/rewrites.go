@@ -67,9 +67,9 @@ func (f *File[F]) recordTruncated(size, stored int64) {
 	f.m.freed.put(f.path(), stored)
 }
 
-// recordRewritten notes that new content is stored, so that a later open gets no exception.
+// recordRewritten notes that new content is stored. Unless that needed the exception, a later open gets none.
 func (f *File[F]) recordRewritten() {
-	if f.freed > 0 && f.writeBuffer.Size() > 0 {
+	if f.freed > 0 && !f.reused && f.writeBuffer.Size() > 0 {
 		f.m.freed.remove(f.path())
 	}
 }
@@ -98,6 +98,7 @@ func (f *File[F]) reusesFreed(w *Write, rejection error) bool {
 	if limit == 0 || size > limit || excess >= length {
 		return false
 	}
+	f.reused = true
 	w.Data = w.Data[:length-max(0, excess)]
 	hasOtherWrites := f.State() == Held && f.writeBuffer.Changed() && !f.appends
 	if w.Appends && hasOtherWrites { // an append could follow those only after their commit
