@@ -63,11 +63,14 @@ func (c *spaceCache) admit(dir string, growth int64) bool {
 	return fresh && !known.full && writtenSince <= known.free
 }
 
-// isFresh tells whether the cache has an entry for a directory that has not expired.
-func (c *spaceCache) isFresh(dir string) bool {
+// covers tells whether the cache has an entry for a directory that has not expired, and that knows of a quota if
+// there is one now.
+func (c *spaceCache) covers(dir string, quota int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return time.Now().Before(c.byDir[dir].until)
+	known := c.byDir[dir]
+	newQuota := known.free == math.MaxInt64 && quota != math.MaxInt64
+	return time.Now().Before(known.until) && !newQuota
 }
 
 func (c *spaceCache) put(dir string, free int64, full bool, age time.Duration) {
@@ -80,13 +83,13 @@ func (c *spaceCache) put(dir string, free int64, full bool, age time.Duration) {
 }
 
 // RecordSpace caches the free space, which may be nil, that came with the opening of a file. It replaces a valid
-// cache entry only if the DataNodes are now full.
+// cache entry only if the DataNodes are now full, or a quota is new.
 func (m *Mount[F]) RecordSpace(file string, freeSpace *client.Room) {
 	dir := path.Dir(file)
 	if freeSpace == nil {
 		return
 	}
-	if m.space.isFresh(dir) && !freeSpace.Full {
+	if m.space.covers(dir, freeSpace.QuotaBytes) && !freeSpace.Full {
 		return
 	}
 	free := freeSpace.QuotaBytes
