@@ -13,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
@@ -149,6 +150,30 @@ func TestUndoGivesWayToAnUploadThatFitsOnlyWithoutIt(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A mount fails its calls once an outage has outlasted its timeout, which is shorter than the freeing of space.
+func TestAWaitForSpaceThatIsBeingFreedIsNoOutage(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newUndoBed(t, 1, Server{Disks: []int64{reserve + 50<<20}})
+		b.leaveToUndo(32, nil)
+		config := b.ClientConfig()
+		config.Timeout = 20 * time.Second
+		var outages waiting.OutageMonitor
+		c, began, done := b.NewClient(config), time.Now(), make(chan error, 1)
+		go func() {
+			_, err := c.Upload(waiting.Persist(t.Context(), &outages), "/next", bytes.NewReader(make([]byte, 44<<20)), client.UploadOptions{})
+			done <- err
+		}()
+		for ; len(done) == 0; time.Sleep(time.Second) {
+			if outages.TimedOut(began) {
+				t.Fatalf("after %v, the wait counts as an outage", time.Since(began))
+			}
+		}
+		if err := <-done; err != nil || time.Since(began) < 2*config.Timeout {
+			t.Errorf("the upload ends after %v with %v", time.Since(began), err)
+		}
+	})
 }
 
 func TestUndoGivesWayBelowAQuarterAndSparesOtherSnapshots(t *testing.T) {

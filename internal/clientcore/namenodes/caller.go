@@ -67,9 +67,16 @@ func New(s *clientcore.Session, crew *batch.Crew, log hclog.Logger) *Caller {
 }
 
 // Call makes one metadata request. While the leader responds that it is still freeing space, a request that is safe
-// to repeat is sent again, for up to freeingWait.
+// to repeat is sent again, for up to freeingWait. Under a persistent context, that time counts as no outage.
 func (c *Caller) Call(ctx context.Context, route protocol.Route, request leader.Request) error {
 	began := time.Now()
+	if waiting.Persistent(ctx) {
+		request.OnFreeing = func() {
+			if time.Since(began) < freeingWait {
+				waiting.Excuse(ctx)
+			}
+		}
+	}
 	err := c.callWithTimeout(ctx, route, request)
 	for leader.StillFreeing(err) && route.Is(protocol.Harmless) {
 		if ctx.Err() != nil || time.Since(began) >= freeingWait {

@@ -21,6 +21,8 @@ type OutageMonitor struct {
 	stalled atomic.Int64 // operations under way that have outlasted their timeout
 	timeout atomic.Int64 // a time.Duration: the timeout of the operation that was tracked last
 
+	excusedAt atomic.Pointer[time.Time] // the last call of Excuse; may be nil
+
 	slow    atomic.Int64 // operations under way that have outlasted hurriedTimeout
 	hurried atomic.Bool  // Hurry has been called
 }
@@ -29,10 +31,14 @@ type OutageMonitor struct {
 func (m *OutageMonitor) Hurry() { m.hurried.Store(true) }
 
 // TimedOut tells a caller who has waited since a time whether to give up: some operation has outlasted the timeout,
-// and so has the caller's own wait. After Hurry, any operation that has outlasted hurriedTimeout is enough.
+// and so has the caller's own wait since the last Excuse. After Hurry, any operation that has outlasted
+// hurriedTimeout is enough.
 func (m *OutageMonitor) TimedOut(since time.Time) bool {
 	if m.hurried.Load() && m.slow.Load() > 0 {
 		return true
+	}
+	if excusedAt := m.excusedAt.Load(); excusedAt != nil && excusedAt.After(since) {
+		since = *excusedAt
 	}
 	return m.stalled.Load() > 0 && time.Since(since) >= time.Duration(m.timeout.Load())
 }
@@ -73,6 +79,9 @@ func Persist(ctx context.Context, m *OutageMonitor) context.Context {
 
 // Persistent tells whether ctx comes from Persist.
 func Persistent(ctx context.Context) bool { return monitorOf(ctx) != nil }
+
+// Excuse notes that an operation waits although the cluster is available. It needs a persistent context.
+func Excuse(ctx context.Context) { monitorOf(ctx).excusedAt.Store(new(time.Now())) }
 
 // WithTimeout is context.WithTimeout, except that a persistent context gets no deadline. Call done exactly once.
 func WithTimeout(ctx context.Context, timeout time.Duration) (_ context.Context, done func()) {

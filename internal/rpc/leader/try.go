@@ -75,6 +75,9 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 		v := c.rejection(response)
 		if dfs.ReasonOf(v.err) == dfs.Freeing {
 			t.freeing = true
+			if t.onFreeing != nil {
+				t.onFreeing()
+			}
 		}
 		// Without valid credentials, the caller can never learn the result of an earlier try.
 		if t.needsOutcome() && dfs.CodeOf(v.err) == dfs.Unauthenticated {
@@ -241,6 +244,7 @@ type task struct {
 	relayed       bool          // see Config.Relayed
 	early         bool          // see Request.Early
 	fileSize      int64         // see Request.FileSize
+	onFreeing     func()        // see Request.OnFreeing
 	batch         bool          // the body is a batch; see batched.go
 	timedOutTries int           // how many tries have timed out; see nextTryTimeout
 
@@ -285,7 +289,7 @@ func (t *task) reasonsSoFar(knownAddresses int, advice string) string {
 func (c *Caller) newTask(ctx context.Context, route protocol.Route, request Request) (*task, error) {
 	t := &task{
 		route: route, target: route.Path(request.Args...), out: request.Out,
-		early: request.Early, fileSize: request.FileSize, relayed: c.relayed, begun: time.Now(),
+		early: request.Early, fileSize: request.FileSize, onFreeing: request.OnFreeing, relayed: c.relayed, begun: time.Now(),
 	}
 	if request.Read != nil {
 		t.read = func(body io.Reader, _ int64) error { return request.Read(body) }
