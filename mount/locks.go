@@ -14,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
 const (
@@ -105,6 +106,16 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 			return h.Eventually(ctx, func() error { return h.Unlock(wanted) })
 		})
 	}
+	if wanted.Kind == dfs.LockShared && h.Locked() {
+		var downgraded bool
+		status := fs.serve(&in.InHeader, func(ctx context.Context) (err error) {
+			downgraded, err = h.downgrade(ctx, fs, wanted, in.Pid)
+			return err
+		})
+		if downgraded || !status.Ok() {
+			return status
+		}
+	}
 	wait := lockPoll // how long the cluster lets one request wait for a conflicting lock to go
 	var holds, contended bool
 	status := fs.serve(&in.InHeader, func(ctx context.Context) (err error) {
@@ -145,6 +156,26 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 			return fuse.EINTR
 		}
 	}
+}
+
+// downgrade turns an exclusive lock into the wanted shared one, or returns false if its holder has no such lock.
+func (h *handle) downgrade(ctx context.Context, fs *fileSystem, wanted dfs.FileLock, thread uint32) (bool, error) {
+	if err := h.Take(ctx); err != nil {
+		return false, err
+	}
+	downgrades := h.IsDowngrade(wanted)
+	h.Give()
+	if !downgrades {
+		return false, nil
+	}
+	if err := h.collectForUnlock(ctx, fs, thread); err != nil {
+		return true, err
+	}
+	err := h.WithLock(ctx, func() error { return h.Downgrade(h.Handle, wanted) })
+	if errors.Is(err, openfile.ErrNoDowngrade) { // another thread of the holder has changed its locks meanwhile
+		return false, nil
+	}
+	return true, err
 }
 
 // beforeLock stores the changes that must reach the cluster before a new lock. holds tells whether the lock's owner

@@ -85,8 +85,9 @@ func (m *Mount[F]) NewFile(n *inodes.Node[F]) *File[F] {
 	return &File[F]{Node: n, m: m, lock: make(chan struct{}, 1)}
 }
 
-func (f *File[F]) path() string  { return f.m.Nodes.Info(f.Node).Path }
-func (f *File[F]) inode() uint64 { return f.m.Nodes.Info(f.Node).Inode }
+func (f *File[F]) path() string              { return f.m.Nodes.Info(f.Node).Path }
+func (f *File[F]) location() inodes.Location { return f.m.Nodes.LocationOf(f.Node) }
+func (f *File[F]) inode() uint64             { return f.m.Nodes.Info(f.Node).Inode }
 
 // Size returns the size of the write buffer; 0 for a file that is Closed.
 func (f *File[F]) Size() int64 {
@@ -146,7 +147,7 @@ func (f *File[F]) open(ctx context.Context, stored *client.File) (err error) {
 	}
 	f.whileOpen = whileOpen{
 		users: 1, Shown: entry.Size, openedVersion: entry.Version,
-		deletionKnown: f.m.Nodes.Info(f.Node).Deleted, term: f.m.Session.Term(), freed: f.m.freed.get(f.path()),
+		deletionKnown: f.m.Nodes.Info(f.Node).Deleted, term: f.m.Session.Term(), freed: f.m.freed.get(f.location()),
 	}
 	f.writeBuffer.Fence(f.term.Token)
 	f.apply(opened, nil)

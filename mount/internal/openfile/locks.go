@@ -45,7 +45,7 @@ type holderLocks struct {
 	through   *Handle        // the handle of its latest request
 	exclusive bool           // its latest request was for an exclusive lock
 	granted   []byteRange    // disjoint; the program relies on these, or its uncommitted changes do
-	deferred  []dfs.FileLock // unlocks that wait for the end of a rejection, in order
+	deferred  []dfs.FileLock // unlocks and downgrades that wait for the end of a rejection, in order
 }
 
 type byteRange struct{ first, last int64 }
@@ -66,6 +66,21 @@ func (h *holderLocks) apply(l dfs.FileLock) {
 		ranges = append(ranges, byteRange{l.Start, l.End})
 	}
 	h.granted = ranges
+}
+
+// covers tells whether one of the granted ranges includes that of l.
+func (h *holderLocks) covers(l dfs.FileLock) bool {
+	return slices.ContainsFunc(h.granted, func(r byteRange) bool { return r.first <= l.Start && l.End <= r.last })
+}
+
+// IsDowngrade tells whether a lock only turns an exclusive lock of its holder into a shared one. No other lock can
+// conflict with that, so Downgrade treats it like an unlock.
+func (f *File[F]) IsDowngrade(wanted dfs.FileLock) bool {
+	locks := f.holders[holderOf(wanted)]
+	if locks == nil || wanted.Kind != dfs.LockShared {
+		return false
+	}
+	return locks.exclusive && len(locks.deferred) == 0 && locks.covers(wanted)
 }
 
 // Locked tells whether the file may have fcntl or flock locks. The caller need not hold the file's lock.
@@ -157,7 +172,7 @@ func (f *File[F]) PrepareLock(h *Handle, wanted dfs.FileLock) error {
 	}
 	switch locks := f.holders[holder]; {
 	case locks == nil: // the holder's first lock
-	case wanted.Kind == dfs.LockShared: // perhaps a downgrade
+	case wanted.Kind == dfs.LockShared: // it may downgrade a part of its range
 		return f.Commit()
 	case holder.Flock && !locks.exclusive: // the upgrade of a flock
 		locks.deferred = append(locks.deferred, holder.unlock())
@@ -192,15 +207,36 @@ func (f *File[F]) RecordLock(h *Handle, l dfs.FileLock, dir uint64, granted bool
 	return f.Ready()
 }
 
-// Unlock commits, and then releases a range, also if the changes were lost. It waits through an outage. If the cluster
-// rejects the commit or the unlock, Unlock succeeds all the same, and leaves the unlock to Retry: SQLite would take an
-// error to mean that it still has the lock, and never ask for it again.
+// Unlock commits, and then releases a range, also if the changes were lost. It waits through an outage.
+// If the cluster rejects the commit or the unlock, Unlock succeeds all the same, and leaves the unlock to Retry. After
+// an error, SQLite would report a stored transaction as failed, and never ask for the lock again.
 func (f *File[F]) Unlock(l dfs.FileLock) error {
 	locks := f.holders[holderOf(l)]
 	if locks == nil {
 		return nil
 	}
 	l.PID = 0 // so that equal unlocks by different threads are deferred only once
+	return f.weaken(locks, l)
+}
+
+// ErrNoDowngrade says that a lock has to be requested like a new one.
+var ErrNoDowngrade = errors.New("the lock is no downgrade")
+
+// Downgrade is like Unlock, but keeps a shared lock. It returns ErrNoDowngrade unless IsDowngrade is true.
+func (f *File[F]) Downgrade(h *Handle, l dfs.FileLock) error {
+	if err := f.Usable(h); err != nil {
+		return err
+	}
+	if !f.IsDowngrade(l) {
+		return ErrNoDowngrade
+	}
+	locks := f.holders[holderOf(l)]
+	locks.exclusive = false
+	return f.weaken(locks, l)
+}
+
+// weaken commits, and then sends an unlock or a downgrade, or defers it.
+func (f *File[F]) weaken(locks *holderLocks, l dfs.FileLock) error {
 	if !slices.Contains(locks.deferred, l) {
 		locks.deferred = append(locks.deferred, l)
 	}
@@ -273,7 +309,7 @@ func (f *File[F]) sendUnlocks(holder Holder) error {
 		}
 		locks.deferred = locks.deferred[1:]
 		locks.apply(l)
-		if l.Start == 0 && l.End == dfs.MaxOffset { // the whole file is unlocked
+		if l.Kind == dfs.LockNone && l.Start == 0 && l.End == dfs.MaxOffset { // the whole file is unlocked
 			delete(f.holders, holder)
 			locks.deferred = nil
 		}
@@ -284,13 +320,16 @@ func (f *File[F]) sendUnlocks(holder Holder) error {
 	return cmp.Or(lost, f.Err())
 }
 
-// sendUnlock returns nil once the range is free, also if that is because the locks are lost.
+// sendUnlock returns nil once the range is free or downgraded, also if that is because the locks are lost.
 func (f *File[F]) sendUnlock(l dfs.FileLock) error {
 	if len(f.holders) == 0 {
 		return nil // checkSession has dropped all locks, after a conflict of an earlier unlock
 	}
+	if l.Kind != dfs.LockNone && f.State() == Lost {
+		return nil // the exclusive lock may be gone, and the downgrade would then take a new lock
+	}
 	l.Session = f.lockSession.Load()
-	_, err := f.m.requests().Lock(f.m.persistent(), f.m.Nodes.LocationOf(f.Node).Ref, l, 0)
+	_, err := f.m.requests().Lock(f.m.persistent(), f.location().Ref, l, 0)
 	if !errors.Is(err, client.ErrConflict) {
 		return err
 	}
