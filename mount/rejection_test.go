@@ -75,6 +75,8 @@ func TestARefusalDropsNoAcceptedWrite(t *testing.T) {
 	for kind := range rejections {
 		b.runRefusing(kind, "kept", writesAreKept)
 		b.runRefusing(kind, "locks", locksOutlastTheRejection)
+		b.runRefusing(kind, "downgrade", aDowngradeOutlastsTheRejection)
+		b.runRefusing(kind, "rewrite", aRewriteOutlastsTheRejection)
 		b.runRefusing(kind, "closed", closedFilesAreKept)
 		b.runRefusing(kind, "late", aLateCommitOverwritesNobody)
 		b.runRefusing(kind, "missed", aClosedFileThatAnotherDeletesIsSaved)
@@ -193,6 +195,37 @@ func locksOutlastTheRejection(r refusing) {
 	r.end()
 	must(r.t, lockRange(other, unix.F_SETLKW, unix.F_RDLCK, 0, 10))
 	r.holds(other, "under the lock")
+}
+
+// SQLite downgrades its lock after the commit of a transaction, and reports a failure of that as one of the commit.
+func aDowngradeOutlastsTheRejection(r refusing) {
+	for name, pending := range map[string]string{"/clean": "", "/held": " and more"} {
+		f := r.open(r.one+name, os.O_CREATE|os.O_RDWR)
+		other := r.open(r.two+name, os.O_RDWR)
+		must(r.t, lockRange(f, unix.F_SETLK, unix.F_WRLCK, 0, 0), write(f, "stored"), f.Sync(), write(f, pending))
+		r.begin()
+		must(r.t, lockRange(f, unix.F_SETLK, unix.F_RDLCK, 0, 0))
+		r.end()
+		must(r.t, lockRange(other, unix.F_SETLKW, unix.F_RDLCK, 0, 0))
+		r.holds(other, "stored"+pending)
+		r.refused("an exclusive lock of another machine", lockRange(other, unix.F_SETLK, unix.F_WRLCK, 0, 0), syscall.EAGAIN)
+		must(r.t, f.Close(), lockRange(other, unix.F_SETLKW, unix.F_WRLCK, 0, 0))
+	}
+}
+
+// The old content is gone when the rejection begins, and the program has the only copy.
+func aRewriteOutlastsTheRejection(r refusing) {
+	r.put(r.root+"/dir/f", "old content")
+	must(r.t, os.Truncate(r.one+"/dir/f", 0), os.Rename(r.one+"/dir", r.one+"/moved"))
+	f := r.open(r.one+"/moved/f", os.O_WRONLY)
+	r.begin()
+	must(r.t, write(f, "new"))
+	r.refused("fsync", f.Sync(), r.errno)
+	must(r.t, write(f, " content"))
+	r.refused("close", f.Close(), r.errno)
+	r.end()
+	must(r.t, r.open(r.one, os.O_RDONLY).Sync())
+	r.stored(r.root+"/moved/f", "new content")
 }
 
 func refusedUnlockIsSentAgain(r refusing) {

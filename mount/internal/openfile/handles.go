@@ -186,7 +186,7 @@ func (f *File[F]) saveIfDeleted(failure error) bool {
 	if f.users == 0 || f.State() == Lost || f.lateClose.Load() != nil { // no handle goes on with the file
 		return false
 	}
-	info, err := f.m.requests().Stat(f.m.persistent(), f.m.Nodes.LocationOf(f.Node).Ref)
+	info, err := f.m.requests().Stat(f.m.persistent(), f.location().Ref)
 	if err != nil || !info.Deleted {
 		return false // the file is lost with that failure
 	}

@@ -6,24 +6,29 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/lru"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
 // This file has an exception to rule 2 in doc.go. A full local disk reuses the blocks of a file that is truncated or
-// deleted, and "sort -o f f" or "rm f; echo $text >f" counts on that: the old content is gone already. The cluster
-// frees chunks later, and others may take the quota. So the new content is accepted up to the old size, and held.
+// deleted, and a local file stays writable while it is open. "sort -o f f" or "rm f; echo $text >f" counts on that:
+// the old content is gone already. The cluster frees chunks later, others may take the quota, and a login may end at
+// any moment. So the new content is accepted up to the old size, and held.
 
 const (
 	freedBlock      = 4 << 10          // bytes, as on ext4; the old size is rounded up to whole blocks
-	freedAge        = 10 * time.Minute // for which a path keeps its old size while its file is not open
-	maxFreed        = 4096             // paths that are remembered
+	freedAge        = 10 * time.Minute // for which a name keeps its old size while its file is not open
+	maxFreed        = 4096             // names that are remembered
 	maxHeldRewrites = 2 * maxHeld      // truncations fail from maxHeld on, and the rewrites under way must still fit
 )
 
-// freedPaths remembers how large files were before this mount truncated or deleted them. The zero value is empty.
-type freedPaths struct {
-	mu     sync.Mutex
-	byPath map[string]freedSize
+// freedNames remembers how large files were before this mount truncated or deleted them. It goes by the directory's
+// inode and the name, so a directory may be renamed meanwhile. The zero value is empty.
+type freedNames struct {
+	create sync.Once
+	byName lru.Cache[dfs.Ref, freedSize]
 }
 
 type freedSize struct {
@@ -31,56 +36,52 @@ type freedSize struct {
 	until time.Time
 }
 
-// put keeps the old size of a path, unless a larger one is known.
-func (p *freedPaths) put(path string, bytes int64) {
-	bytes = max(bytes, p.get(path))
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.byPath == nil || len(p.byPath) >= maxFreed {
-		p.byPath = make(map[string]freedSize)
+func (n *freedNames) cache() lru.Cache[dfs.Ref, freedSize] {
+	n.create.Do(func() { n.byName = lru.New[dfs.Ref, freedSize](maxFreed, nil) })
+	return n.byName
+}
+
+func nameOf(at inodes.Location) dfs.Ref { return dfs.Ref{Dir: at.Dir, Name: at.Name} }
+
+// put keeps the old size of a name, unless a larger one is known.
+func (n *freedNames) put(at inodes.Location, bytes int64) {
+	if at.Name != "" { // a deleted file has none
+		n.cache().Add(nameOf(at), freedSize{max(bytes, n.get(at)), time.Now().Add(freedAge)})
 	}
-	p.byPath[path] = freedSize{bytes, time.Now().Add(freedAge)}
 }
 
-func (p *freedPaths) remove(path string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(p.byPath, path)
-}
+func (n *freedNames) remove(at inodes.Location) { n.cache().Remove(nameOf(at)) }
 
-// get returns the old size of a path, or 0.
-func (p *freedPaths) get(path string) int64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if freed := p.byPath[path]; time.Now().Before(freed.until) {
+// get returns the old size of a name, or 0.
+func (n *freedNames) get(at inodes.Location) int64 {
+	if freed, _ := n.cache().Peek(nameOf(at)); time.Now().Before(freed.until) {
 		return freed.bytes
 	}
 	return 0
 }
 
-// RecordDeleted notes the size of a file that this mount has deleted, for a new file at its path.
-func (m *Mount[F]) RecordDeleted(path string, size int64) { m.freed.put(path, size) }
+// RecordDeleted notes the size of a file that this mount has deleted, for a new file with its name.
+func (m *Mount[F]) RecordDeleted(at inodes.Location, size int64) { m.freed.put(at, size) }
 
 // recordTruncated notes the size that the file had before a truncation, and how much of that was stored.
 func (f *File[F]) recordTruncated(size, stored int64) {
 	f.freed = max(f.freed, size)
-	f.m.freed.put(f.path(), stored)
+	f.m.freed.put(f.location(), stored)
 }
 
 // recordRewritten notes that new content is stored. Unless that needed the exception, a later open gets none.
 func (f *File[F]) recordRewritten() {
 	if f.freed > 0 && !f.reused && f.writeBuffer.Size() > 0 {
-		f.m.freed.remove(f.path())
+		f.m.freed.remove(f.location())
 	}
 }
 
 // freedLimit returns the size to which the file may grow back.
 func (f *File[F]) freedLimit() int64 { return (f.freed + freedBlock - 1) / freedBlock * freedBlock }
 
-// mayHoldRewrite tells whether a rejection, which may be nil, is only for lack of space or quota, and whether the
-// file can wait for its end.
+// mayHoldRewrite tells whether an error, which may be nil, is a rejection, and whether the file can wait for its end.
 func (f *File[F]) mayHoldRewrite(rejection error) bool {
-	if code := dfs.CodeOf(rejection); code != dfs.NoSpace && code != dfs.OverQuota {
+	if !waiting.IsRejection(rejection) {
 		return false
 	}
 	return f.State() == Held || f.State() != Lost && f.m.heldFiles.Load() < maxHeldRewrites
