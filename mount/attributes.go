@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
@@ -193,13 +194,17 @@ func (fs *fileSystem) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.A
 }
 
 // revalidate refreshes the node of a request if its attributes have expired. If the cluster no longer finds the node,
-// that is no error, and the node keeps its last attributes.
+// that is no error, and the node keeps its last attributes. The same holds if the cluster refuses the key while the file
+// is open for writing: cat and others write nothing after a failed fstat, although the file may be truncated already.
 func (fs *fileSystem) revalidate(in *fuse.InHeader) fuse.Status {
 	n := fs.nodes.Get(in.NodeId)
 	if !fs.nodes.Due(n, 0) {
 		return fuse.OK
 	}
 	err := fs.await(in, func(ctx context.Context) error { return fs.restat(ctx, n) })
+	if waiting.IsRejection(err) && fs.nodes.IsOpen(n) && fs.nodes.FileOf(n).IsOpenForWriting() {
+		return fuse.OK
+	}
 	if status := fs.status(err); status != fuse.Status(syscall.ESTALE) {
 		return status
 	}

@@ -221,7 +221,8 @@ func aRewriteOutlastsTheRejection(r refusing) {
 	r.begin()
 	must(r.t, write(f, "new"))
 	r.refused("fsync", f.Sync(), r.errno)
-	must(r.t, write(f, " content"))
+	time.Sleep(2 * time.Second) // the attributes expire, and cat writes nothing if fstat fails
+	must(r.t, errorOf(f.Stat()), write(f, " content"))
 	r.refused("close", f.Close(), r.errno)
 	r.end()
 	must(r.t, r.open(r.one, os.O_RDONLY).Sync())

@@ -73,6 +73,11 @@ func (f *File[F]) AnyHandle(match func(*Handle) bool) bool {
 	return slices.ContainsFunc(f.Handles(), match)
 }
 
+// IsOpenForWriting tells whether a handle is writable. The caller need not hold the lock.
+func (f *File[F]) IsOpenForWriting() bool {
+	return f.AnyHandle(func(h *Handle) bool { return h.Writable })
+}
+
 // Add registers a new handle. Call it after Enter; the Release of the handle then takes the place of Leave.
 func (f *File[F]) Add(h *Handle) {
 	if h.Writable {

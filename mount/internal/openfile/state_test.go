@@ -931,6 +931,24 @@ func TestASavedFileThatLacksBytesSaysSo(t *testing.T) {
 	})
 }
 
+func TestARefusedCloneOfARewriteIsLeftToACopy(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		r := next()
+		r.must(errorOf(r.operator.Upload(r.ctx, r.dir+"/g", strings.NewReader("3210"), client.UploadOptions{})))
+		source, h := r.open(r.m, "g")
+		r.refuse()
+		if _, err := r.Clone(r.ctx, r.h, 0, source, h, 0, 4); !errors.Is(err, client.ErrForbidden) {
+			t.Errorf("without a truncation: %v", err)
+		}
+		r.allow()
+		r.must(r.Truncate(r.ctx, r.h, 0))
+		r.refuse()
+		if _, err := r.Clone(r.ctx, r.h, 0, source, h, 0, 4); err != ErrCannotClone {
+			t.Errorf("after a truncation: %v", err)
+		}
+	})
+}
+
 // Another writer takes the quota that the truncation has freed.
 func TestARewriteAtAFullQuotaIsHeld(t *testing.T) {
 	withRigs(t, func(next func() *rig) {

@@ -261,6 +261,11 @@ func (f *File[F]) Clone(ctx context.Context, h *Handle, to int64, source *File[F
 	if err := cmp.Or(source.Check(sourceHandle), f.Check(h)); err != nil {
 		return 0, err
 	}
+	defer func() {
+		if to < f.freedLimit() && f.mayHoldRewrite(err) { // a clone cannot be held, but a copy can
+			err = ErrCannotClone
+		}
+	}()
 	for _, file := range []*File[F]{source, f} {
 		if err := file.Commit(); err != nil {
 			return 0, err
