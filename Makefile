@@ -13,8 +13,13 @@ OTHER_PACKAGES = ./fsm ./client ./datanode ./namenode ./cluster \
 # 'make test' shows the core on whole clusters with these tests of test/testbed/inproc.
 CORE_TESTS = FilesOfManySizes LeaderEndsDuringUpload DataNodeEndsDuringUploadAndDownload FirstCommitWins \
 	GrowAndShrinkUnderLoad LostDataNode DamagedChunk RestartOfEverything CallsAreLinearizable
-# It leaves these tests of the package client to the suite clusters: they take a third of the package's time.
-LONG_CLIENT_TESTS = ^Test(ARefusalOutlastsTheUploadOfADraft|RefusedDraftAgainstModel)$$
+# It leaves these tests of client, fsm, namenode and datanode to the suite clusters. Most try very many inputs, and
+# together they take a third of those packages' time.
+LONG_TESTS = TestARefusalOutlastsTheUploadOfADraft TestRefusedDraftAgainstModel TestNoCommandDestroysALockedVersion \
+	TestNoCommandChangesADelegatedSubtree TestEveryFlippedBitIsSeen TestMalformedEntries TestEveryFailureHasABody \
+	TestWorkloadsTakeNoRoomOfPeople TestRightsComeFromTheRightToken TestFileHasBoundedNamesAndExtents FuzzApply FuzzRequest
+# $(call ONE_OF,NAMES) is a pattern for 'go test'.
+ONE_OF = "^($$(echo $(1) | tr ' ' '|'))$$"
 export GO
 
 # The checks compile with these flags, so that one build cache serves every step and every checkout.
@@ -53,15 +58,15 @@ lint: ## gofmt, go build, go vet and staticcheck, on every module with its tests
 
 test: ## the core's packages, and failovers of whole clusters; TEST_FLAGS go to 'go test'
 	cd test/summary && $(GO) test -vet=off .
-	@$(RUN_TESTS) $(OTHER_PACKAGES) -skip '$(LONG_CLIENT_TESTS)' $(TEST_FLAGS)
-	@$(RUN_TESTS) ./test/testbed/inproc -run "^Test($$(echo $(CORE_TESTS) | tr ' ' '|'))$$" $(TEST_FLAGS)
-	@echo "Left out: the other tests of whole clusters, two long ones of the client, the chunk store, background work, the gateways, the command line and the mount."
+	@$(RUN_TESTS) $(OTHER_PACKAGES) -skip $(call ONE_OF,$(LONG_TESTS)) $(TEST_FLAGS)
+	@$(RUN_TESTS) ./test/testbed/inproc -run $(call ONE_OF,$(addprefix Test,$(CORE_TESTS))) $(TEST_FLAGS)
+	@echo "Left out: the other tests of whole clusters, the longest of the core's packages, the chunk store, background work, the gateways, the command line and the mount."
 	@echo "Run them with 'make suite NAME=clusters'."
 
 # The suite clusters runs this.
 test-clusters:
 	$(RUN_TESTS) $(CLUSTER_PACKAGES) $(TEST_FLAGS)
-	$(RUN_TESTS) ./client -run '$(LONG_CLIENT_TESTS)' $(TEST_FLAGS)
+	$(RUN_TESTS) ./fsm ./client ./namenode ./datanode -run $(call ONE_OF,$(LONG_TESTS)) $(TEST_FLAGS)
 
 sim: ## SEEDS=200 random histories in virtual time, a quarter on separate daemons; fresh ones, or from SEED on
 	$(SIMULATE) ./test/sim -seeds $$((($(SEEDS) + 3) / 4)) -seed $(or $(SEED),0) $(FLAGS)
