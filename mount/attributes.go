@@ -194,17 +194,20 @@ func (fs *fileSystem) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.A
 }
 
 // revalidate refreshes the node of a request if its attributes have expired. If the cluster no longer finds the node,
-// that is no error, and the node keeps its last attributes. The same holds if the cluster refuses the key while the file
-// is open for writing: cat and others write nothing after a failed fstat, although the file may be truncated already.
+// that is no error, and the node keeps its last attributes. The same holds if the cluster refuses the key during a
+// rewrite: cat and others write nothing after a failed fstat, although the old content is gone already.
 func (fs *fileSystem) revalidate(in *fuse.InHeader) fuse.Status {
 	n := fs.nodes.Get(in.NodeId)
 	if !fs.nodes.Due(n, 0) {
 		return fuse.OK
 	}
-	err := fs.await(in, func(ctx context.Context) error { return fs.restat(ctx, n) })
-	if waiting.IsRejection(err) && fs.nodes.IsOpen(n) && fs.nodes.FileOf(n).IsOpenForWriting() {
-		return fuse.OK
-	}
+	err := fs.await(in, func(ctx context.Context) error {
+		err := fs.restat(ctx, n)
+		if waiting.IsRejection(err) && fs.nodes.IsOpen(n) && fs.nodes.FileOf(n).IsOnlyRewritten(ctx) {
+			return nil
+		}
+		return err
+	})
 	if status := fs.status(err); status != fuse.Status(syscall.ESTALE) {
 		return status
 	}
@@ -226,6 +229,10 @@ func (fs *fileSystem) restat(ctx context.Context, n *node) error {
 	gone := missing(err) || errors.Is(err, client.ErrConflict) || err == syscall.ESTALE
 	if !replaced && !gone {
 		return err
+	}
+	// An open file that is taken for gone keeps its last size, so a reader would take that for its end.
+	if gone && fs.nodes.IsOpen(n) && isHidden(ctx, fs.c, at.Path) {
+		return noGrant(at.Path)
 	}
 	if n.ID != inodes.RootID { // the root is asked for again, since a new directory may take its path
 		fs.nodes.NotFound(n)

@@ -35,10 +35,14 @@ func (fs *fileSystem) serve(in *fuse.InHeader, do func(context.Context) error) f
 			return err
 		}
 		if n := fs.nodes.Get(in.NodeId); n != nil && isHidden(ctx, fs.c, fs.nodes.Info(n).Path) {
-			return dfs.Errorf(dfs.Forbidden, "the key has no grant for %s any more", fs.nodes.Info(n).Path)
+			return noGrant(fs.nodes.Info(n).Path)
 		}
 		return err
 	}))
+}
+
+func noGrant(path string) error {
+	return dfs.Errorf(dfs.Forbidden, "the key has no grant for %s any more", path)
 }
 
 // isHidden tells whether the key has no right at a path. The cluster then reports the inode as stale, as if it were

@@ -5,6 +5,7 @@ package mount_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -60,11 +61,12 @@ var rejections = map[string]func(r *refusing, key string){
 	},
 }
 
-func (b bed) runRefusing(kind, name string, test func(refusing)) {
+func (b bed) runRefusing(kind, name string, test func(refusing), changes ...func(*setup)) {
 	b.run(kind+"-"+name, func(b bed, root string) {
 		key := b.Key(root[1:], "read:"+root, "write:"+root)
 		r := refusing{spool: b.t.TempDir()}
-		r.pair = pair{b, root, b.mount(root, func(s *setup) { s.client.Credential, s.SpoolDir = key, r.spool }), b.mount(root)}
+		changes = append(changes, func(s *setup) { s.client.Credential, s.SpoolDir = key, r.spool })
+		r.pair = pair{b, root, b.mount(root, changes...), b.mount(root)}
 		rejections[kind](&r, root[1:])
 		test(r)
 	})
@@ -76,7 +78,7 @@ func TestARefusalDropsNoAcceptedWrite(t *testing.T) {
 		b.runRefusing(kind, "kept", writesAreKept)
 		b.runRefusing(kind, "locks", locksOutlastTheRejection)
 		b.runRefusing(kind, "downgrade", aDowngradeOutlastsTheRejection)
-		b.runRefusing(kind, "rewrite", aRewriteOutlastsTheRejection)
+		b.runRefusing(kind, "rewrite", aRewriteOutlastsTheRejection, uncached)
 		b.runRefusing(kind, "closed", closedFilesAreKept)
 		b.runRefusing(kind, "late", aLateCommitOverwritesNobody)
 		b.runRefusing(kind, "missed", aClosedFileThatAnotherDeletesIsSaved)
@@ -92,6 +94,8 @@ func TestARefusalDropsNoAcceptedWrite(t *testing.T) {
 	b.runRefusing("quota", "read", refusedWritesAreRead)
 	b.runRefusing("quota", "freed", refusedDraftIsFreed)
 	b.runRefusing("all-grants", "deleted", hiddenFilesAreKept)
+	b.runRefusing("all-grants", "end", aReaderGetsNoOutdatedEnd, uncached)
+	b.runRefusing("key", "end", aReaderGetsNoOutdatedEnd, uncached)
 	b.runRefusing("key", "unlock", refusedUnlockIsSentAgain)
 }
 
@@ -221,12 +225,25 @@ func aRewriteOutlastsTheRejection(r refusing) {
 	r.begin()
 	must(r.t, write(f, "new"))
 	r.refused("fsync", f.Sync(), r.errno)
-	time.Sleep(2 * time.Second) // the attributes expire, and cat writes nothing if fstat fails
-	must(r.t, errorOf(f.Stat()), write(f, " content"))
+	must(r.t, errorOf(f.Stat()), write(f, " content")) // cat writes nothing if fstat fails
 	r.refused("close", f.Close(), r.errno)
 	r.end()
 	must(r.t, r.open(r.one, os.O_RDONLY).Sync())
 	r.stored(r.root+"/moved/f", "new content")
+}
+
+// "cat <&3 >archive && rm f" would lose what another machine has appended.
+func aReaderGetsNoOutdatedEnd(r refusing) {
+	r.put(r.root+"/f", "old")
+	f := r.open(r.one+"/f", os.O_RDWR)
+	r.holds(f, "old")
+	r.begin()
+	other := r.open(r.two+"/f", os.O_WRONLY|os.O_APPEND)
+	must(r.t, write(other, " and new"), other.Close())
+	r.refused("a read to the end", errorOf(io.ReadAll(f)), r.errno)
+	r.refused("a seek to the end", errorOf(f.Seek(0, io.SeekEnd)), r.errno)
+	r.end()
+	r.holds(f, "old and new")
 }
 
 func refusedUnlockIsSentAgain(r refusing) {

@@ -3,6 +3,7 @@
 package openfile
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -74,6 +75,17 @@ func (f *File[F]) recordRewritten() {
 	if f.freed > 0 && !f.reused && f.writeBuffer.Size() > 0 {
 		f.m.freed.remove(f.location())
 	}
+}
+
+// IsOnlyRewritten tells whether the file takes the place of content that this mount has truncated or deleted, and no
+// handle can read it. It takes the lock, and returns false if ctx ends first.
+func (f *File[F]) IsOnlyRewritten(ctx context.Context) bool {
+	if f.Take(ctx) != nil {
+		return false
+	}
+	defer f.Give()
+	hasReader := f.AnyHandle(func(h *Handle) bool { return !h.Writable || h.Mappable })
+	return f.freed > 0 && !hasReader
 }
 
 // freedLimit returns the size to which the file may grow back.
