@@ -197,8 +197,9 @@ func (fs *fileSystem) freeName(ctx context.Context, at name, change func(protoco
 	if err != nil {
 		return err
 	}
-	if freed, err := fs.nodes.LocationIn(at); f != nil && err == nil { // an error says that no new file can get the name
-		fs.files.RecordDeleted(freed, max(fs.nodes.Info(n).Size, f.Size()))
+	if f != nil {
+		info := fs.nodes.Info(n)
+		fs.files.RecordDeleted(info, max(info.Size, f.Size()))
 	}
 	fs.nodes.Unnamed(at, n, result)
 	if f != nil {

@@ -219,17 +219,26 @@ func aDowngradeOutlastsTheRejection(r refusing) {
 
 // The old content is gone when the rejection begins, and the program has the only copy.
 func aRewriteOutlastsTheRejection(r refusing) {
-	r.put(r.root+"/dir/f", "old content")
-	must(r.t, os.Truncate(r.one+"/dir/f", 0), os.Rename(r.one+"/dir", r.one+"/moved"))
-	f := r.open(r.one+"/moved/f", os.O_WRONLY)
-	r.begin()
-	must(r.t, write(f, "new"))
-	r.refused("fsync", f.Sync(), r.errno)
-	must(r.t, errorOf(f.Stat()), write(f, " content")) // cat writes nothing if fstat fails
-	r.refused("close", f.Close(), r.errno)
-	r.end()
-	must(r.t, r.open(r.one, os.O_RDONLY).Sync())
-	r.stored(r.root+"/moved/f", "new content")
+	dir := r.one + "/dir"
+	for name, destroy := range map[string]func(){
+		"/moved/g": func() {
+			must(r.t, os.Truncate(dir+"/f", 0), os.Rename(dir+"/f", dir+"/g"), os.Rename(dir, r.one+"/moved"))
+		},
+		"/dir/f": func() { must(r.t, os.RemoveAll(dir), os.Mkdir(dir, 0o755)) },
+	} {
+		r.put(r.root+"/dir/f", "old content")
+		destroy()
+		f := r.open(r.one+name, os.O_CREATE|os.O_WRONLY)
+		r.begin()
+		must(r.t, write(f, "new"))
+		r.refused("fsync of "+name, f.Sync(), r.errno)
+		must(r.t, errorOf(f.Stat()), write(f, " content")) // cat writes nothing if fstat fails
+		r.refused("close of "+name, f.Close(), r.errno)
+		r.end()
+		must(r.t, r.sync(r.one))
+		r.stored(r.root+name, "new content")
+		must(r.t, os.Remove(r.one+name))
+	}
 }
 
 // "cat <&3 >archive && rm f" would lose what another machine has appended.

@@ -147,7 +147,7 @@ func (f *File[F]) open(ctx context.Context, stored *client.File) (err error) {
 	}
 	f.whileOpen = whileOpen{
 		users: 1, Shown: entry.Size, openedVersion: entry.Version,
-		deletionKnown: f.m.Nodes.Info(f.Node).Deleted, term: f.m.Session.Term(), freed: f.m.freed.get(f.location()),
+		deletionKnown: f.m.Nodes.Info(f.Node).Deleted, term: f.m.Session.Term(), freed: f.m.freed.of(f.m.Nodes.Info(f.Node)),
 	}
 	f.writeBuffer.Fence(f.term.Token)
 	f.apply(opened, nil)

@@ -47,7 +47,7 @@ type Mount[F any] struct {
 	Losses Losses
 
 	space             spaceCache
-	freed             freedNames
+	freed             freedSizes
 	heldFiles         atomic.Int64 // files that are Held
 	timesHeld         atomic.Int64 // how often a file has become Held
 	timesHeldAtReport atomic.Int64 // timesHeld when the Unmounter was last told of a rejection

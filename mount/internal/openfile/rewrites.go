@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/lru"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
@@ -20,16 +19,21 @@ import (
 
 const (
 	freedBlock      = 4 << 10          // bytes, as on ext4; the old size is rounded up to whole blocks
-	freedAge        = 10 * time.Minute // for which a name keeps its old size while its file is not open
-	maxFreed        = 4096             // names that are remembered
+	freedAge        = 10 * time.Minute // for which an old size is kept while its file is not open
+	maxFreed        = 4096             // old sizes that are remembered
 	maxHeldRewrites = 2 * maxHeld      // truncations fail from maxHeld on, and the rewrites under way must still fit
 )
 
-// freedNames remembers how large files were before this mount truncated or deleted them. It goes by the directory's
-// inode and the name, so a directory may be renamed meanwhile. The zero value is empty.
-type freedNames struct {
+// freedSizes remembers how large files were before this mount truncated or deleted them. The zero value is empty.
+type freedSizes struct {
 	create sync.Once
-	byName lru.Cache[dfs.Ref, freedSize]
+	sizes  lru.Cache[freedKey, freedSize]
+}
+
+// freedKey is the inode of a truncated file, which may be renamed, or the path of a deleted file.
+type freedKey struct {
+	inode uint64
+	path  string
 }
 
 type freedSize struct {
@@ -37,43 +41,49 @@ type freedSize struct {
 	until time.Time
 }
 
-func (n *freedNames) cache() lru.Cache[dfs.Ref, freedSize] {
-	n.create.Do(func() { n.byName = lru.New[dfs.Ref, freedSize](maxFreed, nil) })
-	return n.byName
+func (s *freedSizes) cache() lru.Cache[freedKey, freedSize] {
+	s.create.Do(func() { s.sizes = lru.New[freedKey, freedSize](maxFreed, nil) })
+	return s.sizes
 }
 
-func nameOf(at inodes.Location) dfs.Ref { return dfs.Ref{Dir: at.Dir, Name: at.Name} }
-
-// put keeps the old size of a name, unless a larger one is known.
-func (n *freedNames) put(at inodes.Location, bytes int64) {
-	if at.Name != "" { // a deleted file has none
-		n.cache().Add(nameOf(at), freedSize{max(bytes, n.get(at)), time.Now().Add(freedAge)})
-	}
+// put keeps an old size, unless a larger one is known.
+func (s *freedSizes) put(key freedKey, bytes int64) {
+	s.cache().Add(key, freedSize{max(bytes, s.get(key)), time.Now().Add(freedAge)})
 }
 
-func (n *freedNames) remove(at inodes.Location) { n.cache().Remove(nameOf(at)) }
-
-// get returns the old size of a name, or 0.
-func (n *freedNames) get(at inodes.Location) int64 {
-	if freed, _ := n.cache().Peek(nameOf(at)); time.Now().Before(freed.until) {
+// get returns an old size, or 0.
+func (s *freedSizes) get(key freedKey) int64 {
+	if freed, _ := s.cache().Peek(key); time.Now().Before(freed.until) {
 		return freed.bytes
 	}
 	return 0
 }
 
-// RecordDeleted notes the size of a file that this mount has deleted, for a new file with its name.
-func (m *Mount[F]) RecordDeleted(at inodes.Location, size int64) { m.freed.put(at, size) }
+// of returns the size to which a file may grow back, or 0.
+func (s *freedSizes) of(file inodes.Inode) int64 {
+	return max(s.get(freedKey{inode: file.Inode}), s.get(freedKey{path: file.Path}))
+}
+
+func (s *freedSizes) forget(file inodes.Inode) {
+	s.cache().Remove(freedKey{inode: file.Inode})
+	s.cache().Remove(freedKey{path: file.Path})
+}
+
+// RecordDeleted notes the size of a file that this mount has deleted, for a new file at its path.
+func (m *Mount[F]) RecordDeleted(file inodes.Inode, size int64) {
+	m.freed.put(freedKey{path: file.Path}, max(size, m.freed.of(file)))
+}
 
 // recordTruncated notes the size that the file had before a truncation, and how much of that was stored.
 func (f *File[F]) recordTruncated(size, stored int64) {
 	f.freed = max(f.freed, size)
-	f.m.freed.put(f.location(), stored)
+	f.m.freed.put(freedKey{inode: f.inode()}, stored)
 }
 
 // recordRewritten notes that new content is stored. Unless that needed the exception, a later open gets none.
 func (f *File[F]) recordRewritten() {
 	if f.freed > 0 && !f.reused && f.writeBuffer.Size() > 0 {
-		f.m.freed.remove(f.location())
+		f.m.freed.forget(f.m.Nodes.Info(f.Node))
 	}
 }
 
