@@ -203,7 +203,13 @@ func (fs *fileSystem) revalidate(in *fuse.InHeader) fuse.Status {
 	}
 	err := fs.await(in, func(ctx context.Context) error {
 		err := fs.restat(ctx, n)
-		if waiting.IsRejection(err) && fs.nodes.IsOpen(n) && fs.nodes.FileOf(n).IsOnlyRewritten(ctx) {
+		if !fs.nodes.IsOpen(n) {
+			return err
+		}
+		switch f := fs.nodes.FileOf(n); {
+		case err == nil: // the kernel may have asked in order to read or seek to the end
+			return f.followSize(ctx, fs, in.Pid)
+		case waiting.IsRejection(err) && f.IsOnlyRewritten(ctx):
 			return nil
 		}
 		return err

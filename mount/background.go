@@ -3,6 +3,7 @@
 package mount
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
@@ -103,13 +104,18 @@ func (fs *fileSystem) pinReaders(openFor time.Duration) {
 }
 
 // maintainFiles does the periodic work on open files. For each file it retries a refused commit, commits changes that
-// have waited long enough, or fetches what other machines have written. Then it drops outdated pages. slots bounds
-// how many files are worked on at once. With freeIdle, it also frees idle read-ahead memory.
+// have waited long enough, or fetches what other machines have written. Then it drops outdated pages, and raises
+// the kernel's size. slots bounds how many files are worked on at once. With freeIdle, it also frees idle read-ahead
+// memory.
 func (fs *fileSystem) maintainFiles(slots chan struct{}, freeIdle bool) {
 	for _, n := range fs.nodes.OpenNodes() {
 		f := fs.nodes.FileOf(n)
+		var sizeDue bool
 		if f.TryTake() {
 			f.Follow()
+			// sendfile and splice stop at the kernel's size, and never ask for it. A writer is left out, because
+			// its writes would race with raiseSize.
+			sizeDue = f.kernelSizeLags() && len(f.Handles()) > 0 && !f.IsOpenForWriting()
 			if freeIdle {
 				f.Rest()
 			}
@@ -118,7 +124,7 @@ func (fs *fileSystem) maintainFiles(slots chan struct{}, freeIdle bool) {
 		retryDue := f.RetryDue()
 		refreshDue := fs.nodes.Due(n, fs.config.round)
 		commitDue := f.State() == openfile.Dirty && fs.commitDue(n)
-		due := retryDue || refreshDue || commitDue
+		due := retryDue || refreshDue || commitDue || sizeDue
 		if !due && fs.nodes.View(n).Outdated == 0 {
 			continue
 		}
@@ -141,6 +147,9 @@ func (fs *fileSystem) maintainFiles(slots chan struct{}, freeIdle bool) {
 				_ = fs.restat(fs.ctx, n) // the next round tries again
 			}
 			fs.catchUp(n)
+			if sizeDue {
+				_ = fs.await(nil, func(ctx context.Context) error { return f.followSize(ctx, fs, 0) }) // the next round tries again
+			}
 		})
 	}
 }

@@ -213,6 +213,9 @@ func (fs *fileSystem) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.Lseek
 	if h == nil {
 		return fuse.EBADF
 	}
+	if status := fs.revalidate(&in.InHeader); !status.Ok() { // an outdated end would be taken for the end of the data
+		return status
+	}
 	mapped := fs.mayBeMappedByAny(h.file)
 	var found int64
 	seek := func(writeBuffer *writebuffer.Buffer) (err error) {

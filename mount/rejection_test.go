@@ -251,7 +251,11 @@ func aReaderGetsNoOutdatedEnd(r refusing) {
 	must(r.t, write(other, " and new"), other.Close())
 	r.refused("a read to the end", errorOf(io.ReadAll(f)), r.errno)
 	r.refused("a seek to the end", errorOf(f.Seek(0, io.SeekEnd)), r.errno)
+	r.refused("a seek to further data", errorOf(f.Seek(3, unix.SEEK_DATA)), r.errno)
 	r.end()
+	if end, err := f.Seek(0, io.SeekEnd); end != int64(len("old and new")) {
+		r.t.Errorf("afterwards, the end is at %d: %v", end, err)
+	}
 	r.holds(f, "old and new")
 }
 

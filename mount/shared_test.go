@@ -28,6 +28,7 @@ func TestSharing(t *testing.T) {
 	b.run("writers", writersOfParts)
 	b.run("appenders", appenders)
 	b.run("interval", commitInterval)
+	b.run("splice", spliceSeesAnAppend)
 	b.run("moved-directory", movedDirectory)
 	b.run("moved-while-open", movedWhileOpen)
 	b.run("deleted-elsewhere", deletedElsewhere)
@@ -107,6 +108,27 @@ func appenders(b bed, root string) {
 	}
 	b.stored(root+"/log", string(followed))
 	b.shows(dirs[0]+"/log", string(followed))
+}
+
+// splice never has the kernel ask for the size.
+func spliceSeesAnAppend(b bed, root string) {
+	b.put(root+"/f", "old")
+	f := b.open(b.mount(root, func(s *setup) { s.AttrTimeout = time.Second })+"/f", os.O_RDONLY)
+	b.holds(f, "old")
+	other := b.open(b.mount(root)+"/f", os.O_WRONLY|os.O_APPEND)
+	must(b.t, write(other, "new"), other.Close())
+	out, in, err := os.Pipe()
+	must(b.t, err)
+	defer out.Close()
+	virtual.Eventually(b.t, "splice goes beyond the old end", func() bool {
+		n, err := unix.Splice(int(f.Fd()), new(int64(3)), int(in.Fd()), nil, 100, 0)
+		must(b.t, err)
+		return n > 0
+	})
+	must(b.t, in.Close())
+	if got, err := io.ReadAll(out); string(got) != "new" {
+		b.t.Errorf("it has got %q: %v", got, err)
+	}
 }
 
 func (b bed) sizeOf(path string) int64 {

@@ -76,6 +76,29 @@ func (fs *fileSystem) pushSize(f *file) {
 // kernelSizeLags tells whether the kernel may take a file for shorter than it is. The caller holds the file's lock.
 func (f *file) kernelSizeLags() bool { return f.Size() > f.Shown }
 
+// followSize is raiseSize for a file that another machine may have lengthened while it is open here. A response with
+// the new size is not enough, since the drop of the old pages overtakes it. The caller must not hold the file's lock.
+func (f *file) followSize(ctx context.Context, fs *fileSystem, thread uint32) error {
+	handles := f.Handles()
+	if len(handles) == 0 || f.State() != openfile.Clean { // a read would commit appends
+		return nil
+	}
+	if err := f.Take(ctx); err != nil {
+		return err
+	}
+	f.Follow()
+	lags := f.State() == openfile.Clean && f.kernelSizeLags()
+	f.Give()
+	if !lags {
+		return nil
+	}
+	err := fs.raiseSize(ctx, &handle{f, handles[0]}, thread)
+	if err == syscall.EBADF { // that handle was released meanwhile
+		return nil
+	}
+	return err
+}
+
 // raiseSize raises the kernel's size of a file that others may have open, because copy_file_range, sendfile and
 // mappings stop at the size that the kernel knows. Like pushSize, it stores the last byte in the page cache. Others can
 // read that byte, so it must be the real one. The caller must not hold the file's lock.

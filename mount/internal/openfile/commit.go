@@ -159,7 +159,7 @@ func (f *File[F]) Publish(how Naming) error {
 // suffice. With only one, the file may be the output of a job, so it must also have stored content and move to a free
 // name.
 func (f *File[F]) isLog(how Naming) bool {
-	open := f.isOpenForWriting()
+	open := f.IsOpenForWriting()
 	switch {
 	case f.appends && open:
 		return true

@@ -73,8 +73,8 @@ func (f *File[F]) AnyHandle(match func(*Handle) bool) bool {
 	return slices.ContainsFunc(f.Handles(), match)
 }
 
-// isOpenForWriting tells whether a handle is writable. The caller need not hold the lock.
-func (f *File[F]) isOpenForWriting() bool {
+// IsOpenForWriting tells whether a handle is writable. The caller need not hold the lock.
+func (f *File[F]) IsOpenForWriting() bool {
 	return f.AnyHandle(func(h *Handle) bool { return h.Writable })
 }
 

@@ -130,7 +130,7 @@ func (f *File[F]) asHeld(failure error) error {
 // still be in the kernel. The caller need not hold the lock.
 func (f *File[F]) mayHaveChanges() bool {
 	_, dirtyFor, _ := f.m.Nodes.Ages(f.Node)
-	return dirtyFor > 0 || f.isOpenForWriting()
+	return dirtyFor > 0 || f.IsOpenForWriting()
 }
 
 // PublishBelow is File.Publish for all files below a directory. It does nothing if dir is nil or no directory.
