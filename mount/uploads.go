@@ -62,21 +62,28 @@ func (u *uploader) Create(interrupted <-chan struct{}, in *fuse.CreateIn, text s
 	if status != fuse.EACCES || !canUpload(in.Flags) {
 		return status
 	}
-	return u.serve(&in.InHeader, func(ctx context.Context) error {
-		return u.begin(ctx, in, name{Dir: u.nodes.Get(in.NodeId), Name: text}, out)
+	at := name{Dir: u.nodes.Get(in.NodeId), Name: text}
+	var p location
+	status = u.serve(&in.InHeader, func(ctx context.Context) (err error) {
+		if p, err = u.writableLocation(try{}, at); err != nil { // the refused Create has checked the path
+			return err
+		}
+		const permanent = true
+		return u.c.Preflight(ctx).Put(p.Path, client.Amount{Files: 1}, permanent)
 	})
+	if !status.Ok() {
+		return status
+	}
+	// The key may upload. That may be because its grant to write has just come back, and it must then get an
+	// ordinary file, which others see at once and which can be locked.
+	if status = u.fileSystem.Create(interrupted, in, text, out); status != fuse.EACCES {
+		return status
+	}
+	return u.status(u.begin(in, at, p, out))
 }
 
-// begin checks that the key may upload a file under a name, and creates the file's spool file and node.
-func (u *uploader) begin(ctx context.Context, in *fuse.CreateIn, at name, out *fuse.CreateOut) error {
-	p, err := u.writableLocation(try{}, at) // the refused Create has checked the path
-	if err != nil {
-		return err
-	}
-	const permanent = true
-	if err := u.c.Preflight(ctx).Put(p.Path, client.Amount{Files: 1}, permanent); err != nil {
-		return err
-	}
+// begin creates the spool file and the node of an upload under a name, whose location is p.
+func (u *uploader) begin(in *fuse.CreateIn, at name, p location, out *fuse.CreateOut) error {
 	attributes, err := u.firstAttributes(at, in.Owner, newNode{mode: syscall.S_IFREG | in.Mode, umask: in.Umask})
 	if err != nil {
 		return err
