@@ -28,6 +28,7 @@ func TestSharing(t *testing.T) {
 	b.run("writers", writersOfParts)
 	b.run("appenders", appenders)
 	b.run("interval", commitInterval)
+	b.run("mapped-end", aMappingSparesAnAppend)
 	b.run("splice", spliceSeesAnAppend)
 	b.run("moved-directory", movedDirectory)
 	b.run("moved-while-open", movedWhileOpen)
@@ -108,6 +109,28 @@ func appenders(b bed, root string) {
 	}
 	b.stored(root+"/log", string(followed))
 	b.shows(dirs[0]+"/log", string(followed))
+}
+
+// When a file grows, the kernel zeroes its last page from the size that it knows.
+func aMappingSparesAnAppend(b bed, root string) {
+	b.put(root+"/f", "old")
+	f := b.open(b.mount(root)+"/f", os.O_RDWR)
+	mapped, err := unix.Mmap(int(f.Fd()), 0, 3, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	must(b.t, err)
+	other := b.open(b.mount(root)+"/f", os.O_WRONLY|os.O_APPEND)
+	must(b.t, write(other, "new"), other.Close(), flock(f, syscall.LOCK_EX))
+	must(b.t, storeThrough(mapped, "O"), f.Truncate(7), unix.Munmap(mapped), f.Sync())
+	b.stored(root+"/f", "Oldnew\x00")
+}
+
+// storeThrough changes a mapping from within a system call. A page fault of Go code would stop the collector of this
+// process, which also serves the mount.
+func storeThrough(mapped []byte, text string) error {
+	out, in, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	return errors.Join(write(in, text), errorOf(out.Read(mapped[:len(text)])), in.Close(), out.Close())
 }
 
 // splice never has the kernel ask for the size.

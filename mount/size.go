@@ -103,8 +103,12 @@ func (f *file) followSize(ctx context.Context, fs *fileSystem, thread uint32) er
 // mappings stop at the size that the kernel knows. Like pushSize, it stores the last byte in the page cache. Others can
 // read that byte, so it must be the real one. The caller must not hold the file's lock.
 func (fs *fileSystem) raiseSize(ctx context.Context, h *handle, thread uint32) error {
-	if fs.mayBeMapped(h.file, thread) { // the byte could overwrite what a program has stored through its mapping
-		return nil
+	// A mapped file needs the size most: the kernel zeroes the last page from its own size on when the file grows, and
+	// writes a changed page back whole. Take in what was stored through the mapping, so that the byte is current.
+	if fs.mayBeMapped(h.file, thread) {
+		if err := fs.collectMapped(ctx, h.Node); err != nil {
+			return err
+		}
 	}
 	var size int64
 	last := make([]byte, 1)
