@@ -215,6 +215,9 @@ const removeFile, removeDirectory = false, true // the parameter directory of re
 func (fs *fileSystem) remove(in *fuse.InHeader, text string, directory bool) fuse.Status {
 	at := name{Dir: fs.nodes.Get(in.NodeId), Name: text}
 	return fs.serveTry(in, at, func(ctx context.Context, t try) error {
+		if err := checkJournal(ctx, fs, at, in.Pid); err != nil {
+			return err
+		}
 		return fs.freeName(ctx, at, func(keep protocol.Keeping) (result inodes.Touched, err error) {
 			if err := fs.cluster.BeforeRemove(ctx); err != nil {
 				return result, err

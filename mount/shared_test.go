@@ -9,6 +9,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,6 +30,7 @@ func TestSharing(t *testing.T) {
 	b.run("appenders", appenders)
 	b.run("interval", commitInterval)
 	b.run("mapped-end", aMappingSparesAnAppend)
+	b.run("journal", aLostLockSparesTheJournal)
 	b.run("splice", spliceSeesAnAppend)
 	b.run("moved-directory", movedDirectory)
 	b.run("moved-while-open", movedWhileOpen)
@@ -131,6 +133,25 @@ func storeThrough(mapped []byte, text string) error {
 		return err
 	}
 	return errors.Join(write(in, text), errorOf(out.Read(mapped[:len(text)])), in.Close(), out.Close())
+}
+
+func aLostLockSparesTheJournal(b bed, root string) {
+	runtime.LockOSThread() // the mount knows a process by the thread that has opened the file
+	defer runtime.UnlockOSThread()
+	dir := b.mount(root)
+	db := b.open(dir+"/db", os.O_CREATE|os.O_RDWR)
+	must(b.t, lockRange(db, unix.F_SETLK, unix.F_WRLCK, 0, 0))
+	must(b.t, writeFile(dir+"/db-journal", "mine"), os.Remove(dir+"/db-journal"))
+	held, err := b.Operator.Locks(b.t.Context(), root)
+	must(b.t, err, b.Operator.Release(b.t.Context(), held[0].Token))
+	b.put(root+"/db-journal", "of the next holder")
+	if write(db, "x") == nil && db.Sync() == nil {
+		b.t.Fatal("the file has not lost its lock")
+	}
+	b.refused("deleting the journal", syscall.Unlink(dir+"/db-journal"), syscall.EIO)
+	b.stored(root+"/db-journal", "of the next holder")
+	_ = db.Close() // it reports the loss again
+	virtual.Eventually(b.t, "the journal can be deleted after the close", func() bool { return os.Remove(dir+"/db-journal") == nil })
 }
 
 // splice never has the kernel ask for the size.
