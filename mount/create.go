@@ -117,6 +117,7 @@ func (fs *fileSystem) create(ctx context.Context, t try, in *fuse.CreateIn, name
 		return err
 	}
 	f := fs.nodes.FileOf(n)
+	f.createdHere.Store(true)
 	flags := in.Flags &^ syscall.O_TRUNC // any content was written after the creation, and must stay
 	if err = f.Take(ctx); err == nil {
 		err = fs.open(ctx, f, nil, opening{by: in.Caller, flags: flags}, &out.OpenOut)

@@ -23,6 +23,7 @@ type (
 type file struct {
 	*openfile.File[file]
 	maintaining atomic.Bool                  // a goroutine of maintainFiles is working on the file
+	createdHere atomic.Bool                  // this mount has created the file
 	everMapped  atomic.Bool                  // the kernel has written back a mapped page since the file was opened
 	inherited   atomic.Bool                  // a child of an opener may map the file; see recordFiller
 	collected   atomic.Bool                  // collect has dropped pages since the file was opened

@@ -215,7 +215,8 @@ const removeFile, removeDirectory = false, true // the parameter directory of re
 func (fs *fileSystem) remove(in *fuse.InHeader, text string, directory bool) fuse.Status {
 	at := name{Dir: fs.nodes.Get(in.NodeId), Name: text}
 	return fs.serveTry(in, at, func(ctx context.Context, t try) error {
-		if err := checkJournal(ctx, fs, at, in.Pid); err != nil {
+		expected, err := guardJournal(ctx, fs, at, in.Pid)
+		if err != nil {
 			return err
 		}
 		return fs.freeName(ctx, at, func(keep protocol.Keeping) (result inodes.Touched, err error) {
@@ -223,6 +224,7 @@ func (fs *fileSystem) remove(in *fuse.InHeader, text string, directory bool) fus
 				return result, err
 			}
 			p, err := fs.writableLocation(t, at)
+			p.Inode = expected
 			requestedAt := time.Now()
 			if err == nil {
 				result, err = fs.cluster.Remove(ctx, p, directory, keep)

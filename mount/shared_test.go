@@ -31,6 +31,7 @@ func TestSharing(t *testing.T) {
 	b.run("interval", commitInterval)
 	b.run("mapped-end", aMappingSparesAnAppend)
 	b.run("journal", aLostLockSparesTheJournal)
+	b.run("late-unlink", aLateUnlinkSparesTheJournal)
 	b.run("splice", spliceSeesAnAppend)
 	b.run("moved-directory", movedDirectory)
 	b.run("moved-while-open", movedWhileOpen)
@@ -152,6 +153,33 @@ func aLostLockSparesTheJournal(b bed, root string) {
 	b.stored(root+"/db-journal", "of the next holder")
 	_ = db.Close() // it reports the loss again
 	virtual.Eventually(b.t, "the journal can be deleted after the close", func() bool { return os.Remove(dir+"/db-journal") == nil })
+}
+
+// The lookup or the deletion is on its way when the lock is lost, and the next holder replaces the journal.
+func aLateUnlinkSparesTheJournal(b bed, root string) {
+	runtime.LockOSThread() // as above
+	defer runtime.UnlockOSThread()
+	var cut cable
+	sent := new(link)
+	dir := b.mount(root, cut.carries(b), func(s *setup) {
+		s.client.Network, s.NoDelegations = sent, true
+		s.SetSessionTTL(time.Hour) // so it does not notice by itself
+	})
+	db := b.open(dir+"/db", os.O_CREATE|os.O_RDWR)
+	must(b.t, lockRange(db, unix.F_SETLK, unix.F_WRLCK, 0, 0), writeFile(dir+"/db-journal", "mine"), errorOf(os.Stat(dir+"/db-journal")))
+	held, err := b.Operator.Locks(b.t.Context(), root)
+	must(b.t, err)
+	cut.Lock()
+	connect := sync.OnceFunc(cut.Unlock)
+	defer connect()
+	before, unlinked := sent.sends.Load(), make(chan error, 1)
+	go func() { unlinked <- syscall.Unlink(dir + "/db-journal") }()
+	virtual.Eventually(b.t, "the request is sent", func() bool { return sent.sends.Load() > before })
+	must(b.t, b.Operator.Release(b.t.Context(), held[0].Token), b.Operator.Remove(b.t.Context(), root+"/db-journal"))
+	b.put(root+"/db-journal", "of the next holder")
+	connect()
+	b.refused("deleting the journal", <-unlinked, syscall.EIO)
+	b.stored(root+"/db-journal", "of the next holder")
 }
 
 // splice never has the kernel ask for the size.

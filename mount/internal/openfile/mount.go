@@ -81,6 +81,11 @@ func (m *Mount[F]) files() []*File[F] {
 	return slices.Collect(maps.Keys(m.open))
 }
 
+// OpenAt returns the files at a path that have a matching handle. Lost ones may share the path with a newer one.
+func (m *Mount[F]) OpenAt(path string, match func(*Handle) bool) []*File[F] {
+	return slices.DeleteFunc(m.files(), func(f *File[F]) bool { return f.path() != path || !f.AnyHandle(match) })
+}
+
 // CommitAll stores all that was written.
 func (m *Mount[F]) CommitAll(ctx context.Context) error {
 	err, rejection := m.commitAll(ctx, (*File[F]).CommitIfOpen)

@@ -91,13 +91,6 @@ func (f *File[F]) staleWritesMayFollow() bool {
 	return f.everEdited && slices.ContainsFunc(f.m.files(), (*File[F]).LocksLost)
 }
 
-// HasLostLocks tells whether the file at a path is Lost or has lost its locks, while a matching handle is open.
-func (m *Mount[F]) HasLostLocks(path string, match func(*Handle) bool) bool {
-	return slices.ContainsFunc(m.files(), func(f *File[F]) bool {
-		return (f.State() == Lost || f.LocksLost()) && f.path() == path && f.AnyHandle(match)
-	})
-}
-
 // backdate treats the mapped page that was just written as a change made at since, the earliest time at which the
 // program may have made it. The kernel may have kept the page for long. If another writer's commit, a change of the
 // session or a deletion came in between, rule 4 in doc.go must apply to the page too.
