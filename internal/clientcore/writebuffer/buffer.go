@@ -308,7 +308,7 @@ func (b *Buffer) Append(p []byte) (int, error) {
 func (b *Buffer) write(p []byte, offset int64) (int, error) {
 	began := time.Now()
 	n, err := b.store.write(p, offset)
-	if time.Since(began) >= lateAfter { // a stalled write has held up the commit, which so counts as late
+	if time.Since(began) >= LateAfter { // a stalled write has held up the commit, which so counts as late
 		b.dueBy(began)
 	}
 	if err != nil {

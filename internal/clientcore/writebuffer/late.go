@@ -7,11 +7,12 @@ import (
 )
 
 // A mount's commit that stalls for long must not overwrite what others have written meanwhile. A commit is late if
-// the buffer is guarded (see rejection.go), or if the cluster applies it lateAfter or more after it was due. Each
+// the buffer is guarded (see rejection.go), or if the cluster applies it LateAfter or more after it was due. Each
 // commit tells the cluster from when on it is late, and which conditions apply then. The cluster decides, so it
 // does not matter where the commit stalls.
 
-const lateAfter = 30 * time.Second
+// LateAfter is how long after it was due a commit becomes late.
+const LateAfter = 30 * time.Second
 
 // supervision holds the arguments of Supervise.
 type supervision struct {
@@ -56,7 +57,7 @@ func (b *Buffer) Late() bool {
 	if b.guarded {
 		return true
 	}
-	return !b.due.IsZero() && time.Since(b.due) >= lateAfter
+	return !b.due.IsZero() && time.Since(b.due) >= LateAfter
 }
 
 // lateConditions returns from when on the next commit is late, and what the cluster must check then. It returns nil
@@ -68,7 +69,7 @@ func (b *Buffer) lateConditions() *protocol.Late {
 	}
 	late := &protocol.Late{Named: b.supervision.named(), Unlocked: b.unlocked}
 	if !b.guarded { // a guarded commit is late at any time, so From stays 0
-		late.From = due.Add(lateAfter).UnixMilli()
+		late.From = due.Add(LateAfter).UnixMilli()
 	}
 	if !b.appending { // appends overwrite nothing, so any version will do
 		late.Version = b.base

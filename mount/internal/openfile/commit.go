@@ -31,10 +31,18 @@ func (f *File[F]) Commit() error {
 	}
 	requestedAt := time.Now()
 	wasHeld := f.State() == Held
+	wasLate := f.writeBuffer.Late()
+	// Appends lose nothing by a guard, except to a deletion. Whoever rotates a log elsewhere may have archived and
+	// deleted it without them, however soon they come.
+	if f.appends {
+		f.writeBuffer.Guard()
+	}
 	merge := func() error { return f.commitOnce((*writebuffer.Buffer).Merge) }
 	err := f.send(f.m.persistent(), merge)
-	if f.saveIfDeleted(err) { // another client has deleted the file; the open handles still need the changes
-		wasHeld = false // the changes were reported as lost, so do not log that they are stored
+	stalled := time.Since(requestedAt) >= writebuffer.LateAfter || f.guardedAt.After(requestedAt)
+	reports := wasLate || stalled || !f.appends
+	if f.saveIfDeleted(err, reports) { // another client has deleted the file; the open handles still need the changes
+		wasHeld = false // the changes were saved as lost, so do not log that they are stored
 		err = f.send(f.m.persistent(), merge)
 	}
 	f.isNew = false

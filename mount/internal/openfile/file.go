@@ -254,6 +254,7 @@ func (f *File[F]) Ready() error {
 	case f.writeBuffer.Overtaken(): // another client has written to it, so its late commit would fail
 		return f.Lose(errOvertaken)
 	case f.State() == Held || f.writeBuffer.Late(): // late changes must not accept a deletion that came after them
+	case f.State() == Dirty && f.appends: // nor must appends; see Commit
 	default:
 		if deleted := f.m.Nodes.Info(f.Node).Deleted; deleted != f.deletionKnown {
 			f.deletionKnown = deleted

@@ -179,12 +179,15 @@ func (f *File[F]) Release(h *Handle) {
 	f.closeIfUnused()
 }
 
-var errDeleted = dfs.Errorf(dfs.Conflict, "the file was deleted or replaced while this mount could not store its changes")
+var errDeleted = dfs.Errorf(dfs.Conflict, "the file was deleted or replaced before this mount had stored its changes")
 
-// saveIfDeleted handles a late commit (doc.go, rule 4) that failed because another client deleted the file while it
-// is still open here. That client has missed the changes, so they are saved locally and reported as lost. It then
-// returns true, and the caller commits again: the handles go on, so the deleted file must get the changes too.
-func (f *File[F]) saveIfDeleted(failure error) bool {
+// saveIfDeleted handles appends or a late commit (doc.go, rule 4) that failed because another client deleted the file
+// while it is still open here. That client has missed the changes, so they are saved locally. It then returns true, and
+// the caller commits again: the handles go on, so the deleted file must get the changes too.
+//
+// With reports, fsync and an unmount tell of the loss. Appends that are on time leave only a line in the log, because
+// an ordinary deletion must not disturb the writer.
+func (f *File[F]) saveIfDeleted(failure error, reports bool) bool {
 	if !errors.Is(failure, client.ErrConflict) || f.deletionKnown { // no unnoticed deletion has caused it
 		return false
 	}
@@ -196,7 +199,9 @@ func (f *File[F]) saveIfDeleted(failure error) bool {
 		return false // the file is lost with that failure
 	}
 	f.saveChanges(errDeleted)
-	f.m.Losses.record(errDeleted, beforeClose, f.inode())
+	if reports {
+		f.m.Losses.record(errDeleted, beforeClose, f.inode())
+	}
 	f.deletionKnown = true
 	f.deletedAt = time.Now() // for backdate: mapped pages from before the deletion may follow
 	return true

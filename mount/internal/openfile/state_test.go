@@ -509,6 +509,23 @@ func TestAChangeIsLateByItsAge(t *testing.T) {
 			wait(r)
 			r.remove()
 		}, "fails Clean - ....x"},
+		{"a young append to a file that another deletes", func(r *rig, _ time.Time) {
+			r.must(r.write(Write{Data: x, Appends: true}))
+			r.remove()
+		}, "ok Clean - ....x"},
+		{"a young append, and a deletion that the mount has not heard of", func(r *rig, _ time.Time) {
+			r.must(r.write(Write{Data: x, Appends: true}))
+			r.unlink()
+		}, "ok Clean - ....x"},
+		{"an append after a deletion by another", func(r *rig, _ time.Time) {
+			r.remove()
+			r.must(r.write(Write{Data: x, Appends: true}))
+		}, "ok Clean - -"},
+		{"an append to a file that this mount deletes", func(r *rig, _ time.Time) {
+			r.must(r.write(Write{Data: x, Appends: true}))
+			r.remove()
+			r.Removed()
+		}, "ok Clean - -"},
 		{"a write after a commit", func(r *rig, _ time.Time) {
 			r.must(r.write(Write{Data: x, Offset: 1}), r.sync())
 			wait(r)
