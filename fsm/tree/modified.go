@@ -31,7 +31,8 @@ func usedByS3(n *Inode) bool {
 			return true
 		}
 	}
-	return n.getObject().serial != 0 || n.Lock() != dfs.ObjectLock{}
+	o := n.getObject()
+	return o.serial != 0 || o.slashRest != "" || n.Lock() != dfs.ObjectLock{}
 }
 
 // LastModified returns the time that S3 shows for a record in the bucket top.

@@ -86,18 +86,19 @@ func TestLastModifiedAdvancesWithTheContent(t *testing.T) {
 func TestLastModifiedStaysWhileTheContentDoes(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		b := newBed(t, inproc.Config{})
-		b.want("200", "PUT", "/box/put", []byte("data"))
-		b.upload(t, "/s3/box/imported", "data", map[string]string{dfs.AttrMTime: dfs.FormatTime(longAgo), dfs.AttrETag: "elsewhere"})
-		b.upload(t, "/s3/box/file", "data", nil)
-		for key, want := range map[string]time.Time{"put": b.modified(t, "put"), "file": b.modified(t, "file"), "imported": longAgo} {
-			for name, change := range map[string]func(){
-				"tags":        func() { b.want("200", "PUT", "/box/"+key+"?tagging", []byte(someTags)) },
-				"a key below": func() { b.want("200", "PUT", "/box/"+key+"/below", nil) },
-			} {
+		for name, change := range map[string]func(key string){
+			"tags":  func(key string) { b.want("200", "PUT", "/box/"+key+"?tagging", []byte(someTags)) },
+			"below": func(key string) { b.want("200", "PUT", "/box/"+key+"/below", nil) },
+		} {
+			put, imported, file := name+"-put", name+"-imported", name+"-file"
+			b.want("200", "PUT", "/box/"+put, []byte("data"))
+			b.upload(t, "/s3/box/"+imported, "data", map[string]string{dfs.AttrMTime: dfs.FormatTime(longAgo), dfs.AttrETag: "elsewhere"})
+			b.upload(t, "/s3/box/"+file, "data", nil)
+			for key, want := range map[string]time.Time{put: b.modified(t, put), file: b.modified(t, file), imported: longAgo} {
 				time.Sleep(2 * time.Second)
-				change()
+				change(key)
 				if got := b.modified(t, key); !got.Equal(want) {
-					t.Errorf("after %s, %s is of %s, and was of %s", name, key, got, want)
+					t.Errorf("%s is of %s, and was of %s", key, got, want)
 				}
 			}
 		}
