@@ -301,8 +301,10 @@ func TestAllReplicasBad(t *testing.T) {
 	})
 	h.fillWhole(9)
 	bad := h.located(h.paths[0]).Chunks[1].ID
+	// Replicas that are damaged in different blocks would still yield the whole chunk.
+	offset := h.random.IntN(chunkSize / 2)
 	for _, id := range h.b.DataNodes() {
-		h.flip(h.pathOf(id, bad))
+		h.flipAt(h.pathOf(id, bad), offset)
 	}
 	err := h.read(h.c, h.paths[0])
 	if err == nil || !strings.Contains(err.Error(), bad) {
@@ -365,11 +367,20 @@ func (h *healing) pathOf(id string, chunk string) string {
 // flip changes one bit of the data of a chunk file.
 func (h *healing) flip(path string) {
 	h.t.Helper()
+	info, err := os.Stat(path)
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	h.flipAt(path, h.random.IntN(min(int(info.Size()), chunkSize/2)))
+}
+
+// flipAt changes one bit of a byte of a chunk file.
+func (h *healing) flipAt(path string, at int) {
+	h.t.Helper()
 	data, err := os.ReadFile(path)
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	at := h.random.IntN(min(len(data), chunkSize/2))
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		h.t.Fatal(err)
