@@ -124,9 +124,25 @@ func TestASnapshotListsNoPartsOfUploads(t *testing.T) {
 }
 
 func TestABadNumberIsReportedWithItsParameter(t *testing.T) {
-	for _, text := range []string{"-1", "many"} {
-		if _, err := parseCount("max-keys", text, 0); err == nil || !strings.Contains(err.Error(), " max-keys ") {
-			t.Errorf("%q gives %v", text, err)
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newBed(t, inproc.Config{})
+		b.want("200", "PUT", "/lake", nil)
+		upload := b.begin("/lake/large")
+		for parameter, listing := range map[string]string{
+			"max-keys":           "/lake?",
+			"max-uploads":        "/lake?uploads&",
+			"max-parts":          upload + "&",
+			"part-number-marker": upload + "&",
+		} {
+			for _, value := range []string{"-1", "many", "2147483648"} {
+				refusal := b.want("400 InvalidArgument", "GET", listing+parameter+"="+value, nil)
+				if !strings.Contains(refusal.Field("Message"), " "+parameter+" ") {
+					t.Errorf("the message does not name %s: %s", parameter, refusal)
+				}
+				if refusal.Field("ArgumentName") != parameter || refusal.Field("ArgumentValue") != value {
+					t.Errorf("%s=%s is reported as %s", parameter, value, refusal)
+				}
+			}
 		}
-	}
+	})
 }
